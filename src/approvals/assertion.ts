@@ -6,7 +6,7 @@
 import { createPublicKey, verify } from 'node:crypto';
 import { z } from 'zod';
 import { type JsonObject, readObject } from '../content/json.js';
-import { sha256, utf8 } from '../content/kind.js';
+import { sha256, utf8 } from '../content/message-type.js';
 import { concatBytes, equalBytes, fromHex, toHex } from '../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../core/errors.js';
 import { signedTimeField } from '../core/time-fields.js';

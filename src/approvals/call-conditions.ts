@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { rule } from '../config/json-file.js';
-import type { Arguments } from '../content/kind.js';
+import type { Arguments } from '../content/message-type.js';
 import { RISK_FLAG_NAMES } from '../content/risk-flags.js';
 import { memoized } from '../core/memoized.js';
 import { asAddress, asValue, isSubset, mustAllBe, mustBeOne, shown } from './comparisons.js';

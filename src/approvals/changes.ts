@@ -6,7 +6,7 @@
 import { plainAddress } from '../content/addresses.js';
 import type { Contract, ListedFunction } from '../content/catalog.js';
 import { chainText } from '../content/ethereum/assets.js';
-import type { DecodedMessage } from '../content/kind.js';
+import type { DecodedMessage } from '../content/message-type.js';
 import { shownName } from '../content/names.js';
 import { consolesOf, listedOf } from './checks.js';
 import { type Difference, type Item, itemDifferences, type Sets, setDifferences } from './differences.js';

@@ -4,7 +4,7 @@
  */
 import { plainAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
-import type { Facts } from '../content/kind.js';
+import type { DecodedFields } from '../content/message-type.js';
 import { ANY_PURPOSE, purposeName, TLS_PURPOSES } from '../content/x509/purposes.js';
 import { memoized } from '../core/memoized.js';
 import { quoted } from '../core/untrusted.js';
@@ -82,7 +82,7 @@ export const asSite: Comparison = asNames(/^/);
  * Returns the comparison for the `names` of a message. DNS names are case-insensitive (RFC 4343), while user
  * names and file names are case-sensitive.
  */
-export function comparisonOfNames(kind: string, { type, purposes }: Facts): Comparison {
+export function comparisonOfNames(kind: string, { type, purposes }: DecodedFields): Comparison {
   if (kind === 'ssh-certificate') return type === 'host' ? asServerName : asName;
   if (kind !== 'certificate' && kind !== 'certificate-request') return asName;
   return purposes?.join() === 'serverAuth' ? asServerName : asHolderName;

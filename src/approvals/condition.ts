@@ -4,7 +4,7 @@
  */
 import type { z } from 'zod';
 import type { Catalog } from '../content/catalog.js';
-import type { Facts } from '../content/kind.js';
+import type { DecodedFields } from '../content/message-type.js';
 import type { PartyName } from '../core/errors.js';
 import {
   asAddress,
@@ -107,7 +107,9 @@ export const coversTexts = (
 ): boolean => isSubset(narrow, wide);
 
 /** The names of the decoded fields whose values have the type `T`. */
-type FactOf<T> = { [K in keyof Facts]-?: Facts[K] extends T | undefined ? K : never }[keyof Facts];
+type FactOf<T> = {
+  [K in keyof DecodedFields]-?: DecodedFields[K] extends T | undefined ? K : never;
+}[keyof DecodedFields];
 
 /**
  * Builds conditions that compare a decoded field with a list of strings in the rule. `mustBe` does the

@@ -7,7 +7,7 @@
 import { z } from 'zod';
 import { chainId } from '../config/token-list.js';
 import { chainText } from '../content/ethereum/assets.js';
-import type { Facts } from '../content/kind.js';
+import type { DecodedFields } from '../content/message-type.js';
 import { TLS_PURPOSES } from '../content/x509/purposes.js';
 import { account, allow, callArguments, calledFunction, codeHash } from './call-conditions.js';
 import {
@@ -82,9 +82,9 @@ export const REQUEST_CONDITIONS = {
  * single decoded field.
  */
 export type ContentConditions = {
-  readonly [K in Exclude<keyof Facts, 'expires' | 'revokedFrom' | 'servers'>]: Condition<unknown> & {
+  readonly [K in Exclude<keyof DecodedFields, 'expires' | 'revokedFrom' | 'servers'>]: Condition<unknown> & {
     readonly fact: K;
-    readonly example: z.ZodType<Facts[K]>;
+    readonly example: z.ZodType<DecodedFields[K]>;
   };
 } & Record<'kind' | 'path' | 'allow' | 'perDay' | 'feesPerDay' | 'wildcards' | 'minutes', Condition<unknown>>;
 
@@ -308,7 +308,7 @@ export const ruleShapeOf = <T extends Table>(table: T) =>
 /** The schemas of the decoded fields, as they are written in the request of a policy test. */
 export const EXAMPLE_FACTS = Object.fromEntries(
   Object.values(CONTENT_CONDITIONS).flatMap((row) => ('fact' in row ? [[row.fact, row.example]] : [])),
-) as { [K in keyof Content & keyof Facts]: Content[K]['example'] };
+) as { [K in keyof Content & keyof DecodedFields]: Content[K]['example'] };
 
 export const REQUEST_ROWS = rowsOf(REQUEST_CONDITIONS);
 export const CONTENT_ROWS = rowsOf(CONTENT_CONDITIONS);

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { rule } from '../config/json-file.js';
 import { DIGITS } from '../content/amount.js';
-import { isKindName } from '../content/kind-names.js';
+import { isMessageTypeName } from '../content/message-type-names.js';
 import { isPurpose, PURPOSE_NAMES } from '../content/x509/purposes.js';
 import { isDisplayText } from '../core/display-name.js';
 import { isPartyName } from '../crypto/access/policy.js';
@@ -25,7 +25,7 @@ export const title = textField(
 );
 export const partyName = textField(isPartyName, 'is not the name of a party', 'use a name from cluster.json');
 export const kindName = textField(
-  isKindName,
+  isMessageTypeName,
   'is not a message type',
   'use a message type from docs/reference/message-types.md',
 );

@@ -5,7 +5,7 @@
 import { larger, unitsOf } from '../content/amount.js';
 import type { Catalog, ChainId } from '../content/catalog.js';
 import { coinOf } from '../content/ethereum/assets.js';
-import type { DecodedMessage, Facts } from '../content/kind.js';
+import type { DecodedFields, DecodedMessage } from '../content/message-type.js';
 import type { RiskFlag } from '../content/risk-flags.js';
 import { memoized } from '../core/memoized.js';
 import type { Path } from '../crypto/curve/derivation.js';
@@ -23,7 +23,7 @@ export interface Message
 /** A message, or one call inside a message. */
 export interface Part {
   readonly kind: string;
-  readonly facts: Facts;
+  readonly facts: DecodedFields;
   readonly riskFlags: readonly RiskFlag[];
   /** The address of the account that pays. */
   readonly own: string | undefined;
@@ -94,7 +94,7 @@ export const partsOf = (messages: readonly Message[], { allow }: Viewer): readon
 export const isForCoin = ({ chain, asset }: Viewer, catalog: Pick<Catalog, 'chains'>): boolean =>
   chain !== undefined && asset !== undefined && asset === coinOf(chain, catalog);
 
-export const hasCoin = ({ value = '0' }: Facts): boolean => /[1-9]/.test(value);
+export const hasCoin = ({ value = '0' }: DecodedFields): boolean => /[1-9]/.test(value);
 
 /** The two totals for which a rule can have a daily limit. */
 export type SumName = 'amount' | 'fee';
@@ -130,7 +130,7 @@ interface Purse {
   readonly value: bigint;
 }
 
-const unitsIn = memoized((facts: Facts, name: Summed): bigint => unitsOf(facts[name] ?? '0'));
+const unitsIn = memoized((facts: DecodedFields, name: Summed): bigint => unitsOf(facts[name] ?? '0'));
 
 /** Adds up the parts that one rule allows. */
 export class Tally {

@@ -3,7 +3,7 @@
  * so that it cannot imitate other lines of the output.
  */
 
-import { countOf } from '../content/kind.js';
+import { countOf } from '../content/message-type.js';
 import { riskFlagLines } from '../content/risk-flag-words.js';
 import { transactionLines } from '../core/sent-transaction.js';
 import { folded, legible, printable, quotedText } from '../core/untrusted.js';

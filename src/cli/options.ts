@@ -1,8 +1,8 @@
 /** Options that several commands share. */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { KindName } from '../content/content.js';
-import { isKindName, KIND_NAMES } from '../content/kind-names.js';
+import type { MessageTypeName } from '../content/content.js';
+import { isMessageTypeName, MESSAGE_TYPE_NAMES } from '../content/message-type-names.js';
 import type { NetworkName } from '../core/bitcoin-networks.js';
 import { parseDuration } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
@@ -179,16 +179,16 @@ export const LISTED_REQUESTS = 5;
 /** The number of requests that `history` lists as text if `--limit` is not given. */
 export const LISTED_ENDS = 20;
 
-function kindsArgument(text: string): readonly KindName[] {
+function kindsArgument(text: string): readonly MessageTypeName[] {
   const names = namesOption(text);
-  if (names.every(isKindName)) return names;
-  throw new InvalidArgumentError(`choose from ${KIND_NAMES.join(', ')}`);
+  if (names.every(isMessageTypeName)) return names;
+  throw new InvalidArgumentError(`choose from ${MESSAGE_TYPE_NAMES.join(', ')}`);
 }
 
 export const kindsOption = (otherwise: string): Option =>
   new Option(
     '--kinds <kinds>',
-    `allowed message types, separated by commas: ${KIND_NAMES.join(', ')} (default: ${otherwise})`,
+    `allowed message types, separated by commas: ${MESSAGE_TYPE_NAMES.join(', ')} (default: ${otherwise})`,
   ).argParser(kindsArgument);
 
 /**

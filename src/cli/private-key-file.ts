@@ -11,7 +11,7 @@
  */
 
 import { createPrivateKey, type KeyObject } from 'node:crypto';
-import type { KindName } from '../content/content.js';
+import type { MessageTypeName } from '../content/content.js';
 import { NETWORKS } from '../content/networks.js';
 import { bytesOf } from '../content/solana/address.js';
 import { equalBytes, Secret, toHex } from '../core/bytes.js';
@@ -42,7 +42,7 @@ export interface PrivateKeyFile extends Disposable {
   /** The Bitcoin network, if the file names one. `testnet` means any test network. */
   readonly network?: WrittenNetwork;
   /** The default message types for the key, if the file format shows what the key is used for. */
-  readonly kinds?: readonly KindName[];
+  readonly kinds?: readonly MessageTypeName[];
   /** A warning that the user must see before destroying the file. */
   readonly warning?: string | undefined;
 }

@@ -2,7 +2,7 @@
  * Builds the signing request from the options of `sign`, and encodes the signatures in the requested format.
  */
 
-import type { KindName } from '../content/kind-names.js';
+import type { MessageTypeName } from '../content/message-type-names.js';
 import { fromHex } from '../core/bytes.js';
 import { invariant, type MpcError } from '../core/errors.js';
 import { isEcdsa } from '../crypto/curve/names.js';
@@ -32,7 +32,7 @@ export type Format = keyof typeof ENCODINGS | 'signed';
 
 export interface SigningOptions extends MessageOptions {
   readonly key?: string;
-  readonly kind?: KindName;
+  readonly kind?: MessageTypeName;
   readonly derive?: string;
   readonly quorum?: readonly string[];
   readonly receiver?: string;
@@ -68,7 +68,7 @@ export const signatureWriter =
  * in the form that is shown to users. Throws `USAGE` if the messages have no signed form.
  */
 export async function signedWriter(
-  kind: KindName,
+  kind: MessageTypeName,
   messages: readonly Uint8Array[],
   publicKey: string,
 ): Promise<Writer> {
@@ -143,7 +143,7 @@ async function orderOf(
   { derive: path, quorum, receiver }: SigningOptions,
   messages: readonly Uint8Array[],
   key: string | undefined,
-  kind: KindName | undefined,
+  kind: MessageTypeName | undefined,
 ): Promise<Order> {
   // The types `text` and `bytes` need no conversion, so the command does not load the decoders for them.
   const isPlain = kind === undefined || kind === 'text' || kind === 'bytes';

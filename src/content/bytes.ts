@@ -3,13 +3,13 @@
  */
 import { toHex } from '../core/bytes.js';
 import { visible } from '../core/untrusted.js';
-import { countOf, excerpt, type Kind, one, sha256, utf8 } from './kind.js';
+import { countOf, excerpt, type MessageType, one, sha256, utf8 } from './message-type.js';
 
 /** The maximum size of a message that is shown in hex. No approver would compare a longer hex string. */
 const MAX_HEX_BYTES = 1024;
 const MAX_TEXT_BYTES = 1024 * 1024;
 
-export const bytes: Kind = {
+export const bytes: MessageType = {
   about: 'any bytes',
   hash: 'SHA-256',
   curves: ['P-256', 'secp256k1', 'Ed25519'],

@@ -7,7 +7,7 @@
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { bigintToBytes, bytesToBigint, toHex } from '../core/bytes.js';
 import { isSegwit, plainAddress } from './addresses.js';
-import { sha256 } from './kind.js';
+import { sha256 } from './message-type.js';
 import { isSolanaAddress } from './solana/address.js';
 
 /**

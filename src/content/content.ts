@@ -7,14 +7,14 @@
  * approver has to see (formatted by {@link describe}), the decoded fields that rules evaluate (`facts`), and
  * the `digests` to sign, each with the derivation path of its key.
  *
- * - `kind.ts` defines the interface that every message type implements.
+ * - `message-type.ts` defines the interface that every message type implements.
  * - `bytes.ts`, `text.ts`, `digest.ts`, `jwt.ts`, `dsse.ts` and `ssh.ts` each implement one message type. The
  *   other types are in the subfolders `bitcoin`, `ethereum`, `solana`, `ssh` and `x509`.
  * - `forms.ts` converts input formats such as hex, and `signed.ts` assembles the signed result.
  * - `catalog.ts` defines the listed tokens, chains, contracts and wallets, and `risk-flags.ts` defines the risk
  *   flags.
  *
- * To add a message type, create a file for it and add a line to {@link KINDS}.
+ * To add a message type, create a file for it and add a line to {@link MESSAGE_TYPES}.
  * docs/reference/message-types.md describes all types.
  */
 
@@ -33,10 +33,10 @@ import { ethereum } from './ethereum/transaction.js';
 import { ethereumTypedData } from './ethereum/typed-data.js';
 import { decoded, faultOf, textIn } from './forms.js';
 import { jwt } from './jwt.js';
-import { type Context, type DecodedMessage, type Forms, type Kind, refusal } from './kind.js';
-import type { KindName } from './kind-names.js';
 import { withMarks } from './marks.js';
-import { solana } from './solana/kind.js';
+import { type Context, type DecodedMessage, type Forms, type MessageType, refusal } from './message-type.js';
+import type { MessageTypeName } from './message-type-names.js';
+import { solana } from './solana/message-type.js';
 import { sshCertificate } from './ssh/certificate.js';
 import { ssh } from './ssh.js';
 import { text } from './text.js';
@@ -46,10 +46,18 @@ import { crl } from './x509/crl.js';
 import { ocsp } from './x509/ocsp.js';
 
 export type { Token } from './catalog.js';
-export type { Context, DecodedMessage, Digest, Facts, Field, Kind, SigningKey } from './kind.js';
-export { isKindName, type KindName } from './kind-names.js';
+export type {
+  Context,
+  DecodedFields,
+  DecodedMessage,
+  Digest,
+  Field,
+  MessageType,
+  SigningKey,
+} from './message-type.js';
+export { isMessageTypeName, type MessageTypeName } from './message-type-names.js';
 
-export const KINDS = {
+export const MESSAGE_TYPES = {
   bytes,
   text,
   jwt,
@@ -68,25 +76,25 @@ export const KINDS = {
   'bitcoin-message': bitcoinMessage,
   solana,
   digest,
-} satisfies Readonly<Record<KindName, Kind>>;
+} satisfies Readonly<Record<MessageTypeName, MessageType>>;
 
 /** The message types that a new key signs by default. Keys created by version 0.1.0 also sign these types. */
-export const DEFAULT_KINDS: readonly KindName[] = ['bytes'];
+export const DEFAULT_KINDS: readonly MessageTypeName[] = ['bytes'];
 
-export const defaultKindsOn = (curve: CurveName): KindName[] =>
+export const defaultKindsOn = (curve: CurveName): MessageTypeName[] =>
   curve === 'BIP-340' ? ['bitcoin'] : [...DEFAULT_KINDS];
 
-export const curvesOf = ({ curves = ECDSA_CURVES }: Kind): readonly CurveName[] => curves;
+export const curvesOf = ({ curves = ECDSA_CURVES }: MessageType): readonly CurveName[] => curves;
 
-const ALL = Object.entries(KINDS) as readonly (readonly [KindName, Kind])[];
+const ALL = Object.entries(MESSAGE_TYPES) as readonly (readonly [MessageTypeName, MessageType])[];
 
 /**
  * Converts a message from an input format that its type accepts, such as hex, to raw bytes. A message in any
  * other format is returned unchanged, and the decoder then accepts or rejects it. Only the initiator
  * converts. Its peers receive the raw bytes.
  */
-export function plainMessage(name: KindName, message: Uint8Array): Uint8Array {
-  const { forms }: Kind = KINDS[name];
+export function plainMessage(name: MessageTypeName, message: Uint8Array): Uint8Array {
+  const { forms }: MessageType = MESSAGE_TYPES[name];
   if (forms === undefined) return message;
   const bytes = forms.fits(message) ? message : (decoded(forms, textIn(message)) ?? message);
   return forms.inner?.(bytes) ?? bytes;
@@ -96,10 +104,10 @@ export function plainMessage(name: KindName, message: Uint8Array): Uint8Array {
  * Guesses the type of `message` from its shape, in any input format. The guess is used only in error
  * messages, and never selects the type that is signed.
  */
-export function kindByLooks(message: Uint8Array): KindName | undefined {
+export function kindByLooks(message: Uint8Array): MessageTypeName | undefined {
   const text = textIn(message);
   // Skip the raw-bytes test for `digest`, because it would match every 32-byte message.
-  const isOf = (name: KindName, forms: Forms) =>
+  const isOf = (name: MessageTypeName, forms: Forms) =>
     (name !== 'digest' && forms.fits(message)) || decoded(forms, text) !== undefined;
   return ALL.find(([name, { forms }]) => forms !== undefined && isOf(name, forms))?.[0];
 }
@@ -108,8 +116,8 @@ export function kindByLooks(message: Uint8Array): KindName | undefined {
  * Adds a likely cause to a decoder's error: the message looks like another type, or its text encoding is
  * malformed.
  */
-function explained(error: MpcError, name: KindName, message: Uint8Array): MpcError {
-  const { forms }: Kind = KINDS[name];
+function explained(error: MpcError, name: MessageTypeName, message: Uint8Array): MpcError {
+  const { forms }: MessageType = MESSAGE_TYPES[name];
   const other = kindByLooks(message);
   if (other === name) return error;
   if (other !== undefined)
@@ -133,11 +141,11 @@ function explained(error: MpcError, name: KindName, message: Uint8Array): MpcErr
  * valid for something else.
  */
 export async function readContent(
-  name: KindName,
+  name: MessageTypeName,
   message: Uint8Array,
   context: Context,
 ): Promise<DecodedMessage> {
-  const kind: Kind = KINDS[name];
+  const kind: MessageType = MESSAGE_TYPES[name];
   const { curve } = context.key;
   if (!curvesOf(kind).includes(curve))
     throw refusal(`no key on ${curve} signs ${name}`, `use a key on ${curvesOf(kind).join(' or ')}`);
@@ -174,12 +182,12 @@ export async function readContent(
  * Throws `USAGE` if the list is empty, has a duplicate, has a type that `curve` does not support, or has
  * types that must not share a key.
  */
-export function checkKinds(names: readonly KindName[], curve: CurveName): void {
+export function checkKinds(names: readonly MessageTypeName[], curve: CurveName): void {
   const refuse = (message: string, hint: string) => new MpcError('USAGE', message, { hint });
   if (names.length === 0) throw refuse('a key must sign something', 'name at least one message type');
   for (const [index, name] of names.entries()) {
-    const { anything, alone, hash }: Kind = KINDS[name];
-    const curves = curvesOf(KINDS[name]);
+    const { anything, alone, hash }: MessageType = MESSAGE_TYPES[name];
+    const curves = curvesOf(MESSAGE_TYPES[name]);
     if (names.indexOf(name) !== index)
       throw refuse(`the message type ${name} is named twice`, 'name each message type once');
     if (!curves.includes(curve))
@@ -189,7 +197,9 @@ export function checkKinds(names: readonly KindName[], curve: CurveName): void {
         `a key that signs ${name} must sign no other message type: the signature of other bytes could be a payment`,
         `create a key for ${name} alone`,
       );
-    const rival = names.find((other) => other !== name && (hash === 'none' || KINDS[other].hash === hash));
+    const rival = names.find(
+      (other) => other !== name && (hash === 'none' || MESSAGE_TYPES[other].hash === hash),
+    );
     if (anything && rival !== undefined)
       throw refuse(
         `a key that signs ${name} must not sign ${rival}: a message of type ${name} can be one of type ${rival} in disguise`,

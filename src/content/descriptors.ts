@@ -6,7 +6,7 @@
 import { toHex } from '../core/bytes.js';
 import { onDemand } from '../core/on-demand.js';
 import type { Path } from '../crypto/curve/derivation.js';
-import { publicKeyOf, type SigningKey, sha256 } from './kind.js';
+import { publicKeyOf, type SigningKey, sha256 } from './message-type.js';
 import { loadRipemd } from './packages.js';
 
 const loadTaproot = onDemand('chains', () => import('./bitcoin/taproot.js'));

@@ -4,9 +4,9 @@
  */
 import { toHex } from '../core/bytes.js';
 import { HEX } from './forms.js';
-import { countOf, type Kind, one, refusal } from './kind.js';
+import { countOf, type MessageType, one, refusal } from './message-type.js';
 
-export const digest: Kind = {
+export const digest: MessageType = {
   about: 'a raw 32-byte digest (blind signing): approvers cannot see the message',
   hash: 'none',
   anything: true,

@@ -12,7 +12,16 @@ import { BASE64, HEX, textIn } from './forms.js';
 import { isStatement, isVariable, readStatement, type Said } from './in-toto.js';
 import { hasExactValue, type JsonObject, readJson, readObject } from './json.js';
 import { jsonLines } from './json-lines.js';
-import { countOf, excerpt, type Kind, one, refusal, sha256, type TextForm, utf8 } from './kind.js';
+import {
+  countOf,
+  excerpt,
+  type MessageType,
+  one,
+  refusal,
+  sha256,
+  type TextForm,
+  utf8,
+} from './message-type.js';
 import { readText } from './text.js';
 
 const MAX_BYTES = 1024 * 1024;
@@ -42,7 +51,7 @@ const ENVELOPE: TextForm = {
   },
 };
 
-export const dsse: Kind = {
+export const dsse: MessageType = {
   about: 'an attestation (DSSE, in-toto) without its signature: `DSSEv1 …`',
   hash: 'SHA-256',
   forms: { fits: startsLikeDsse, texts: [ENVELOPE, BASE64, HEX] },

@@ -2,7 +2,7 @@
  * Helpers for validity periods: the tolerance for clock differences, and the wording of durations and start
  * times.
  */
-import { countOf, timeText } from './kind.js';
+import { countOf, timeText } from './message-type.js';
 
 export const [MINUTE, HOUR, DAY] = [60, 3600, 86_400];
 

@@ -4,7 +4,7 @@
  */
 import { isSavedText, savedBase64, savedHex, savedText, unwrapped } from '../core/saved-text.js';
 import { quoted } from '../core/untrusted.js';
-import { type Forms, type TextForm, utf8 } from './kind.js';
+import { type Forms, type TextForm, utf8 } from './message-type.js';
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 

@@ -6,7 +6,7 @@ import type { JsonPath } from '../core/json.js';
 import { quoted, visible } from '../core/untrusted.js';
 import { isObject, type Json, type JsonObject } from './json.js';
 import { jsonLines } from './json-lines.js';
-import { countOf, type DecodedMessage, excerpt, type Field, refusal } from './kind.js';
+import { countOf, type DecodedMessage, excerpt, type Field, refusal } from './message-type.js';
 
 /** The decoded payload of a DSSE envelope. */
 export type Said = Pick<DecodedMessage, 'summary' | 'fields' | 'facts'>;

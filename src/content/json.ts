@@ -5,7 +5,7 @@
  * digits.
  */
 import { fieldTwice, type JsonPath } from '../core/json.js';
-import { excerpt, refusal } from './kind.js';
+import { excerpt, refusal } from './message-type.js';
 
 export type Json = null | boolean | number | string | readonly Json[] | JsonObject;
 export interface JsonObject {

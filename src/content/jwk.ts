@@ -4,7 +4,7 @@
  */
 import { MpcError } from '../core/errors.js';
 import type { CurveName } from '../crypto/curve/curve.js';
-import { sha256 } from './kind.js';
+import { sha256 } from './message-type.js';
 
 export interface Jwk {
   readonly kty: 'EC' | 'OKP';

@@ -9,7 +9,7 @@ import { soundKey } from '../core/sound-key.js';
 import { visible } from '../core/untrusted.js';
 import { isObject, type Json, type JsonObject } from './json.js';
 import { ALGORITHMS, type Jwk, jwkOf } from './jwk.js';
-import { type Context, excerpt, type Field, publicKeyOf, refusal, sha256 } from './kind.js';
+import { type Context, excerpt, type Field, publicKeyOf, refusal, sha256 } from './message-type.js';
 import type { RiskFlag } from './risk-flags.js';
 
 /**

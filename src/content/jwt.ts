@@ -7,9 +7,18 @@ import { quoted, visible } from '../core/untrusted.js';
 import { matches, TOKEN } from './forms.js';
 import { hasExactValue, type Json, type JsonObject, readObject } from './json.js';
 import { readHeader } from './jwt-header.js';
-import { excerpt, type Field, type Kind, one, refusal, sha256, timeText, utf8 } from './kind.js';
+import {
+  excerpt,
+  type Field,
+  type MessageType,
+  one,
+  refusal,
+  sha256,
+  timeText,
+  utf8,
+} from './message-type.js';
 
-export const jwt: Kind = {
+export const jwt: MessageType = {
   about: 'a JSON Web Token without its signature: base64url(header).base64url(claims)',
   hash: 'SHA-256',
   curves: ['P-256', 'secp256k1', 'Ed25519'],

@@ -2,8 +2,8 @@
 
 import { legible } from '../core/untrusted.js';
 import { plainAddress } from './addresses.js';
-import type { Context } from './kind.js';
 import { marked } from './marks.js';
+import type { Context } from './message-type.js';
 
 /** Escapes a display name from the configuration for use in summaries and display fields. */
 export const shownName = <T extends string | undefined>(name: T): string | T =>

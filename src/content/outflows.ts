@@ -4,8 +4,8 @@
  */
 import { legible } from '../core/untrusted.js';
 import { decimal, sumOf, unitsOf } from './amount.js';
-import type { DecodedMessage } from './kind.js';
 import { marked, unmarked } from './marks.js';
+import type { DecodedMessage } from './message-type.js';
 import { labelled } from './names.js';
 
 export interface Recipient {

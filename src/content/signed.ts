@@ -3,8 +3,8 @@
  */
 import { invariant, MpcError } from '../core/errors.js';
 import type { Signature } from '../crypto/curve/ecdsa.js';
-import { KINDS, type KindName } from './content.js';
-import type { Kind } from './kind.js';
+import { MESSAGE_TYPES, type MessageTypeName } from './content.js';
+import type { MessageType } from './message-type.js';
 
 /**
  * Returns the signed form of each message. `signatures` holds the signatures of all messages, in order.
@@ -16,8 +16,8 @@ export type Finish = (signatures: readonly Signature[], publicKey: Uint8Array) =
  * Returns the function that assembles `messages` once they are signed. Throws `USAGE` if they have no signed
  * form. Call this before signing, so that such an error occurs before anything is signed.
  */
-export function finisherOf(name: KindName, messages: readonly Uint8Array[]): Finish {
-  const { signed }: Kind = KINDS[name];
+export function finisherOf(name: MessageTypeName, messages: readonly Uint8Array[]): Finish {
+  const { signed }: MessageType = MESSAGE_TYPES[name];
   const refuse = (what: string): MpcError =>
     new MpcError('USAGE', `${what} has no signed form: its signature is detached`, {
       hint: 'nothing was signed: choose another --format, or name another --kind',
@@ -40,4 +40,5 @@ export function finisherOf(name: KindName, messages: readonly Uint8Array[]): Fin
 }
 
 /** Whether the signed form of this message type is binary, and is therefore returned in base64. */
-export const isSignedInBinary = (name: KindName): boolean => (KINDS[name] as Kind).signed?.isBinary === true;
+export const isSignedInBinary = (name: MessageTypeName): boolean =>
+  (MESSAGE_TYPES[name] as MessageType).signed?.isBinary === true;

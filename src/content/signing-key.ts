@@ -1,7 +1,7 @@
 /** Creates the view of a key and its derived keys that decoders use. */
 import type { Point } from '../crypto/curve/curve.js';
 import { deriveKey, isPath } from '../crypto/curve/derivation.js';
-import type { SigningKey } from './kind.js';
+import type { SigningKey } from './message-type.js';
 import type { NetworkName } from './networks.js';
 
 /**

@@ -10,12 +10,12 @@ import {
   type Context,
   type DecodedMessage,
   excerpt,
-  type Kind,
+  type MessageType,
   one,
   refusal,
   type Signer,
   sha256,
-} from './kind.js';
+} from './message-type.js';
 import { readLogin } from './ssh/login.js';
 import { Fields, keyBlob, signatureBlob, string } from './ssh/wire.js';
 
@@ -26,7 +26,7 @@ const VERSION = Uint8Array.of(0, 0, 0, 1);
 /** The hash functions that SSH signatures may use, with their output lengths in bytes. */
 const HASHES: Readonly<Record<string, number>> = { sha256: 32, sha512: 64 };
 
-export const ssh: Kind = {
+export const ssh: MessageType = {
   about: 'what an ssh-agent is asked to sign: a login, or a signature of git or ssh-keygen',
   hash: 'SHA-256',
   curves: ['P-256', 'Ed25519'],

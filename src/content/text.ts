@@ -3,12 +3,12 @@
  */
 import { encodingOf, isSavedText } from '../core/saved-text.js';
 import { visible } from '../core/untrusted.js';
-import { countOf, excerpt, type Kind, one, refusal, sha256, utf8 } from './kind.js';
+import { countOf, excerpt, type MessageType, one, refusal, sha256, utf8 } from './message-type.js';
 
 const FOR_FILES =
   'sign a list of checksums of binary files (docs/integrations/releases.md), or use a key that signs the message type bytes';
 
-export const text: Kind = {
+export const text: MessageType = {
   about: 'a text in UTF-8',
   hash: 'SHA-256',
   curves: ['P-256', 'secp256k1', 'Ed25519'],

@@ -3,7 +3,7 @@
  * with permissions: access is controlled only by the file permissions of its socket.
  */
 
-import { isKindName, KINDS, type KindName } from '../content/content.js';
+import { isMessageTypeName, MESSAGE_TYPES, type MessageTypeName } from '../content/content.js';
 import { fromHex, toHex } from '../core/bytes.js';
 import { messageDigest } from '../crypto/curve/digest.js';
 import { isEcdsa } from '../crypto/curve/names.js';
@@ -25,7 +25,8 @@ export const signsDigests = ({ terms }: ListedKey): boolean => terms.kinds.inclu
 /** Whether the key can sign the SHA-256 hash of at least one type of message. */
 export const signsSha256 = (key: ListedKey): boolean =>
   isEcdsa(key.curve.name) &&
-  (signsDigests(key) || key.terms.kinds.some((kind) => isKindName(kind) && KINDS[kind].hash === 'SHA-256'));
+  (signsDigests(key) ||
+    key.terms.kinds.some((kind) => isMessageTypeName(kind) && MESSAGE_TYPES[kind].hash === 'SHA-256'));
 
 /**
  * Makes one signing request, and returns r ‖ s. Throws `CONTENT`, without making a request, if the message
@@ -45,11 +46,11 @@ export async function signUnnamed(
 }
 
 interface Item {
-  readonly kind: KindName;
+  readonly kind: MessageTypeName;
   readonly message: string;
 }
 
-const item = (kind: KindName, bytes: Uint8Array): Item => ({
+const item = (kind: MessageTypeName, bytes: Uint8Array): Item => ({
   kind,
   message: Buffer.from(bytes).toString('base64'),
 });

@@ -7,7 +7,7 @@ import type { Message } from '#src/approvals/parts.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
 import { type Given, type Judgement, judge } from '#src/approvals/rules.js';
 import { warningsOf } from '#src/approvals/warnings.js';
-import type { Facts, InnerCall } from '#src/content/kind.js';
+import type { DecodedFields, InnerCall } from '#src/content/message-type.js';
 import { RISK_FLAG_NAMES } from '#src/content/risk-flags.js';
 import { whyNot } from '#src/daemon/approvals/why-not.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
@@ -47,19 +47,19 @@ function said(rule: object, ...messages: Message[]): string {
 }
 
 const FRAME = { chain: 1, fee: '0.01' };
-const call = (facts: Facts = {}, more: Partial<Message> = {}): Message => ({
+const call = (facts: DecodedFields = {}, more: Partial<Message> = {}): Message => ({
   kind: 'ethereum',
   signer: KEY,
   riskFlags: ['calls'],
   facts: { ...FRAME, contract: VAULT, function: 'deposit', value: '0', ...facts },
   ...more,
 });
-const inner = (facts: Facts, more: Partial<InnerCall> = {}): InnerCall => ({
+const inner = (facts: DecodedFields, more: Partial<InnerCall> = {}): InnerCall => ({
   facts: { ...FRAME, value: '0', ...facts },
   riskFlags: [],
   ...more,
 });
-const payment = (amount: string, facts: Facts = {}): InnerCall =>
+const payment = (amount: string, facts: DecodedFields = {}): InnerCall =>
   inner({ account: SAFE, asset: 'USDC', function: 'transfer', to: [PAYEE], amount, ...facts });
 const batch = (...calls: InnerCall[]): Message => ({
   kind: 'ethereum-typed-data',
@@ -264,7 +264,7 @@ test('counts attached coin once if several calls share it', () => {
 });
 
 test("arguments must have one of the rule's values, or lie in its range", () => {
-  const by = (wanted: object, given: Facts['arguments'], facts: Facts = {}): string =>
+  const by = (wanted: object, given: DecodedFields['arguments'], facts: DecodedFields = {}): string =>
     said({ ...CALLS, account: facts.account, arguments: wanted }, call({ arguments: given, ...facts }));
   const swap = { receiver: '@own', minOut: { min: '1' } };
   assert.equal(by(swap, { receiver: [KEY], minOut: ['1'] }), 'approved');

@@ -8,7 +8,7 @@ import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { judge } from '#src/approvals/rules.js';
 import { textOfRule } from '#src/approvals/sentences.js';
 import { warningsOf } from '#src/approvals/warnings.js';
-import type { Facts } from '#src/content/kind.js';
+import type { DecodedFields } from '#src/content/message-type.js';
 import { policyWith } from '../support/approvals/people.js';
 
 const policyOf = (conditions: object) =>
@@ -17,7 +17,7 @@ const policyOf = (conditions: object) =>
 /**
  * Evaluates a message against a rule with these conditions. Returns `approved`, or the reasons for refusing.
  */
-function said(conditions: object, kind: string, facts: Facts): string {
+function said(conditions: object, kind: string, facts: DecodedFields): string {
   const request = { from: 'alice', operation: 'sign', messages: [{ kind, facts }] };
   const policy = policyOf({ kind, ...conditions });
   const { decision, verdicts } = judge(policy, request, [], { now: new Date(), spent: () => '0' });
@@ -27,7 +27,7 @@ function said(conditions: object, kind: string, facts: Facts): string {
 type Use = (pattern: string, name: string, more?: object) => string;
 
 const inNames =
-  (kind: string, facts: Facts = {}): Use =>
+  (kind: string, facts: DecodedFields = {}): Use =>
   (names, name, more) =>
     said({ names, type: facts.type, ...more }, kind, { ...facts, names: [name] });
 

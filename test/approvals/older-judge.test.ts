@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { judge } from '#src/approvals/rules.js';
-import { KINDS, readContent } from '#src/content/content.js';
+import { MESSAGE_TYPES, readContent } from '#src/content/content.js';
 import { approvalOf, withBasicFacts } from '#src/daemon/approvals/approval.js';
 import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
@@ -158,7 +158,7 @@ test('the recorded verdicts belong to this corpus, which covers every message ty
   const read = Object.entries(CORPUS).filter(([name]) => listed[name]!.digests !== undefined);
   // Solana is excluded, because version 0.2.1 has no Ed25519 keys. test/content/solana.test.ts checks Solana
   // messages against rules written for that version.
-  const kinds = Object.keys(KINDS).filter((kind) => kind !== 'solana');
+  const kinds = Object.keys(MESSAGE_TYPES).filter((kind) => kind !== 'solana');
   assert.deepEqual(new Set(read.map(([, { kind }]) => kind)), new Set(kinds));
   assert.deepEqual(
     Object.keys(each((name) => (listed[name]!.digests === undefined ? 'refused' : ''))),

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { type Circumstances, type Given, type JudgedRequest, judge } from '#src/approvals/rules.js';
-import type { Facts } from '#src/content/kind.js';
+import type { DecodedFields } from '#src/content/message-type.js';
 import { PAYEE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
 /** Parses the valid sample policy after applying `change` to it. */
@@ -18,7 +18,7 @@ const rules = (...all: Record<string, unknown>[]) =>
     file.rules = all.map((fields, index) => ({ name: `rule ${index}`, operation: 'sign', ...fields }));
   });
 
-const PAYMENT: Facts = {
+const PAYMENT: DecodedFields = {
   chain: 1,
   asset: 'USDC',
   function: 'transfer',
@@ -26,7 +26,7 @@ const PAYMENT: Facts = {
   amount: '100',
   fee: '0.001',
 };
-const pay = (facts: Facts = {}): JudgedRequest['messages'][number] => ({
+const pay = (facts: DecodedFields = {}): JudgedRequest['messages'][number] => ({
   kind: 'ethereum',
   facts: { ...PAYMENT, ...facts },
 });
@@ -128,7 +128,7 @@ test('every condition must hold', () => {
 });
 
 test('evaluates conditions on certificates, SSH logins and JWTs', () => {
-  const judgeFacts = (rule: Record<string, unknown>, kind: string, facts: Facts) =>
+  const judgeFacts = (rule: Record<string, unknown>, kind: string, facts: DecodedFields) =>
     judged(rules({ ...rule, approvals: 0 }), request({ messages: [{ kind, facts }] }));
   const web = { kind: 'certificate', names: ['*.example.com', 'O=Example'], days: 90 };
   const certificate = { names: ['www.example.com', 'O=Example'], days: 90, ca: false };

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { zeroAddress, zeroHash } from 'viem';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { judge } from '#src/approvals/rules.js';
-import type { DecodedMessage } from '#src/content/kind.js';
+import type { DecodedMessage } from '#src/content/message-type.js';
 import { RISK_FLAG_NAMES } from '#src/content/risk-flags.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import {

@@ -23,7 +23,7 @@ test('help loads only the command-line code', async () => {
   assert.deepEqual(packagesIn(stdout), ['commander']);
   const others = modulesIn(stdout).filter((name) => !/^cli\/(commands\/)?[^/]+$/.test(name));
   assert.deepEqual(others.sort(), [
-    'content/kind-names',
+    'content/message-type-names',
     'core/bytes',
     'core/duration',
     'core/errors',

@@ -7,7 +7,7 @@ import { catalogFaults } from '#src/config/catalog.js';
 import { walletList } from '#src/config/wallet-list.js';
 import { readContent } from '#src/content/content.js';
 import { descriptorChecksum } from '#src/content/descriptors.js';
-import type { Context, DecodedMessage } from '#src/content/kind.js';
+import type { Context, DecodedMessage } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
 import { refused } from '../support/input/content.js';
 import {

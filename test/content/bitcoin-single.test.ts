@@ -9,7 +9,7 @@ import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { Transaction as Draft } from '@scure/btc-signer';
 import { address, networks, Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { readContent } from '#src/content/content.js';
-import type { Context, DecodedMessage } from '#src/content/kind.js';
+import type { Context, DecodedMessage } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
 import { refused } from '../support/input/content.js';
 import { cutInList } from '../support/input/cut-summary.js';

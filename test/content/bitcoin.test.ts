@@ -5,7 +5,7 @@ import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { HDKey } from '@scure/bip32';
 import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { describe, readContent } from '#src/content/content.js';
-import type { SigningKey } from '#src/content/kind.js';
+import type { SigningKey } from '#src/content/message-type.js';
 import { signingKeyOf } from '#src/content/signing-key.js';
 import { toHex } from '#src/core/bytes.js';
 import { curveByName } from '#src/crypto/curve/curve.js';

@@ -14,7 +14,7 @@ import { Attributes, CertificationRequest, CertificationRequestInfo } from '@pec
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
 import { describe, readContent } from '#src/content/content.js';
-import type { Context } from '#src/content/kind.js';
+import type { Context } from '#src/content/message-type.js';
 import { bytesToBigint, toHex } from '#src/core/bytes.js';
 import { keyOn, lacks, refused } from '../support/input/content.js';
 

@@ -8,8 +8,15 @@ import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { checkKinds, describe, isKindName, KINDS, type KindName, readContent } from '#src/content/content.js';
-import type { Kind } from '#src/content/kind.js';
+import {
+  checkKinds,
+  describe,
+  isMessageTypeName,
+  MESSAGE_TYPES,
+  type MessageTypeName,
+  readContent,
+} from '#src/content/content.js';
+import type { MessageType } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
 import type { CurveName } from '#src/crypto/curve/names.js';
 import { keyOn, refused, utf8 } from '../support/input/content.js';
@@ -20,11 +27,12 @@ const secp256k1 = { key: keyOn('secp256k1') };
 
 test('message types with the same hash can share a key only if their messages cannot be confused', () => {
   const together =
-    (names: readonly KindName[], curve: CurveName = 'secp256k1') =>
+    (names: readonly MessageTypeName[], curve: CurveName = 'secp256k1') =>
     () =>
       checkKinds(names, curve);
-  for (const name of Object.keys(KINDS) as KindName[]) together([name], KINDS[name].curves?.[0])();
-  const rivals: readonly (readonly KindName[])[] = [
+  for (const name of Object.keys(MESSAGE_TYPES) as MessageTypeName[])
+    together([name], MESSAGE_TYPES[name].curves?.[0])();
+  const rivals: readonly (readonly MessageTypeName[])[] = [
     ['digest', 'bytes'],
     ['text', 'digest'],
     ['bytes', 'text'],
@@ -37,7 +45,7 @@ test('message types with the same hash can share a key only if their messages ca
     assert.throws(together(names), { code: 'USAGE', message: /must not sign/ });
     assert.throws(together(names.toReversed()), { code: 'USAGE', message: /must not sign/ });
   }
-  const friends: readonly (readonly KindName[])[] = [
+  const friends: readonly (readonly MessageTypeName[])[] = [
     ['text', 'jwt', 'certificate', 'certificate-request'],
     ['ethereum', 'ethereum-message', 'ethereum-typed-data', 'bitcoin', 'text'],
     ['bytes', 'ethereum', 'bitcoin'],
@@ -54,7 +62,7 @@ test('docs/reference/message-types.md lists every message type', () => {
     /^\| `([a-z-]+)` \| (.*) \| (.*) \| (.*) \|$/gm,
   );
   const listed = [...rows].map(([, name, about, hash, curves]) => [name, about, hash, curves]);
-  const kinds = Object.entries<Kind>(KINDS).map(([name, { about, hash, curves }]) => [
+  const kinds = Object.entries<MessageType>(MESSAGE_TYPES).map(([name, { about, hash, curves }]) => [
     name,
     about,
     hash,
@@ -74,8 +82,8 @@ test('loads libraries when a message needs them, and not with the table of messa
 });
 
 test('recognises only the exact names of message types', () => {
-  assert.ok(isKindName('text'));
-  for (const name of ['Text', '', 'toString', '__proto__']) assert.ok(!isKindName(name), name);
+  assert.ok(isMessageTypeName('text'));
+  for (const name of ['Text', '', 'toString', '__proto__']) assert.ok(!isMessageTypeName(name), name);
 });
 
 test('rejects a 32-byte message if its signature could authorise a Bitcoin payment', async () => {

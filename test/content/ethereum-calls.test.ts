@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Address, concatHex, getContractAddress, type Hex, keccak256, parseEther, toHex } from 'viem';
-import type { Context, DecodedMessage, Facts } from '#src/content/kind.js';
+import type { Context, DecodedFields, DecodedMessage } from '#src/content/message-type.js';
 import {
   BOB,
   CAROL,
@@ -28,7 +28,7 @@ const refuses = (sent: Sent, context: Context, why: RegExp): Promise<void> =>
   refused('ethereum', transactionOf(sent), context, why);
 
 /** Returns the decoded fields that describe a payment. */
-const paid = ({ facts: { asset, amount, to } }: DecodedMessage): Facts =>
+const paid = ({ facts: { asset, amount, to } }: DecodedMessage): DecodedFields =>
   Object.fromEntries(Object.entries({ asset, amount, to }).filter(([, fact]) => fact !== undefined));
 
 const DEPOSIT = 'deposit(uint256 assets, address receiver)';

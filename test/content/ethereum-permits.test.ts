@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { computeAddress, toBeHex } from 'ethers';
 import { readContent } from '#src/content/content.js';
-import type { Context, DecodedMessage, Facts } from '#src/content/kind.js';
+import type { Context, DecodedFields, DecodedMessage } from '#src/content/message-type.js';
 import { keyOn } from '../support/input/content.js';
 import { digestOf, digestsOfLibraries, json, membersOf } from '../support/input/typed-data.js';
 
@@ -43,11 +43,11 @@ async function read(
 }
 
 /** Returns the decoded fields without those that all typed data has. */
-function added({ chain: _a, contract: _b, type: _c, arguments: _d, ...facts }: Facts): Facts {
+function added({ chain: _a, contract: _b, type: _c, arguments: _d, ...facts }: DecodedFields): DecodedFields {
   return JSON.parse(JSON.stringify(facts));
 }
 
-const basic = ({ basicFacts, facts }: DecodedMessage): Facts => added(basicFacts ?? facts);
+const basic = ({ basicFacts, facts }: DecodedMessage): DecodedFields => added(basicFacts ?? facts);
 
 /** Returns the display fields that explain the message, without its raw values. */
 const lines = ({ fields }: DecodedMessage): readonly string[] =>

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Address, getAddress, maxUint256, zeroAddress } from 'viem';
-import type { Context } from '#src/content/kind.js';
+import type { Context } from '#src/content/message-type.js';
 import type { MpcError } from '#src/core/errors.js';
 import { cutInList } from '../support/input/cut-summary.js';
 import {

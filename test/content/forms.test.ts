@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { test } from 'node:test';
 import { Transaction, Wallet } from 'ethers';
-import { KINDS, type KindName, plainMessage, readContent } from '#src/content/content.js';
+import { MESSAGE_TYPES, type MessageTypeName, plainMessage, readContent } from '#src/content/content.js';
 import { toHex } from '#src/core/bytes.js';
 import {
   opensslDraft,
@@ -31,7 +31,7 @@ const typed = `${JSON.stringify(TYPED_DATA, null, 2)}\n`;
 const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 
 /** Asserts that each text is converted to `plain`, in every line wrapping and file encoding. */
-function assertTaken(kind: KindName, plain: Uint8Array, texts: readonly string[]): void {
+function assertTaken(kind: MessageTypeName, plain: Uint8Array, texts: readonly string[]): void {
   assert.equal(plainMessage(kind, plain), plain);
   for (const text of texts.flatMap((each) => (each.includes('\n') ? [each] : [each, wrapped(each, 30)])))
     for (const [how, saved] of savedForms(`${text}\n`))
@@ -41,7 +41,7 @@ function assertTaken(kind: KindName, plain: Uint8Array, texts: readonly string[]
 /**
  * Asserts that `message`, submitted as the message type `kind`, is rejected with an error that matches `why`.
  */
-function assertRefused(kind: KindName, message: string | Uint8Array, why: RegExp): Promise<void> {
+function assertRefused(kind: MessageTypeName, message: string | Uint8Array, why: RegExp): Promise<void> {
   const key = keyOn(kind === 'ssh' || kind === 'jwt' ? 'P-256' : 'secp256k1');
   return refused(
     kind,
@@ -95,7 +95,9 @@ test('accepts a digest in hex, and treats any 32 bytes as the digest itself', ()
 });
 
 test('never converts the input of message types that have no input formats', () => {
-  const exact = Object.entries(KINDS).flatMap(([name, { forms }]) => (forms ? [] : [name as KindName]));
+  const exact = Object.entries(MESSAGE_TYPES).flatMap(([name, { forms }]) =>
+    forms ? [] : [name as MessageTypeName],
+  );
   assert.deepEqual(exact, ['bytes', 'text', 'ssh', 'ethereum-message', 'bitcoin-message']);
   const texts = ['0x1234', base64(toBeSigned('git', 'sha256', Buffer.alloc(32))), typed];
   for (const kind of exact)
@@ -103,7 +105,11 @@ test('never converts the input of message types that have no input formats', () 
 });
 
 test('the error for a message of the wrong type names the type that it looks like', async () => {
-  const cases: readonly (readonly [given: KindName, message: string | Uint8Array, is: KindName])[] = [
+  const cases: readonly (readonly [
+    given: MessageTypeName,
+    message: string | Uint8Array,
+    is: MessageTypeName,
+  ])[] = [
     ['ethereum', base64(psbt), 'bitcoin'],
     ['ethereum', `\ufeff${typed}`, 'ethereum-typed-data'],
     ['ethereum', `0x${'ab'.repeat(32)}`, 'digest'],

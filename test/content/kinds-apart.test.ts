@@ -10,8 +10,14 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { hashDomain, hashStruct, hexToBytes, keccak256 } from 'viem';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { checkKinds, type DecodedMessage, KINDS, type KindName, readContent } from '#src/content/content.js';
-import type { Kind } from '#src/content/kind.js';
+import {
+  checkKinds,
+  type DecodedMessage,
+  MESSAGE_TYPES,
+  type MessageTypeName,
+  readContent,
+} from '#src/content/content.js';
+import type { MessageType } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
 import { element, sequenceOf } from '#src/core/der.js';
 import { policyFile } from '../support/approvals/approvals.js';
@@ -35,7 +41,7 @@ import { solanaTransfer } from '../support/input/solana.js';
 import { REPOSITORY } from '../support/processes/command.js';
 import { strings } from '../support/programs/ssh.js';
 
-const ALL = Object.keys(KINDS) as KindName[];
+const ALL = Object.keys(MESSAGE_TYPES) as MessageTypeName[];
 const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1');
 
 /**
@@ -95,7 +101,7 @@ const isOfSolana: Mark = (hashed) => {
  * The mark of each message type: the weakest test by which a lenient verifier would recognise the hashed
  * bytes as that type. `null` means that the bytes can be anything.
  */
-const MARKS: Readonly<Record<KindName, Mark | null>> = {
+const MARKS: Readonly<Record<MessageTypeName, Mark | null>> = {
   bytes: null,
   text: (hashed) => hashed.every((byte) => byte >= 0x20 || byte === 9 || byte === 10) && !isToken(hashed),
   jwt: isToken,
@@ -118,7 +124,7 @@ const MARKS: Readonly<Record<KindName, Mark | null>> = {
   digest: null,
 };
 
-function canShare(one: KindName, other: KindName): boolean {
+function canShare(one: MessageTypeName, other: MessageTypeName): boolean {
   return (['P-256', 'secp256k1', 'Ed25519'] as const).some((curve) => {
     try {
       checkKinds([one, other], curve);
@@ -133,15 +139,18 @@ function canShare(one: KindName, other: KindName): boolean {
  * Returns the other message types with the same hash function as `kind`. This includes types that cannot
  * share a key, because a key may be given one type and later the other.
  */
-const rivalsOf = (kind: KindName): KindName[] =>
-  ALL.filter((other) => other !== kind && KINDS[other].hash === KINDS[kind].hash && MARKS[other] !== null);
+const rivalsOf = (kind: MessageTypeName): MessageTypeName[] =>
+  ALL.filter(
+    (other) =>
+      other !== kind && MESSAGE_TYPES[other].hash === MESSAGE_TYPES[kind].hash && MARKS[other] !== null,
+  );
 
 const catalog = parseApprovalPolicy(
   JSON.stringify({ ...policyFile(), tokens: TOKENS, ...CATALOG }),
   'catalog',
 );
 
-const read = (kind: KindName, message: Uint8Array): Promise<DecodedMessage | undefined> =>
+const read = (kind: MessageTypeName, message: Uint8Array): Promise<DecodedMessage | undefined> =>
   readContent(kind, message, { ...catalog, key: keyFor(kind) }).catch((error: unknown) => {
     if (!refusalWith('CONTENT')(error)) throw error;
     return undefined;
@@ -153,24 +162,24 @@ const sha256 = (bytes: Uint8Array): Uint8Array => createHash('sha256').update(by
  * An attestation is also a valid text. This overlap is exempt from the checks, because no key may sign both
  * types.
  */
-const isTextOfAttestation = (kind: KindName, hashed: Uint8Array): boolean =>
+const isTextOfAttestation = (kind: MessageTypeName, hashed: Uint8Array): boolean =>
   kind === 'text' && MARKS.dsse!(hashed);
 
-function assertMarked(kind: KindName, hashed: Uint8Array): void {
+function assertMarked(kind: MessageTypeName, hashed: Uint8Array): void {
   const marked = [kind, ...rivalsOf(kind)].filter(
     (each) => MARKS[each]!(hashed) && !isTextOfAttestation(each, hashed),
   );
   assert.deepEqual(marked, [kind], toHex(hashed));
 }
 
-const OF_SHA256 = ALL.filter((kind) => KINDS[kind].hash === 'SHA-256' && MARKS[kind] !== null);
+const OF_SHA256 = ALL.filter((kind) => MESSAGE_TYPES[kind].hash === 'SHA-256' && MARKS[kind] !== null);
 
 /**
  * Returns the SHA-256 message types whose decoders accept `message`. Asserts that the message has only the
  * mark of the accepting type, so there is at most one.
  */
-async function readersOf(message: Uint8Array): Promise<KindName[]> {
-  const readers: KindName[] = [];
+async function readersOf(message: Uint8Array): Promise<MessageTypeName[]> {
+  const readers: MessageTypeName[] = [];
   for (const kind of OF_SHA256) {
     const decoded = await read(kind, message);
     if (decoded === undefined || isTextOfAttestation(kind, message)) continue;
@@ -187,7 +196,7 @@ async function readersOf(message: Uint8Array): Promise<KindName[]> {
  */
 const OF_SOLANA = solanaTransfer(keyFor('solana').publicKey([])!);
 
-const samplesOf = (kind: KindName): Uint8Array[] =>
+const samplesOf = (kind: MessageTypeName): Uint8Array[] =>
   [...Object.values(CORPUS), { kind: 'solana', message: OF_SOLANA }].flatMap((each) =>
     each.kind === kind ? [each.message] : [],
   );
@@ -200,15 +209,18 @@ test('the table in docs/reference/message-types.md has a row for every message t
     row[1],
     row[3]!.startsWith('anything'),
   ]);
-  assert.deepEqual(rows.sort(), ALL.map((kind) => [kind, KINDS[kind].hash, MARKS[kind] === null]).sort());
+  assert.deepEqual(
+    rows.sort(),
+    ALL.map((kind) => [kind, MESSAGE_TYPES[kind].hash, MARKS[kind] === null]).sort(),
+  );
 });
 
 test('a type that allows any bytes cannot share a key with a type that it could imitate, nor dsse with text', () => {
   for (const kind of ALL) {
-    const { hash, anything }: Kind = KINDS[kind];
+    const { hash, anything }: MessageType = MESSAGE_TYPES[kind];
     assert.equal(anything === true, MARKS[kind] === null, kind);
     for (const other of anything ? ALL : [])
-      if (hash === 'none' || hash === KINDS[other].hash)
+      if (hash === 'none' || hash === MESSAGE_TYPES[other].hash)
         assert.ok(!canShare(kind, other), `${kind}, ${other}`);
   }
   assert.ok(!canShare('dsse', 'text'));
@@ -300,9 +312,9 @@ test('for the other hash functions, the hashed bytes of each message type have o
   } as const;
   const [domain, message] = [{ name: 'Notes' }, { text: 'hello' }];
   const typed = [hashDomain({ domain, types }), hashStruct({ data: message, primaryType: 'Note', types })];
-  const itself = (kind: KindName) => samplesOf(kind).map((each) => [each, each] as const);
+  const itself = (kind: MessageTypeName) => samplesOf(kind).map((each) => [each, each] as const);
   /** Sample messages, each with the bytes that are hashed for it. The next test covers `bitcoin`. */
-  const hashed: Partial<Record<KindName, readonly (readonly [Uint8Array, Uint8Array])[]>> = {
+  const hashed: Partial<Record<MessageTypeName, readonly (readonly [Uint8Array, Uint8Array])[]>> = {
     ethereum: itself('ethereum'),
     'ethereum-authorization': itself('ethereum-authorization'),
     'ethereum-message': [[text, utf8('\x19Ethereum Signed Message:\n1\n')]],
@@ -319,7 +331,8 @@ test('for the other hash functions, the hashed bytes of each message type have o
     for (const [given, bytes] of hashed[kind] ?? []) {
       const decoded = await read(kind, given);
       if (decoded === undefined) continue;
-      const digest = KINDS[kind].hash === 'Keccak-256' ? keccak256(bytes, 'bytes') : sha256(sha256(bytes));
+      const digest =
+        MESSAGE_TYPES[kind].hash === 'Keccak-256' ? keccak256(bytes, 'bytes') : sha256(sha256(bytes));
       assert.equal(toHex(decoded.digests[0]!.digest), toHex(digest));
       assertMarked(kind, bytes);
       count += 1;
@@ -330,7 +343,7 @@ test('for the other hash functions, the hashed bytes of each message type have o
 
 test("a Bitcoin message cannot end like a transaction, and no SHA-256 message can be a transaction's inner hash", async () => {
   assert.equal(await read('bitcoin-message', utf8('pay\t\0\0\0')), undefined);
-  for (const kind of ALL.filter((each) => KINDS[each].hash === 'SHA-256'))
+  for (const kind of ALL.filter((each) => MESSAGE_TYPES[each].hash === 'SHA-256'))
     await assert.rejects(readContent(kind, utf8('x'.repeat(32)), { key: keyFor('bitcoin') }), {
       message: /32 bytes|no key on secp256k1/,
     });

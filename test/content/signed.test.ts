@@ -12,7 +12,7 @@ import { Transaction as Draft } from '@scure/btc-signer';
 import { Psbt } from 'bitcoinjs-lib';
 import { getBytes, Transaction, Wallet } from 'ethers';
 import { jwtVerify } from 'jose';
-import { type KindName, readContent } from '#src/content/content.js';
+import { type MessageTypeName, readContent } from '#src/content/content.js';
 import { finisherOf } from '#src/content/signed.js';
 import { Secret, toHex } from '#src/core/bytes.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
@@ -39,7 +39,11 @@ const privateKey = createPrivateKey(
  * Decodes and signs `messages`, and returns their signed forms. Nonces follow RFC 6979, as in the reference
  * libraries, so the results can be compared.
  */
-async function finished(kind: KindName, curve: CurveName, ...messages: Uint8Array[]): Promise<string[]> {
+async function finished(
+  kind: MessageTypeName,
+  curve: CurveName,
+  ...messages: Uint8Array[]
+): Promise<string[]> {
   const ecdsa = curve === 'P-256' ? p256 : secp256k1;
   const key = { curve, publicKey: (path: readonly number[]) => ecdsa.getPublicKey(secretAt(path)) };
   const decodings = await Promise.all(messages.map((message) => readContent(kind, message, { key })));

@@ -5,7 +5,7 @@ import { createHash, createHmac, createPublicKey, verify } from 'node:crypto';
 import { request } from 'node:http';
 import { after, before, test } from 'node:test';
 import { KMS, type KMSClientConfig, paginateListAliases, paginateListKeys } from '@aws-sdk/client-kms';
-import type { KindName } from '#src/content/content.js';
+import type { MessageTypeName } from '#src/content/content.js';
 import { type Clock, systemClock } from '#src/core/clock.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
@@ -87,9 +87,9 @@ before(async () => {
 });
 
 let clients = 0;
-const clientOf = (keys: string[], may: Permission[] = ['sign'], kinds?: KindName[]): Client =>
+const clientOf = (keys: string[], may: Permission[] = ['sign'], kinds?: MessageTypeName[]): Client =>
   alice.clients.add({ name: `app-${++clients}`, keys, may, kinds });
-const maker = (kinds?: KindName[]): Client => clientOf(['notes'], ['sign', 'keygen'], kinds);
+const maker = (kinds?: MessageTypeName[]): Client => clientOf(['notes'], ['sign', 'keygen'], kinds);
 
 function kmsOf(client: Client, config: KMSClientConfig = {}): KMS {
   const credentials = { accessKeyId: client.accessKeyId, secretAccessKey: secretText(client) };

@@ -26,8 +26,8 @@ import {
 import { hashAuthorization } from 'viem/utils';
 import { issueAuthority, issueParty, issueRequest } from '#src/certificates/issue.js';
 import type { ClusterParty } from '#src/config/cluster.js';
-import { describe, KINDS, type KindName, readContent } from '#src/content/content.js';
-import type { Context, DecodedMessage } from '#src/content/kind.js';
+import { describe, MESSAGE_TYPES, type MessageTypeName, readContent } from '#src/content/content.js';
+import type { Context, DecodedMessage } from '#src/content/message-type.js';
 import { keyBlob } from '#src/content/ssh/wire.js';
 import { concatBytes, toHex } from '#src/core/bytes.js';
 import { sequenceOf } from '#src/core/der.js';
@@ -49,7 +49,7 @@ import { solanaTransfer } from '../support/input/solana.js';
 import { certificateContent } from '../support/programs/ssh.js';
 
 const isRefusal = refusalWith('CONTENT');
-const fuzzed = new Set<KindName>();
+const fuzzed = new Set<MessageTypeName>();
 
 async function unlessRefused(read: Promise<DecodedMessage>): Promise<DecodedMessage | undefined> {
   try {
@@ -62,7 +62,7 @@ async function unlessRefused(read: Promise<DecodedMessage>): Promise<DecodedMess
 
 /** Reads spoiled copies of `honest` messages, and has `agrees` compare what others read in those that pass. */
 async function fuzz(
-  kind: KindName,
+  kind: MessageTypeName,
   context: Context,
   honest: readonly Uint8Array[],
   agrees: (message: Uint8Array, decoded: DecodedMessage) => void = () => {},
@@ -290,5 +290,5 @@ test('dsse', async () => {
 });
 
 test('every kind is fuzzed', () => {
-  assert.deepEqual([...fuzzed].sort(), Object.keys(KINDS).sort());
+  assert.deepEqual([...fuzzed].sort(), Object.keys(MESSAGE_TYPES).sort());
 });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { callOf } from '#src/cli/cosign/call.js';
-import { type DecodedMessage, describe, type KindName, readContent } from '#src/content/content.js';
+import { type DecodedMessage, describe, type MessageTypeName, readContent } from '#src/content/content.js';
 import { jwkOf } from '#src/content/jwk.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { pae, SHA256, signingInput, statement } from '../support/input/attestations.js';
@@ -13,7 +13,10 @@ import { cases, refusalWith, spoiledText, unlessRefused } from '../support/input
 const context = { key: keyOn('P-256') };
 const spoiledJson = (value: object) => spoiledText(fc.constant(JSON.stringify(value)));
 
-async function readOrRefused(kind: KindName, message: Uint8Array): Promise<DecodedMessage | undefined> {
+async function readOrRefused(
+  kind: MessageTypeName,
+  message: Uint8Array,
+): Promise<DecodedMessage | undefined> {
   const decoded = await readContent(kind, message, context).catch((error) => {
     if (!refusalWith('CONTENT')(error)) throw error;
     return undefined;

@@ -5,8 +5,8 @@ import fc from 'fast-check';
 import { toHex } from 'viem';
 import { privateKeyToAddress } from 'viem/accounts';
 import { createSiweMessage, parseSiweMessage } from 'viem/siwe';
-import { describe, type KindName, readContent } from '#src/content/content.js';
-import type { DecodedMessage } from '#src/content/kind.js';
+import { describe, type MessageTypeName, readContent } from '#src/content/content.js';
+import type { DecodedMessage } from '#src/content/message-type.js';
 import { keyOn, refused, utf8 } from '../support/input/content.js';
 import { cases, refusalWith, spoiledData, spoiledText } from '../support/input/fuzz.js';
 import { digestOf, digestsOfLibraries, json, membersOf } from '../support/input/typed-data.js';
@@ -18,7 +18,7 @@ const context = {
   tokens: [{ chain: 1, address: token, symbol: 'USDC', decimals: 6 }],
 };
 
-async function read(kind: KindName, message: Uint8Array): Promise<DecodedMessage | undefined> {
+async function read(kind: MessageTypeName, message: Uint8Array): Promise<DecodedMessage | undefined> {
   let decoded: DecodedMessage;
   try {
     decoded = await readContent(kind, message, context);

@@ -6,7 +6,7 @@ import { bytesToHex, hexToBytes, zeroAddress, zeroHash } from 'viem';
 import { entryPoint08Abi, toPackedUserOperation } from 'viem/account-abstraction';
 import { encodeFunctionData } from 'viem/utils';
 import { describe, readContent } from '#src/content/content.js';
-import type { DecodedMessage } from '#src/content/kind.js';
+import type { DecodedMessage } from '#src/content/message-type.js';
 import { cases, refusalWith, spoiled } from '../support/input/fuzz.js';
 import {
   ACCOUNT,

@@ -11,7 +11,7 @@ import { HDKey } from '@scure/bip32';
 import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { transactionOf } from '#src/content/bitcoin/transaction.js';
 import { readContent } from '#src/content/content.js';
-import type { Context } from '#src/content/kind.js';
+import type { Context } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
 import { refused } from '../support/input/content.js';
 import { ann, ben, finalised, fingerprintOf, keyOf, own, signedBy } from '../support/input/psbts.js';

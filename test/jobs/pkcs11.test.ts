@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { promisify } from 'node:util';
-import type { KindName } from '#src/content/content.js';
+import type { MessageTypeName } from '#src/content/content.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { lacks } from '../support/input/content.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
@@ -19,8 +19,8 @@ const needs = (...programs: readonly string[]) => ({
 const withProvider = { skip: NO_PROVIDER };
 
 const PARTIES = ['alice', 'bob'];
-const AUTHORITY: KindName[] = ['certificate', 'certificate-request'];
-const KEYS: Record<string, KindName[]> = {
+const AUTHORITY: MessageTypeName[] = ['certificate', 'certificate-request'];
+const KEYS: Record<string, MessageTypeName[]> = {
   root: AUTHORITY,
   issuing: AUTHORITY,
   shop: AUTHORITY,

@@ -8,7 +8,7 @@ import { after, before } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as ethers from 'ethers';
 import * as viem from 'viem';
-import type { KindName } from '#src/content/content.js';
+import type { MessageTypeName } from '#src/content/content.js';
 import { connect, type Key } from '#src/library/connect.js';
 import { KeySigner } from '#src/library/ethers.js';
 import { accountOf } from '#src/library/viem.js';
@@ -22,7 +22,12 @@ import { clusterFolders } from '../support/processes/cluster-folder.js';
 
 export const CHAIN = 31337;
 const PARTIES = ['alice', 'bob'];
-const KINDS = ['ethereum', 'ethereum-message', 'ethereum-typed-data', 'ethereum-authorization'] as KindName[];
+const KINDS = [
+  'ethereum',
+  'ethereum-message',
+  'ethereum-typed-data',
+  'ethereum-authorization',
+] as MessageTypeName[];
 
 /** Payees with names in the policy's lists, and somebody who is in no list. */
 export const [ACME, DORA, EMIL, THIEF] = [newAddress(), newAddress(), newAddress(), newAddress()];

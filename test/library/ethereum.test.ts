@@ -10,7 +10,7 @@ import * as viem from 'viem';
 import * as smart from 'viem/account-abstraction';
 import { generatePrivateKey, privateKeyToAccount } from 'viem/accounts';
 import { foundry } from 'viem/chains';
-import type { KindName } from '#src/content/content.js';
+import type { MessageTypeName } from '#src/content/content.js';
 import { connect, type Key } from '#src/library/connect.js';
 import { KeySigner } from '#src/library/ethers.js';
 import { accountOf } from '#src/library/viem.js';
@@ -67,7 +67,7 @@ before(async () => {
   }));
   await daemons.startAll();
   const service = await connect({ socket: daemons.socketOf('alice') });
-  const make = async (name: string, kinds: KindName[]): Promise<Key> => {
+  const make = async (name: string, kinds: MessageTypeName[]): Promise<Key> => {
     await daemons.request('alice', 'keygen', { name, curve: 'secp256k1', kinds });
     return await service.key(name);
   };

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { z } from 'zod';
 import { liftingSchema } from '#src/approvals/freeze.js';
 import { firstUse } from '#src/approvals/people.js';
-import { isKindName } from '#src/content/content.js';
+import { isMessageTypeName } from '#src/content/content.js';
 import { bytesField, UndecodableError } from '#src/core/codec.js';
 import { dateField, MAX_TIME, timeField } from '#src/core/time-fields.js';
 import { isPartyName } from '#src/crypto/access/policy.js';
@@ -36,7 +36,7 @@ const FILL_THEIR_MESSAGE = [
 /** Numbers that are no times. Any other number must be in the range of `timeField`. */
 const COUNTERS = /\.(attempt|turn|epoch|received)$|^frame\.(broadcast|direct|descriptor)$/;
 
-const BOUNDED_NAMES: readonly unknown[] = [isPartyName, isKeyName, isKindName];
+const BOUNDED_NAMES: readonly unknown[] = [isPartyName, isKeyName, isMessageTypeName];
 const HUGE = new Uint8Array(2 ** 21).fill(1);
 
 /** Whether a pattern is anchored, and has no open-ended repetition. */

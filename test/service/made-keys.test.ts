@@ -2,7 +2,7 @@
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import type { KindName } from '#src/content/content.js';
+import type { MessageTypeName } from '#src/content/content.js';
 import { fromHex, randomBytes, Secret } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { encode } from '#src/core/codec.js';
@@ -34,7 +34,7 @@ before(async () => {
 
 const commands = (): ServiceParts => ({ ...daemons.at('alice') }) as unknown as ServiceParts;
 const operator = (line: object) => handleLine(commands(), line, nobody()) as Promise<OperationResult>;
-const add = (name: string, kinds?: KindName[]): Client =>
+const add = (name: string, kinds?: MessageTypeName[]): Client =>
   commands().clients.add({ name, keys: [given], may: ['sign', 'keygen'], kinds });
 
 function sessionOf({ accessKeyId }: Client): ClientSession {

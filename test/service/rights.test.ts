@@ -6,7 +6,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
-import type { KindName } from '#src/content/content.js';
+import type { MessageTypeName } from '#src/content/content.js';
 import { fromHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { MpcError } from '#src/core/errors.js';
@@ -83,7 +83,7 @@ before(async () => {
 let clients = 0;
 
 /** Creates a client that is granted the key `quick`. */
-function clientWith(may: readonly Permission[], kinds?: KindName[], commands = bob): ClientSession {
+function clientWith(may: readonly Permission[], kinds?: MessageTypeName[], commands = bob): ClientSession {
   const client = commands.clients.add({ name: `bot-${++clients}`, keys: ['quick'], may: [...may], kinds });
   const requests = new ClientRequests(systemClock);
   return new ClientSession(

@@ -4,7 +4,7 @@
  * checks hold or fail as always, in a hundredth of the time. Nothing here keeps anything secret.
  */
 import { z } from 'zod';
-import { KINDS } from '#src/content/content.js';
+import { MESSAGE_TYPES } from '#src/content/content.js';
 import {
   bigintToBytes,
   bytesToBigint,
@@ -80,7 +80,7 @@ export function replaceCurves(): void {
     if (!isEcdsa(name)) Object.assign(suiteOf(curve), { verify: isSchnorrSignature });
   }
   // The library that reads a PSBT checks its keys on the real curve. So keys on BIP-340 sign bytes here.
-  Object.assign(KINDS.bytes, { curves: [...KINDS.bytes.curves!, 'BIP-340'] });
+  Object.assign(MESSAGE_TYPES.bytes, { curves: [...MESSAGE_TYPES.bytes.curves!, 'BIP-340'] });
 }
 
 /** Whether s·G = R + c·K in such a group. As a real verifier, this reads only 32 bytes of R and of K. */

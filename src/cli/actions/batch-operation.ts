@@ -3,7 +3,7 @@
  * summary at the end.
  */
 import { resolve } from 'node:path';
-import { countOf } from '../../content/kind.js';
+import { countOf } from '../../content/message-type.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { folded, terminalSafe } from '../../core/untrusted.js';
 import type { BatchKeyEvent } from '../../party/batch-operations/batch-key.js';

@@ -3,7 +3,7 @@
  * permissions.
  */
 
-import type { KindName } from '../../content/content.js';
+import type { MessageTypeName } from '../../content/content.js';
 import type { Permission } from '../../service/clients/clients.js';
 import type { CommandResult } from '../../service/schemas.js';
 import { readPem } from '../../storage/files/files.js';
@@ -13,7 +13,7 @@ import { printJson, printLine } from '../ui.js';
 
 interface AddOptions extends SharedOptions {
   readonly keys?: string[];
-  readonly kinds?: KindName[];
+  readonly kinds?: MessageTypeName[];
   readonly may: Permission[];
   readonly path?: string[];
   readonly webhook?: string;

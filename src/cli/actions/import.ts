@@ -1,6 +1,6 @@
 /** `ecdsa-mpc import`: splits an existing private key into shares for the parties. */
 
-import type { KindName } from '../../content/content.js';
+import type { MessageTypeName } from '../../content/content.js';
 import { MAIN_NETWORK, type NetworkName } from '../../core/bitcoin-networks.js';
 import type { Secret } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
@@ -23,7 +23,7 @@ interface ImportOptions extends SharedOptions {
   readonly seed?: boolean;
   readonly scalar?: boolean;
   readonly policy?: string;
-  readonly kinds?: readonly KindName[];
+  readonly kinds?: readonly MessageTypeName[];
   readonly network?: string;
 }
 

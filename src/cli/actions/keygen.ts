@@ -3,7 +3,7 @@
  * state folder.
  */
 
-import type { KindName } from '../../content/content.js';
+import type { MessageTypeName } from '../../content/content.js';
 import type { CurveName } from '../../crypto/curve/curve.js';
 import { orderedNetwork } from '../../party/operations/fields.js';
 import { runOperation } from '../daemon-or-store.js';
@@ -15,7 +15,7 @@ interface KeygenOptions extends SharedOptions {
   readonly name?: string;
   readonly curve?: CurveName;
   readonly policy?: string;
-  readonly kinds?: readonly KindName[];
+  readonly kinds?: readonly MessageTypeName[];
   readonly network?: string;
 }
 

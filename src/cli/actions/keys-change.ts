@@ -1,6 +1,6 @@
 /** The subcommands of `ecdsa-mpc keys` that change a key or erase a share. */
 
-import type { KindName } from '../../content/content.js';
+import type { MessageTypeName } from '../../content/content.js';
 import { MpcError } from '../../core/errors.js';
 import { askDaemon } from '../daemon.js';
 import { withDaemonOrStore } from '../daemon-or-store.js';
@@ -12,7 +12,7 @@ import { perform } from './operation.js';
 
 interface TermsOptions extends SharedOptions {
   readonly name?: string;
-  readonly kinds?: readonly KindName[];
+  readonly kinds?: readonly MessageTypeName[];
 }
 
 interface DeleteOptions extends SharedOptions {

@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { KindName } from '../../content/content.js';
+import type { MessageTypeName } from '../../content/content.js';
 import { formatDuration } from '../../core/duration.js';
 import { ERROR_CODES, type ErrorCode, MpcError, throwIfAborted } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
@@ -140,7 +140,7 @@ async function writerOf({ key, items = [] }: RequestFacts, findKey: FindKey): Pr
   const { publicKey } = await findKey(key, first.path);
   const messages = items.map(({ message }) => new Uint8Array(Buffer.from(message, 'base64')));
   try {
-    return await signedWriter(first.kind as KindName, messages, publicKey);
+    return await signedWriter(first.kind as MessageTypeName, messages, publicKey);
   } catch (error) {
     throw error instanceof MpcError && error.code === 'USAGE' ? refusal(error.message) : error;
   }

@@ -1,7 +1,7 @@
 /** Flags and help of `ecdsa-mpc sign`. */
 
 import { Command, Option } from 'commander';
-import { KIND_NAMES } from '../../content/kind-names.js';
+import { MESSAGE_TYPE_NAMES } from '../../content/message-type-names.js';
 import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, keyOption, quorumOption, receiverOption } from '../options.js';
@@ -49,7 +49,7 @@ export function signCommand(context: CommandContext): Command {
     .addOption(keyOption())
     .addOption(
       new Option('--kind <kind>', "message type (default: the key's only message type, or bytes)").choices(
-        KIND_NAMES,
+        MESSAGE_TYPE_NAMES,
       ),
     )
     .option('--message <text>', 'message to sign: UTF-8 text, a transaction in hex, or a PSBT in base64')

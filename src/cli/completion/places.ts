@@ -2,7 +2,7 @@
  * Derives from the command tree what a shell can complete after each command: subcommands, flags and values.
  */
 import type { Argument, Command, Option } from 'commander';
-import { KIND_NAMES } from '../../content/kind-names.js';
+import { MESSAGE_TYPE_NAMES } from '../../content/message-type-names.js';
 import { pathOf, sharedOptionsOf, treeOf } from '../command-tree.js';
 import { RIGHTS } from '../commands/clients.js';
 import { NETWORK_NAMES } from '../options.js';
@@ -35,7 +35,7 @@ export interface Place {
  * help.
  */
 const WORDS: Readonly<Record<string, readonly string[]>> = {
-  kinds: KIND_NAMES,
+  kinds: MESSAGE_TYPE_NAMES,
   network: NETWORK_NAMES,
   commands: RIGHTS,
   state: STATE_NAMES,

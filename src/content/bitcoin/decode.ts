@@ -1,7 +1,7 @@
 /** Decodes a PSBT into the decoded fields that rules evaluate, the risk flags, and the digests to sign. */
 import type { Transaction } from '@scure/btc-signer';
 import { decimal } from '../amount.js';
-import { type Context, type DecodedMessage, refusal } from '../kind.js';
+import { type Context, type DecodedMessage, refusal } from '../message-type.js';
 import { networkOf } from '../networks.js';
 import { FINAL, inputsOf } from './inputs.js';
 import { outputsOf } from './outputs.js';

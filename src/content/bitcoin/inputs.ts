@@ -6,7 +6,7 @@ import type { Transaction } from '@scure/btc-signer';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import type { Path } from '../../crypto/curve/derivation.js';
 import type { Wallet } from '../catalog.js';
-import { type Context, type Digest, refusal } from '../kind.js';
+import { type Context, type Digest, refusal } from '../message-type.js';
 import { catalogFile } from '../names.js';
 import { Multisig } from './multisig.js';
 import { notOfKey, type OwnKeys } from './own-keys.js';

@@ -9,7 +9,7 @@
 
 import { concatBytes } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
-import { excerpt, type Kind, one, publicKeyOf, type Signer, sha256 } from '../kind.js';
+import { excerpt, type MessageType, one, publicKeyOf, type Signer, sha256 } from '../message-type.js';
 import { MAIN_NETWORK, networkOf } from '../networks.js';
 import { loadBtcSigner } from '../packages.js';
 import { readText } from '../text.js';
@@ -19,7 +19,7 @@ const PREFIX = new TextEncoder().encode('\x18Bitcoin Signed Message:\n');
 /** The header byte of a signature for a P2WPKH address, before the recovery id is added to it. */
 const P2WPKH_HEADER = 39;
 
-export const bitcoinMessage: Kind = {
+export const bitcoinMessage: MessageType = {
   about: 'a text, signed as Bitcoin wallets sign messages',
   hash: 'double SHA-256',
   curves: ['secp256k1'],

@@ -3,7 +3,7 @@ import { Address, OutScript, type Transaction } from '@scure/btc-signer';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import type { Path } from '../../crypto/curve/derivation.js';
-import { type Context, refusal } from '../kind.js';
+import { type Context, refusal } from '../message-type.js';
 import { type Network, networkOf } from '../networks.js';
 import type { Input } from './inputs.js';
 import { Multisig } from './multisig.js';

@@ -4,7 +4,7 @@
  */
 import { equalBytes } from '../../core/bytes.js';
 import { MAX_PATH_LENGTH, type Path } from '../../crypto/curve/derivation.js';
-import { refusal, type SigningKey } from '../kind.js';
+import { refusal, type SigningKey } from '../message-type.js';
 import {
   type Derivations,
   encodingsOf,

@@ -15,13 +15,13 @@
 import { equalBytes } from '../../core/bytes.js';
 import { onDemand } from '../../core/on-demand.js';
 import { BASE64, HEX } from '../forms.js';
-import type { Kind } from '../kind.js';
+import type { MessageType } from '../message-type.js';
 import { PSBT_MAGIC } from './entries.js';
 
 const loadSigned = onDemand('chains', () => import('./signed.js'));
 const loadDecoder = onDemand('chains', () => import('./decode.js'));
 
-export const bitcoin: Kind = {
+export const bitcoin: MessageType = {
   about: 'a Bitcoin transaction as a PSBT',
   hash: 'double SHA-256',
   curves: ['secp256k1', 'BIP-340'],

@@ -3,7 +3,7 @@ import { ECDH } from 'node:crypto';
 import { ripemd160 } from '@noble/hashes/legacy.js';
 import { concatBytes, equalBytes, viewOf } from '../../core/bytes.js';
 import type { Path } from '../../crypto/curve/derivation.js';
-import { sha256 } from '../kind.js';
+import { sha256 } from '../message-type.js';
 
 /** An output script, with the data that is needed to spend the output. */
 export interface Lock {

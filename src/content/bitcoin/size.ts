@@ -3,7 +3,7 @@
  * every element, and one megabyte can contain a million elements. This file only counts them. The library
  * checks whether the PSBT is well-formed.
  */
-import { refusal } from '../kind.js';
+import { refusal } from '../message-type.js';
 
 /**
  * The maximum number of entries in all maps together. The library needs up to half a millisecond for each

@@ -2,7 +2,7 @@
  * Checks the inputs that a BIP-340 key signs. Only key-path spends of Taproot outputs without scripts are
  * allowed.
  */
-import { refusal } from '../kind.js';
+import { refusal } from '../message-type.js';
 import { notOfKey, type OwnKeys, type OwnScript } from './own-keys.js';
 import { isTaproot } from './scripts.js';
 import { lockOfInternalKey, namesOtherKey, scriptsIn, taprootDerivations } from './taproot.js';

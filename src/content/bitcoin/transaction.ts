@@ -4,7 +4,7 @@
  */
 import { Transaction } from '@scure/btc-signer';
 import { printable } from '../../core/untrusted.js';
-import { countOf, refusal } from '../kind.js';
+import { countOf, refusal } from '../message-type.js';
 import { withEntries } from './entries.js';
 import type { Lock } from './scripts.js';
 import { checkSize } from './size.js';

@@ -6,7 +6,7 @@
 import { bytesToBigint, equalBytes, toHex } from '../../core/bytes.js';
 import type { MpcError } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
-import { refusal } from '../kind.js';
+import { refusal } from '../message-type.js';
 import type { Library } from './library.js';
 import type { AbiType, Parameter, Signature } from './signature.js';
 

@@ -1,6 +1,6 @@
 /** The input and result types that the decoders of calls and of typed data share. */
 
-import type { Context, Facts, Field, InnerCall } from '../kind.js';
+import type { Context, DecodedFields, Field, InnerCall } from '../message-type.js';
 import type { Outflow } from '../outflows.js';
 import type { RiskFlag } from '../risk-flags.js';
 import type { Library } from './library.js';
@@ -42,7 +42,7 @@ export interface Phrase {
  */
 export interface Action extends Phrase {
   readonly fields: readonly Field[];
-  readonly facts: Facts;
+  readonly facts: DecodedFields;
   readonly riskFlags?: readonly RiskFlag[] | undefined;
   /**
    * The payments and allowances of the call. Native coin that is merely attached to a contract call is not

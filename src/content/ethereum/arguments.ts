@@ -1,7 +1,7 @@
 /** Converts the arguments of a call to display fields for approvers, and to decoded fields for rules. */
 
-import { type Arguments, type Field, timeText, utf8 } from '../kind.js';
 import { marked } from '../marks.js';
+import { type Arguments, type Field, timeText, utf8 } from '../message-type.js';
 import type { Decoded, Leaf, Tree, Value } from './abi.js';
 import type { Scene } from './action.js';
 import { tokens, type Unit, unitAt } from './assets.js';

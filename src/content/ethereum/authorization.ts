@@ -6,7 +6,7 @@
 import { bigintToBytes, bytesToBigint, concatBytes, equalBytes, fromHex, toHex } from '../../core/bytes.js';
 import { HEX } from '../forms.js';
 import { type Json, readObject } from '../json.js';
-import { type Kind, one, publicKeyOf, refusal, type TextForm } from '../kind.js';
+import { type MessageType, one, publicKeyOf, refusal, type TextForm } from '../message-type.js';
 import { loadSha3 } from '../packages.js';
 import { chainName, chainText } from './assets.js';
 import { readDelegation } from './delegation.js';
@@ -39,7 +39,7 @@ const JSON_FORM: TextForm = {
   },
 };
 
-export const ethereumAuthorization: Kind = {
+export const ethereumAuthorization: MessageType = {
   about: 'the delegation of an Ethereum account to a contract (EIP-7702)',
   hash: 'Keccak-256',
   curves: ['secp256k1'],

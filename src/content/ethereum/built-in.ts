@@ -3,7 +3,7 @@
  * native coin, those of NFT collections (ERC-721, ERC-1155), and `approve` of Permit2.
  */
 import type { Contract, ListedFunction, Token } from '../catalog.js';
-import { countOf } from '../kind.js';
+import { countOf } from '../message-type.js';
 import type { Value } from './abi.js';
 import type { Call, Scene } from './action.js';
 import { amountText } from './arguments.js';

@@ -4,7 +4,7 @@
 import { toHex } from '../../core/bytes.js';
 import type { MpcError } from '../../core/errors.js';
 import type { ListedFunction } from '../catalog.js';
-import { countOf, refusal } from '../kind.js';
+import { countOf, refusal } from '../message-type.js';
 import { catalogFile } from '../names.js';
 import { selectorOf } from './abi.js';
 import type { Action, Call, Scene } from './action.js';

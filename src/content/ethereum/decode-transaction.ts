@@ -1,6 +1,6 @@
 /** Decodes the effects of a transaction: its authorizations, and its call or contract deployment. */
 import { keccak_256 } from '@noble/hashes/sha3.js';
-import { type Context, type DecodedMessage, type Facts, one, publicKeyOf } from '../kind.js';
+import { type Context, type DecodedFields, type DecodedMessage, one, publicKeyOf } from '../message-type.js';
 import { type Action, NO_ADDRESS, type Scene } from './action.js';
 import { chainName, coinAmount, contractAt } from './assets.js';
 import { readDelegation } from './delegation.js';
@@ -60,7 +60,7 @@ export async function readTransaction(message: Uint8Array, context: Context): Pr
  * Decodes the authorizations and the call. Each inner call inherits the decoded fields in `whole`. Throws
  * `CONTENT` if any call cannot be decoded.
  */
-function readCalls(transaction: Transaction, to: string, whole: Facts, scene: Scene): Calls {
+function readCalls(transaction: Transaction, to: string, whole: DecodedFields, scene: Scene): Calls {
   const { value, data, authorizations } = transaction;
 
   const reader = new CallReader(withDelegate(transaction, to, scene));

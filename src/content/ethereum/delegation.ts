@@ -2,7 +2,7 @@
  * Decodes an EIP-7702 delegation, which is either signed as a separate authorization or contained in a type 4
  * transaction.
  */
-import { refusal } from '../kind.js';
+import { refusal } from '../message-type.js';
 import { catalogFile, shownName } from '../names.js';
 import { type Action, NO_ADDRESS, type Scene } from './action.js';
 import { chainText, contractAt } from './assets.js';

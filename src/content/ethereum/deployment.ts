@@ -4,7 +4,7 @@
  */
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { bigintToBytes, concatBytes, fromHex, toHex } from '../../core/bytes.js';
-import { countOf, refusal } from '../kind.js';
+import { countOf, refusal } from '../message-type.js';
 import type { Action, Call, Scene } from './action.js';
 import { coinAmount, coins } from './assets.js';
 import { hexText } from './shown.js';

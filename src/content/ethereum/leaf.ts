@@ -3,7 +3,7 @@
  * treated differently from ordinary calls.
  */
 import type { Contract } from '../catalog.js';
-import { type Facts, refusal } from '../kind.js';
+import { type DecodedFields, refusal } from '../message-type.js';
 import { catalogFile } from '../names.js';
 import { riskFlagsOf } from '../risk-flags.js';
 import { selectorOf } from './abi.js';
@@ -90,7 +90,7 @@ function readDelegatecall({ to, data }: Move, scene: Scene): Action {
   };
 }
 
-const withoutPayment = (facts: Facts): Facts => ({
+const withoutPayment = (facts: DecodedFields): DecodedFields => ({
   contract: facts.contract,
   function: facts.function,
   value: facts.value,

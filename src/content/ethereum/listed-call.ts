@@ -5,8 +5,8 @@
 
 import { decimal } from '../amount.js';
 import type { ListedFunction } from '../catalog.js';
-import { countOf, type Facts, type Field, refusal } from '../kind.js';
 import { marked } from '../marks.js';
+import { countOf, type DecodedFields, type Field, refusal } from '../message-type.js';
 import { catalogFile } from '../names.js';
 import { largestOutflows, type Outflow, outflowsText, recipientText } from '../outflows.js';
 import { type Decoded, decodeCall, type Tree, type Value } from './abi.js';
@@ -186,7 +186,7 @@ function outflowsOf(
  * Converts a payment to decoded fields. An empty list of recipients is omitted, because it would satisfy
  * every rule that restricts recipients.
  */
-function movementFacts({ unit, amounts, payees }: Movement): Facts {
+function movementFacts({ unit, amounts, payees }: Movement): DecodedFields {
   const facts = {
     asset: unit?.symbol,
     amount: unit === undefined || amounts === undefined ? undefined : decimal(sum(amounts), unit.decimals),

@@ -4,7 +4,7 @@
  * the signing account.
  */
 import { visible } from '../../core/untrusted.js';
-import { type Context, countOf, type DecodedMessage, excerpt, type Field } from '../kind.js';
+import { type Context, countOf, type DecodedMessage, excerpt, type Field } from '../message-type.js';
 import { chainText } from './assets.js';
 
 /** Parts of a URI (RFC 3986, appendix A). */

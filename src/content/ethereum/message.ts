@@ -5,7 +5,7 @@
 
 import { concatBytes, toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
-import { excerpt, type Kind, one, publicKeyOf, refusal, type SignedForm } from '../kind.js';
+import { excerpt, type MessageType, one, publicKeyOf, refusal, type SignedForm } from '../message-type.js';
 import { loadEthSigner, loadSha3 } from '../packages.js';
 import { readText } from '../text.js';
 import { readLogin } from './login.js';
@@ -13,7 +13,7 @@ import { readLogin } from './login.js';
 /** The signature format that wallets return: r, s and v in hex. */
 export const walletSignature: SignedForm = { write: (_message, { next }) => `0x${toHex(next().ethereum)}` };
 
-export const ethereumMessage: Kind = {
+export const ethereumMessage: MessageType = {
   about: 'a text, signed as Ethereum wallets sign messages',
   hash: 'Keccak-256',
   curves: ['secp256k1'],

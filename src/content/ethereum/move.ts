@@ -3,7 +3,7 @@
  * that contains other calls.
  */
 
-import type { Field } from '../kind.js';
+import type { Field } from '../message-type.js';
 import type { RiskFlag } from '../risk-flags.js';
 import type { Call } from './action.js';
 

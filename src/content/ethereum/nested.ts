@@ -4,7 +4,7 @@
  * follows it.
  */
 import { MpcError } from '../../core/errors.js';
-import { type Field, refusal } from '../kind.js';
+import { type Field, refusal } from '../message-type.js';
 import { catalogFile } from '../names.js';
 import { type RiskFlag, riskFlagsOf } from '../risk-flags.js';
 import { decodeCall, selectorOf } from './abi.js';

@@ -4,7 +4,7 @@
  */
 import { decimal } from '../amount.js';
 import type { ListedFunction, Token } from '../catalog.js';
-import { excerpt, refusal } from '../kind.js';
+import { excerpt, refusal } from '../message-type.js';
 import type { RiskFlag } from '../risk-flags.js';
 import { decodeCall } from './abi.js';
 import type { Action, Call, Scene } from './action.js';

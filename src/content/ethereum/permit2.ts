@@ -4,7 +4,7 @@
  * (CREATE2). They are also recognised at listed contracts, to support copies of Permit2 at other addresses.
  */
 import { decimal, unitsOf } from '../amount.js';
-import { countOf, type Facts, type Field } from '../kind.js';
+import { countOf, type DecodedFields, type Field } from '../message-type.js';
 import { contractAt, PERMIT2, tokenAt, tokens } from './assets.js';
 import {
   addressInLine,
@@ -109,7 +109,7 @@ function read({ grants, spender, deadline, unlimited }: Permission, scene: Typed
   const named = others.filter(({ facts }) => facts.asset !== undefined || others.length === 1);
   const rest = others.length > named.length ? [countOf(others.length - named.length, 'other token')] : [];
   const all = [first.text, ...named.map(({ text }) => text), ...rest].join(' and ');
-  const factsOf = ({ facts }: Portion): Facts => ({ ...facts, function: 'permit', to: [spender] });
+  const factsOf = ({ facts }: Portion): DecodedFields => ({ ...facts, function: 'permit', to: [spender] });
   return {
     summary: `a permission for ${addressInLine(spender, scene)} to take ${all} on ${scene.where}`,
     fields: [
@@ -140,7 +140,7 @@ function sumsOf(grants: readonly Grant[]): readonly Grant[] {
 interface Portion {
   readonly text: string;
   readonly isAll: boolean;
-  readonly facts: Facts;
+  readonly facts: DecodedFields;
 }
 
 function portionOf(

@@ -3,7 +3,7 @@
  * that encodes a call of `setup`.
  */
 
-import { countOf } from '../kind.js';
+import { countOf } from '../message-type.js';
 import { riskFlagsOf } from '../risk-flags.js';
 import { decodeCall, selectorOf } from './abi.js';
 import { type Action, type Call, NO_ADDRESS, type Scene } from './action.js';

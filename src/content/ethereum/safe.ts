@@ -3,7 +3,7 @@
  * functions.
  */
 import { bytesToBigint, toHex } from '../../core/bytes.js';
-import { refusal } from '../kind.js';
+import { refusal } from '../message-type.js';
 import { type Call, NO_ADDRESS, type Scene } from './action.js';
 import { MAX_CALLS, type Move } from './move.js';
 

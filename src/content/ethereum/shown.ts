@@ -6,7 +6,7 @@
 import { toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
 import { decimal } from '../amount.js';
-import { type Field, utf8 } from '../kind.js';
+import { type Field, utf8 } from '../message-type.js';
 import { labelled, listedName, withName } from '../names.js';
 import { type Outflow, type Recipient, recipientText } from '../outflows.js';
 import { NO_ADDRESS, type Scene } from './action.js';

@@ -4,7 +4,7 @@
  */
 
 import type { Contract } from '../catalog.js';
-import { type Facts, type Field, refusal } from '../kind.js';
+import { type DecodedFields, type Field, refusal } from '../message-type.js';
 import { catalogFile } from '../names.js';
 import { outflowsText, type Summary } from '../outflows.js';
 import { riskFlagsOf } from '../risk-flags.js';
@@ -150,7 +150,7 @@ function meaningOf(
   { steps, fields, riskFlags }: CallReader,
   scene: Scene,
   typed: TypedScene,
-  whole: Facts,
+  whole: DecodedFields,
   fee?: string,
 ): Meaning {
   const fault = steps.find((step) => step.fault !== undefined)?.fault;

@@ -2,8 +2,8 @@
 
 import type { MpcError } from '../../core/errors.js';
 import { DIGITS, decimal, larger, sumOf, unitsOf } from '../amount.js';
-import { countOf, type Facts, type InnerCall } from '../kind.js';
 import { marked } from '../marks.js';
+import { countOf, type DecodedFields, type InnerCall } from '../message-type.js';
 import {
   feeWarning,
   grouped,
@@ -37,7 +37,7 @@ export const phraseText = ({ what, isWarning }: Phrase): string => (isWarning ? 
 /**
  * Converts the calls to the form that rules evaluate, and adds the whole message's decoded fields to each.
  */
-export const callsOf = (steps: readonly Step[], whole: Facts): readonly InnerCall[] =>
+export const callsOf = (steps: readonly Step[], whole: DecodedFields): readonly InnerCall[] =>
   steps.map(({ facts, riskFlags, purse }) => ({ facts: { ...facts, ...whole }, riskFlags, purse }));
 
 /** The risk flags in ascending order of severity. */

@@ -4,7 +4,7 @@
  */
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { equalBytes, fromHex } from '../../core/bytes.js';
-import { type Context, countOf, type Field, refusal } from '../kind.js';
+import { type Context, countOf, type Field, refusal } from '../message-type.js';
 import type { Library } from './action.js';
 import { chainText, coins, gwei, hasDataFee } from './assets.js';
 import type { Delegation } from './delegation.js';

@@ -19,13 +19,13 @@
 import { bytesToBigint } from '../../core/bytes.js';
 import { onDemand } from '../../core/on-demand.js';
 import { HEX } from '../forms.js';
-import type { Kind } from '../kind.js';
+import type { MessageType } from '../message-type.js';
 import { loadEthSigner } from '../packages.js';
 import { AUTHORIZATION } from './authorization.js';
 
 const loadTransactionDecoder = onDemand('chains', () => import('./decode-transaction.js'));
 
-export const ethereum: Kind = {
+export const ethereum: MessageType = {
   about: 'an unsigned Ethereum transaction: type 2, 1 or 4, or legacy with chain id',
   hash: 'Keccak-256',
   curves: ['secp256k1'],

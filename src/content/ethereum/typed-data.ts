@@ -12,11 +12,11 @@ import {
   type Context,
   excerpt,
   type Field,
-  type Kind,
+  type MessageType,
   one,
   publicKeyOf,
   type TextForm,
-} from '../kind.js';
+} from '../message-type.js';
 import { shownName } from '../names.js';
 import { loadSha3 } from '../packages.js';
 import { ACCOUNT_TYPES } from './account-types.js';
@@ -54,7 +54,7 @@ const JSON_STRING: TextForm = {
   },
 };
 
-export const ethereumTypedData: Kind = {
+export const ethereumTypedData: MessageType = {
   about: 'typed data (EIP-712), as the JSON that wallets are given',
   hash: 'Keccak-256',
   curves: ['secp256k1'],

@@ -5,7 +5,7 @@
  */
 import type { MpcError } from '../../core/errors.js';
 import { isObject, type Json, type JsonObject, readObject } from '../json.js';
-import { excerpt, refusal, utf8 } from '../kind.js';
+import { excerpt, refusal, utf8 } from '../message-type.js';
 
 export interface Member {
   readonly name: string;

@@ -3,7 +3,7 @@
  * `typed-data.ts`.
  */
 
-import { type Context, type Facts, type Field, type InnerCall, timeText } from '../kind.js';
+import { type Context, type DecodedFields, type Field, type InnerCall, timeText } from '../message-type.js';
 import type { Summary } from '../outflows.js';
 import type { RiskFlag } from '../risk-flags.js';
 import type { Library } from './action.js';
@@ -30,7 +30,7 @@ export interface TypedScene {
   /** The generic summary, which is used if the meaning of the typed data is not known. */
   readonly plainSummary: string;
   /** The decoded fields that all typed data has. */
-  readonly facts: Facts;
+  readonly facts: DecodedFields;
   readonly context: Context;
   readonly library: Library;
 }
@@ -42,9 +42,9 @@ export interface Meaning extends Summary {
    */
   readonly fields: readonly Field[];
   /** Decoded fields in addition to `chain`, `contract`, `type` and `arguments`, which all typed data has. */
-  readonly facts: Facts;
+  readonly facts: DecodedFields;
   /** The part of `facts` that is also visible to rules without `allow`. By default, none of it is. */
-  readonly basicFacts?: Facts | undefined;
+  readonly basicFacts?: DecodedFields | undefined;
   readonly riskFlags?: readonly RiskFlag[] | undefined;
   /** The inner calls. The `chain` and `type` of the typed data are added to each of them later. */
   readonly calls?: readonly InnerCall[] | undefined;

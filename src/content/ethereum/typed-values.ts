@@ -5,7 +5,7 @@
  */
 import { bigintToBytes, concatBytes, fromHex, toHex } from '../../core/bytes.js';
 import { isObject, type Json } from '../json.js';
-import { excerpt, refusal } from '../kind.js';
+import { excerpt, refusal } from '../message-type.js';
 import {
   DOMAIN_TYPE,
   encodeType,

@@ -1,6 +1,6 @@
 /** Unpacks an ERC-4337 user operation in the format of EntryPoint version 0.8. */
 import { bytesToBigint, toHex } from '../../core/bytes.js';
-import { type Field, refusal } from '../kind.js';
+import { type Field, refusal } from '../message-type.js';
 import type { Scene } from './action.js';
 import { coins, gwei } from './assets.js';
 import type { Move } from './move.js';

@@ -2,7 +2,7 @@
  * The wrappers: functions that contain other calls. A wrapper is recognised by its full signature, and only
  * at a listed contract.
  */
-import { type Field, refusal } from '../kind.js';
+import { type Field, refusal } from '../message-type.js';
 import type { Scene } from './action.js';
 import { secondsText } from './arguments.js';
 import type { Contents, Move } from './move.js';

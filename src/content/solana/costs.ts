@@ -2,7 +2,7 @@
  * Computes the maximum that a transaction can cost the key in addition to its payments. All amounts are in
  * lamports.
  */
-import { refusal } from '../kind.js';
+import { refusal } from '../message-type.js';
 import type { Setting, Step } from './instructions.js';
 import type { Message } from './message.js';
 

@@ -3,18 +3,18 @@
 import { visible } from '../../core/untrusted.js';
 import { isSegwit } from '../addresses.js';
 import { decimal } from '../amount.js';
+import { marked } from '../marks.js';
 import {
   type Context,
   countOf,
+  type DecodedFields,
   type DecodedMessage,
-  type Facts,
   type Field,
   one,
   publicKeyOf,
   refusal,
   sha256,
-} from '../kind.js';
-import { marked } from '../marks.js';
+} from '../message-type.js';
 import { labelled, withName } from '../names.js';
 import {
   feeWarning,
@@ -67,7 +67,7 @@ export async function readMessage(bytes: Uint8Array, context: Context): Promise<
   const transaction = { ...message, own, steps, costs, totals };
   const riskFlags: RiskFlag[] = steps[0]?.is === 'nonce' ? ['durable-nonces'] : [];
   const shared = { chain: SOLANA, fee: decimal(costs.fee, SOL.decimals) } as const;
-  const parts = totals.map((total): Facts => ({ ...shared, function: 'transfer', ...total }));
+  const parts = totals.map((total): DecodedFields => ({ ...shared, function: 'transfer', ...total }));
   return {
     ...(await summaryOf(transaction, context)),
     fields: [...fieldsOf(transaction, context)],

@@ -6,7 +6,7 @@
 import type { MpcError } from '../../core/errors.js';
 import { isEdwardsPoint } from '../../crypto/curve/edwards-point.js';
 import type { Token } from '../catalog.js';
-import { type Context, refusal, utf8 } from '../kind.js';
+import { type Context, refusal, utf8 } from '../message-type.js';
 import { catalogFile, listedName } from '../names.js';
 import type { Recipient } from '../outflows.js';
 import { bytesOf, SOLANA } from './address.js';

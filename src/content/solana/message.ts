@@ -4,7 +4,7 @@
  */
 import { concatBytes } from '../../core/bytes.js';
 import type { MpcError } from '../../core/errors.js';
-import { refusal } from '../kind.js';
+import { refusal } from '../message-type.js';
 import { addressOf } from './address.js';
 
 /** The maximum size of a transaction that nodes accept. */

@@ -7,7 +7,7 @@ import { setImmediate } from 'node:timers/promises';
 import { concatBytes } from '../../core/bytes.js';
 import { memoized } from '../../core/memoized.js';
 import { isEdwardsPoint } from '../../crypto/curve/edwards-point.js';
-import { type Context, sha256 } from '../kind.js';
+import { type Context, sha256 } from '../message-type.js';
 import { addressOf, bytesOf, isSolanaAddress } from './address.js';
 
 export const TOKEN_PROGRAM = 'TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA';

@@ -1,6 +1,6 @@
 /** Parses the fields of an SSH certificate (OpenSSH's PROTOCOL.certkeys) from any issuer. */
 import { quoted } from '../../core/untrusted.js';
-import { refusal, timeText, utf8 } from '../kind.js';
+import { refusal, timeText, utf8 } from '../message-type.js';
 import { CERTIFIED, KEY_TYPES, type PublicKey, takeKey } from './keys.js';
 import { Fields } from './wire.js';
 

@@ -17,17 +17,17 @@ import { CLOCK_TOLERANCE, durationText, HOUR, lateStartText, lifetimeDays, MINUT
 import { BASE64, HEX } from '../forms.js';
 import {
   type Context,
+  type DecodedFields,
   type DecodedMessage,
-  type Facts,
   type Field,
-  type Kind,
+  type MessageType,
   one,
   publicKeyOf,
   refusal,
   type Signer,
   sha256,
   type TextForm,
-} from '../kind.js';
+} from '../message-type.js';
 import {
   type Certificate,
   certificateTypeOf,
@@ -55,7 +55,7 @@ export const CERTIFICATE_LINE: TextForm = {
   },
 };
 
-export const sshCertificate: Kind = {
+export const sshCertificate: MessageType = {
   about: 'an SSH certificate for a user or a host, without its signature',
   hash: 'SHA-256',
   curves: ['P-256', 'Ed25519'],
@@ -162,7 +162,7 @@ function checkPrincipals({ principals, type }: Certificate): void {
  * Returns the decoded fields `days` and `expires`. A certificate that never expires has neither, so it
  * matches no rule that limits the lifetime.
  */
-function lifetimeOf({ begins, ends }: Certificate): Pick<Facts, 'days' | 'expires'> {
+function lifetimeOf({ begins, ends }: Certificate): Pick<DecodedFields, 'days' | 'expires'> {
   if (ends === undefined) return {};
   return { days: lifetimeDays(Number(ends - begins)), expires: Number(ends) };
 }

@@ -7,7 +7,7 @@
  */
 import { createHmac } from 'node:crypto';
 import { memoized } from '../../core/memoized.js';
-import type { Context } from '../kind.js';
+import type { Context } from '../message-type.js';
 
 export type Hosts = NonNullable<Context['hosts']>;
 

@@ -1,6 +1,6 @@
 /** Parses the public key inside an SSH certificate, and describes it for approvers. */
 import { bytesToBigint, concatBytes } from '../../core/bytes.js';
-import { refusal, utf8 } from '../kind.js';
+import { refusal, utf8 } from '../message-type.js';
 import { type Fields, fingerprintOf, string } from './wire.js';
 
 export interface PublicKey {

@@ -19,7 +19,7 @@ import {
   publicKeyOf,
   refusal,
   sha256,
-} from '../kind.js';
+} from '../message-type.js';
 import { parseCertificate, validityText } from './certificate-fields.js';
 import { CERTIFIED } from './keys.js';
 import { serverOf } from './server.js';

@@ -3,7 +3,7 @@
  * which have a value.
  */
 import { quoted } from '../../core/untrusted.js';
-import { refusal, utf8 } from '../kind.js';
+import { refusal, utf8 } from '../message-type.js';
 import { malformed } from './certificate-fields.js';
 import { Fields } from './wire.js';
 

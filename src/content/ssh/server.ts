@@ -1,6 +1,6 @@
 /** Identifies the server of an SSH login by its host key or host certificate. */
 import { printable, visible } from '../../core/untrusted.js';
-import type { Facts, Field } from '../kind.js';
+import type { DecodedFields, Field } from '../message-type.js';
 import { type Certificate, issuedCertificate, validityText } from './certificate-fields.js';
 import {
   fitsList,
@@ -15,8 +15,8 @@ import {
 import { isSignatureOf } from './verify.js';
 import { Fields, fingerprintOf } from './wire.js';
 
-export interface Server extends Pick<Facts, 'servers'> {
-  /** The decoded field `host`. See `Facts.host`. */
+export interface Server extends Pick<DecodedFields, 'servers'> {
+  /** The decoded field `host`. See `DecodedFields.host`. */
   readonly host: string;
   /** The description of the server for a summary. */
   readonly words: string;

@@ -4,7 +4,7 @@
  */
 import { createPublicKey, type JsonWebKey, verify } from 'node:crypto';
 import { bigintToBytes, bytesToBigint, concatBytes } from '../../core/bytes.js';
-import { sha256 } from '../kind.js';
+import { sha256 } from '../message-type.js';
 import { CERTIFIED } from './keys.js';
 import { Fields } from './wire.js';
 

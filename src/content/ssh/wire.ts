@@ -6,7 +6,7 @@
 import { createHash, ECDH } from 'node:crypto';
 import { bytesToBigint, concatBytes } from '../../core/bytes.js';
 import { isOnEd25519 } from '../../crypto/curve/public-key.js';
-import { refusal, utf8 } from '../kind.js';
+import { refusal, utf8 } from '../message-type.js';
 
 const ECDSA = 'ecdsa-sha2-nistp256';
 const ED25519 = 'ssh-ed25519';

@@ -4,7 +4,7 @@
  */
 
 import { equalBytes } from '../../core/bytes.js';
-import { refusal } from '../kind.js';
+import { refusal } from '../message-type.js';
 import { loadAsn1Schema, loadAsn1X509 } from '../packages.js';
 import { notDer } from './values.js';
 

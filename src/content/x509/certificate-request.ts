@@ -4,7 +4,7 @@
  */
 
 import { element } from '../../core/der.js';
-import { countOf, type Kind, one, refusal, sha256 } from '../kind.js';
+import { countOf, type MessageType, one, refusal, sha256 } from '../message-type.js';
 import { loadAsn1Csr } from '../packages.js';
 import { type Asn1, checkSize, exactly, loadAsn1 } from './asn1.js';
 import {
@@ -51,7 +51,7 @@ const ATTRIBUTES: Readers = {
   '1.3.6.1.4.1.311.21.20': ['made by', asValue(TAGS.sequence)],
 };
 
-export const certificateRequest: Kind = {
+export const certificateRequest: MessageType = {
   about: 'an unsigned CSR: the DER of a CertificationRequestInfo',
   hash: 'SHA-256',
   forms: formsOf('request'),

@@ -14,7 +14,7 @@ import type { TBSCertificate } from '@peculiar/asn1-x509';
 import { toHex } from '../../core/bytes.js';
 import { type DerElement, element, sequenceOf } from '../../core/der.js';
 import { lateStartText, lifetimeDays, periodText } from '../duration.js';
-import { type Kind, one, refusal, sha256, timeText } from '../kind.js';
+import { type MessageType, one, refusal, sha256, timeText } from '../message-type.js';
 import { type Asn1, checkSize, ECDSA_WITH_SHA256, exactly, loadAsn1 } from './asn1.js';
 import { asOther, type Statement } from './extension.js';
 import { checkUnsigned, formsOf, signedAs } from './forms.js';
@@ -37,7 +37,7 @@ const UNIQUE_IDS = [
 ] as const;
 const GENERALIZED_TIME = 0x18;
 
-export const certificate: Kind = {
+export const certificate: MessageType = {
   about: 'a certificate without its signature: the DER of a TBSCertificate',
   hash: 'SHA-256',
   forms: formsOf('certificate'),

@@ -4,7 +4,7 @@
  */
 import { equalBytes, toHex } from '../../core/bytes.js';
 import { element } from '../../core/der.js';
-import { countOf, type Field, refusal, timeText } from '../kind.js';
+import { countOf, type Field, refusal, timeText } from '../message-type.js';
 import { type Asn1, exactly, MAX_BYTES } from './asn1.js';
 import { Cursor, secondsOf, TIMES, tagged } from './cursor.js';
 import { type Readers, saying } from './extension.js';

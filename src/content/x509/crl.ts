@@ -4,7 +4,7 @@
  */
 import { toHex } from '../../core/bytes.js';
 import { lateStartText } from '../duration.js';
-import { type Kind, one, refusal, sha256 } from '../kind.js';
+import { type MessageType, one, refusal, sha256 } from '../message-type.js';
 import { type Asn1, exactly, loadAsn1 } from './asn1.js';
 import { countsText, type Entry, entryFields, readEntries } from './crl-entries.js';
 import { DELTA, LIST_EXTENSIONS, SCOPE } from './crl-extensions.js';
@@ -36,7 +36,7 @@ const MAX_LIST_BYTES = 6 * 1024 * 1024;
 
 const WHAT = 'the revocation list';
 
-export const crl: Kind = {
+export const crl: MessageType = {
   about: 'a revocation list without its signature: the DER of a TBSCertList',
   hash: 'SHA-256',
   forms: formsOf('revocation list'),

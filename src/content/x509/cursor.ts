@@ -4,7 +4,7 @@
  */
 import { toHex } from '../../core/bytes.js';
 import { type DerElement, firstElement } from '../../core/der.js';
-import { refusal } from '../kind.js';
+import { refusal } from '../message-type.js';
 import { elementOf, isShortest, notDer, TAGS } from './values.js';
 
 export const [ENUMERATED, UTC_TIME, GENERALIZED_TIME] = [0x0a, 0x17, 0x18];

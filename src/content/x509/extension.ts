@@ -4,7 +4,7 @@
  */
 import { toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
-import type { Field } from '../kind.js';
+import type { Field } from '../message-type.js';
 import { type Asn1, exactly } from './asn1.js';
 import { nameIn, plainName } from './names.js';
 import { derText, textIn } from './values.js';

@@ -4,7 +4,7 @@
  */
 import { toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
-import { refusal } from '../kind.js';
+import { refusal } from '../message-type.js';
 import type { Asn1 } from './asn1.js';
 import {
   asName,

@@ -4,7 +4,7 @@
  */
 import { type DerElement, element, firstElement } from '../../core/der.js';
 import { armored, BASE64, HEX, PEM } from '../forms.js';
-import { type Forms, refusal, type SignedForm, type Signer } from '../kind.js';
+import { type Forms, refusal, type SignedForm, type Signer } from '../message-type.js';
 
 export type Subject = 'certificate' | 'request' | 'revocation list' | 'OCSP response';
 

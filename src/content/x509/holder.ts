@@ -5,7 +5,7 @@
  */
 import type { Name } from '@peculiar/asn1-x509';
 import { toHex } from '../../core/bytes.js';
-import { type Field, sha256 } from '../kind.js';
+import { type Field, sha256 } from '../message-type.js';
 import type { RiskFlag } from '../risk-flags.js';
 import type { Asn1 } from './asn1.js';
 import type { Statement } from './extension.js';

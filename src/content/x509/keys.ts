@@ -3,7 +3,7 @@ import { createPublicKey, type KeyObject } from 'node:crypto';
 import type { SubjectPublicKeyInfo } from '@peculiar/asn1-x509';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import { soundKey } from '../../core/sound-key.js';
-import { type Context, publicKeyOf, refusal, sha256 } from '../kind.js';
+import { type Context, publicKeyOf, refusal, sha256 } from '../message-type.js';
 import type { Asn1 } from './asn1.js';
 
 /**

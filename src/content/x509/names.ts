@@ -1,7 +1,7 @@
 /** Converts distinguished names and general names (RFC 5280 §4.1.2.4, §4.2.1.6) to text. */
 import type { AttributeTypeAndValue, GeneralName, Name, OtherName } from '@peculiar/asn1-x509';
 import { visible } from '../../core/untrusted.js';
-import { excerpt, type Field, refusal } from '../kind.js';
+import { excerpt, type Field, refusal } from '../message-type.js';
 import { ATTRIBUTES, OTHER_NAMES, PLACES } from './identifiers.js';
 import { derText, elementOf, stringOf, textIn } from './values.js';
 

@@ -4,7 +4,16 @@
  */
 import { createHash, ECDH } from 'node:crypto';
 import { toHex } from '../../core/bytes.js';
-import { type Context, type Field, type Kind, one, publicKeyOf, refusal, sha256, timeText } from '../kind.js';
+import {
+  type Context,
+  type Field,
+  type MessageType,
+  one,
+  publicKeyOf,
+  refusal,
+  sha256,
+  timeText,
+} from '../message-type.js';
 import { type Asn1, exactly, loadAsn1, MAX_BYTES } from './asn1.js';
 import { Cursor, GENERALIZED_TIME, secondsOf, tagged } from './cursor.js';
 import { asOther, asValue, type Reader, type Readers, saying } from './extension.js';
@@ -36,7 +45,7 @@ import { derText, elementOf, identifierOf, notDer, TAGS } from './values.js';
 
 const WHAT = 'the OCSP response';
 
-export const ocsp: Kind = {
+export const ocsp: MessageType = {
   about: 'an OCSP response without its signature: the DER of a ResponseData',
   hash: 'SHA-256',
   forms: formsOf('OCSP response'),

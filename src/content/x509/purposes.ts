@@ -2,7 +2,7 @@
  * The purposes for which a certificate may be used, which are mainly its extended key usage (RFC 5280
  * §4.2.1.12).
  */
-import { excerpt } from '../kind.js';
+import { excerpt } from '../message-type.js';
 
 /**
  * The named purposes, by object identifier. Each has a name for decoded fields and rules, which is the name

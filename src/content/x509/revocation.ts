@@ -3,7 +3,7 @@
  * validity periods and extensions.
  */
 import { DAY, lifetimeDays, periodText } from '../duration.js';
-import { type Facts, type Field, refusal, timeText } from '../kind.js';
+import { type DecodedFields, type Field, refusal, timeText } from '../message-type.js';
 import type { Asn1 } from './asn1.js';
 import { Cursor, ENUMERATED, secondsIn } from './cursor.js';
 import { asOther, asValue, type Reader, type Readers, type Statement, saying } from './extension.js';
@@ -103,7 +103,7 @@ export function periodOf(from: number, until: number | undefined): Period {
  * Returns the decoded fields `days` (the longest lifetime) and `expires` (the latest end). Returns neither if
  * any period has no end.
  */
-export function lifetimeOf(periods: readonly Period[]): Pick<Facts, 'days' | 'expires'> {
+export function lifetimeOf(periods: readonly Period[]): Pick<DecodedFields, 'days' | 'expires'> {
   let [days, expires] = [0, Number.NEGATIVE_INFINITY];
   for (const { from, until } of periods) {
     if (until === undefined) return {};
@@ -148,7 +148,7 @@ export const isPostdated = (at: number, { from }: Period): boolean => at > from 
  */
 export function revokedFromOf(
   items: readonly { readonly at: number | undefined }[],
-): Pick<Facts, 'revokedFrom'> {
+): Pick<DecodedFields, 'revokedFrom'> {
   const latest = items.reduce((most, { at = most }) => Math.max(most, at), Number.NEGATIVE_INFINITY);
   return Number.isFinite(latest) ? { revokedFrom: Math.ceil(latest) } : {};
 }

@@ -3,7 +3,7 @@
  * publish the certificate.
  */
 import { toHex } from '../../core/bytes.js';
-import { type Field, refusal, timeText } from '../kind.js';
+import { type Field, refusal, timeText } from '../message-type.js';
 import { asOther, type Reader } from './extension.js';
 import { elementOf, TAGS } from './values.js';
 

@@ -6,7 +6,7 @@ import { isUtf8 } from 'node:buffer';
 import { bytesToBigint, toHex } from '../../core/bytes.js';
 import { type DerElement, element, sequenceOf } from '../../core/der.js';
 import type { MpcError } from '../../core/errors.js';
-import { refusal } from '../kind.js';
+import { refusal } from '../message-type.js';
 import { IDENTIFIER_WORDS } from './identifiers.js';
 
 export const TAGS = {

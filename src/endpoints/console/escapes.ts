@@ -1,6 +1,6 @@
 /** Handles escape sequences such as `\u{fc}` in the texts that the console shows and searches. */
 
-import type { Field } from '../../content/kind.js';
+import type { Field } from '../../content/message-type.js';
 import { memoized } from '../../core/memoized.js';
 import { asciiOnly, isPrintable, withLetters } from '../../core/untrusted.js';
 

@@ -1,6 +1,6 @@
 /** Client functions that request key operations, such as signing, over the control socket. */
 import { z } from 'zod';
-import { KIND_NAMES } from '../../content/kind-names.js';
+import { MESSAGE_TYPE_NAMES } from '../../content/message-type-names.js';
 import { MpcError } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import { signOrder, signResult } from '../../party/operations/sign-schemas.js';
@@ -62,5 +62,7 @@ async function lineOf<N extends OperationName>(name: N, order: OrderOf<N>): Prom
 const faultyOrder = ({ path, message }: z.core.$ZodIssue): MpcError =>
   new MpcError('USAGE', `the command is not valid: ${printable(`${path.join('.')} ${message}`.trim())}`, {
     hint:
-      path.at(-1) === 'kind' ? `name one of ${KIND_NAMES.join(', ')}` : 'see docs/develop/control-socket.md',
+      path.at(-1) === 'kind'
+        ? `name one of ${MESSAGE_TYPE_NAMES.join(', ')}`
+        : 'see docs/develop/control-socket.md',
   });

@@ -8,7 +8,7 @@
  * not hold that key.
  */
 import { z } from 'zod';
-import { countOf, type Field } from '../../content/kind.js';
+import { countOf, type Field } from '../../content/message-type.js';
 import { equalBytes } from '../../core/bytes.js';
 import { bytesField, decodeAs, encodeAs } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';

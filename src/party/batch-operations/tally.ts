@@ -1,5 +1,5 @@
 /** Reports the result for each key of a batch operation, and computes the overall result. */
-import { countOf } from '../../content/kind.js';
+import { countOf } from '../../content/message-type.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';

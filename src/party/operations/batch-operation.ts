@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
-import { countOf } from '../../content/kind.js';
+import { countOf } from '../../content/message-type.js';
 import { toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { allOf } from '../../crypto/access/policy.js';

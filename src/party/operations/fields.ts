@@ -1,7 +1,7 @@
 /** Fields and errors that the requests and API calls of several operations share. */
 
 import { z } from 'zod';
-import { isKindName } from '../../content/kind-names.js';
+import { isMessageTypeName } from '../../content/message-type-names.js';
 import {
   MAIN_NETWORK,
   NETWORK_NAMES,
@@ -73,7 +73,7 @@ export const anyPartiesField = z
 export const partiesField = anyPartiesField.min(1);
 
 /** A message type. */
-export const kindField = z.string().refine(isKindName, 'is not a message type');
+export const kindField = z.string().refine(isMessageTypeName, 'is not a message type');
 
 export const kindsField = z.array(kindField).min(1).max(16);
 

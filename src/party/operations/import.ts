@@ -7,7 +7,7 @@
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
 import { checkKinds, defaultKindsOn } from '../../content/content.js';
-import type { Field } from '../../content/kind.js';
+import type { Field } from '../../content/message-type.js';
 import { MAIN_NETWORK } from '../../core/bitcoin-networks.js';
 import { equalBytes, fromHex, Secret, toHex } from '../../core/bytes.js';
 import { bytesField } from '../../core/codec.js';

@@ -10,7 +10,7 @@
 import type { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';
 import type { OperationName, RowOf } from '../../config/operations.js';
-import type { DecodedMessage } from '../../content/kind.js';
+import type { DecodedMessage } from '../../content/message-type.js';
 import type { Random, Secret } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';

@@ -6,7 +6,7 @@
 
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
-import type { Field } from '../../content/kind.js';
+import type { Field } from '../../content/message-type.js';
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, isSatisfied, leaves, type Policy } from '../../crypto/access/policy.js';

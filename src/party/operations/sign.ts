@@ -5,7 +5,13 @@
 
 import { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';
-import { curvesOf, KINDS, type KindName, kindByLooks, plainMessage } from '../../content/content.js';
+import {
+  curvesOf,
+  kindByLooks,
+  MESSAGE_TYPES,
+  type MessageTypeName,
+  plainMessage,
+} from '../../content/content.js';
 import { toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { MAX_PATH_LENGTH, parsePath } from '../../crypto/curve/derivation.js';
@@ -167,8 +173,8 @@ const receiversOf = (quorum: readonly PartyName[], receiver: string): PartyName[
   receiver === 'all' ? [...quorum] : [receiver];
 
 /** Returns the default message type for a key that signs `kinds`. */
-export const defaultKind = (kinds: readonly string[]): KindName =>
-  kinds.length === 1 ? (kinds[0] as KindName) : 'bytes';
+export const defaultKind = (kinds: readonly string[]): MessageTypeName =>
+  kinds.length === 1 ? (kinds[0] as MessageTypeName) : 'bytes';
 
 /**
  * Returns the message type of an item, for a key that signs `kinds`. Throws `USAGE` if the key does not sign
@@ -178,7 +184,7 @@ export function kindOf(
   { kind, message }: z.output<typeof itemOrder>,
   kinds: readonly string[],
   curve: string,
-): KindName {
+): MessageTypeName {
   const chosen = kind ?? defaultKind(kinds);
   if (kinds.includes(chosen)) return chosen;
   throw kind === undefined ? unnamedKind(kinds, kindByLooks(message)) : otherKinds(kind, kinds, curve);
@@ -188,19 +194,19 @@ export function kindOf(
  * Converts an item of an API call to an item of a request. The calls of all endpoints pass through here, so
  * peers, approvers and logs only ever see a message as its plain bytes.
  */
-const orderedItem = ({ message, path }: z.output<typeof itemOrder>, kind: KindName): Item => ({
+const orderedItem = ({ message, path }: z.output<typeof itemOrder>, kind: MessageTypeName): Item => ({
   kind,
   message: plainMessage(kind, message),
   path: path === undefined ? [] : [...parsePath(path)],
 });
 
-const unnamedKind = (kinds: readonly string[], likely: KindName | undefined): MpcError =>
+const unnamedKind = (kinds: readonly string[], likely: MessageTypeName | undefined): MpcError =>
   new MpcError('USAGE', `the key signs several message types: ${kinds.join(', ')}`, {
     hint: `specify the message type with --kind${likely === undefined ? '' : `; it looks like ${likely}`}`,
   });
 
-function otherKinds(kind: KindName, kinds: readonly string[], curve: string): MpcError {
-  const curves: readonly string[] = curvesOf(KINDS[kind]);
+function otherKinds(kind: MessageTypeName, kinds: readonly string[], curve: string): MpcError {
+  const curves: readonly string[] = curvesOf(MESSAGE_TYPES[kind]);
   return new MpcError('USAGE', `the key does not sign ${kind}, only ${kinds.join(', ')}`, {
     hint: curves.includes(curve)
       ? 'choose one of these message types with --kind, use another key, or change what this key signs: `ecdsa-mpc keys terms`'

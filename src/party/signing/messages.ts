@@ -2,8 +2,8 @@
 
 import type { ClusterConfig } from '../../config/cluster.js';
 import { catalogOf } from '../../content/catalog.js';
-import { type KindName, readContent } from '../../content/content.js';
-import { refusal } from '../../content/kind.js';
+import { type MessageTypeName, readContent } from '../../content/content.js';
+import { refusal } from '../../content/message-type.js';
 import { signingKeyOf } from '../../content/signing-key.js';
 import { bytesToBigint, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
@@ -16,7 +16,7 @@ import { countRefusal } from './refusals.js';
 
 /** A message to sign, as it appears in a request. */
 export interface Item {
-  readonly kind: KindName;
+  readonly kind: MessageTypeName;
   readonly path: number[];
   readonly message: Uint8Array;
 }

@@ -14,7 +14,7 @@
  */
 
 import { z } from 'zod';
-import { isKindName } from '../../content/content.js';
+import { isMessageTypeName } from '../../content/content.js';
 import { equalBytes, fromHex, randomBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { didYouMean } from '../../core/similar.js';
@@ -128,7 +128,7 @@ export class Clients implements Disposable {
         hint: 'divide the keys among several clients',
       });
     const chosen = keys.map((key) => chooseKey(this.#store, key));
-    const signed = new Set(chosen.flatMap(({ terms }) => terms.kinds.filter(isKindName)));
+    const signed = new Set(chosen.flatMap(({ terms }) => terms.kinds.filter(isMessageTypeName)));
     const client: Client = {
       name,
       accessKeyId: newAccessKeyId(),
@@ -275,7 +275,7 @@ function idOfName(store: PublicStore, name: string): Uint8Array | undefined {
 
 /** The message types that `client` may sign with `key`. */
 export const kindsOf = (client: Client, { keyId, terms }: StoredKey): readonly string[] =>
-  terms.kinds.filter((kind) => isKindName(kind) && allowsKind(client, keyId, kind));
+  terms.kinds.filter((kind) => isMessageTypeName(kind) && allowsKind(client, keyId, kind));
 
 /** Whether `client` has permission to sign the message type `kind` with its key `keyId`. */
 export const allowsKind = (client: Client, keyId: Uint8Array, kind: string): boolean =>

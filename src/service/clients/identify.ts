@@ -1,8 +1,13 @@
 /**
  * Detects the type of a message that arrives without a message type, and whose SHA-256 hash is to be signed.
  */
-import { isKindName, KINDS, type KindName, kindByLooks } from '../../content/content.js';
-import { type Kind, refusal, utf8 } from '../../content/kind.js';
+import {
+  isMessageTypeName,
+  kindByLooks,
+  MESSAGE_TYPES,
+  type MessageTypeName,
+} from '../../content/content.js';
+import { type MessageType, refusal, utf8 } from '../../content/message-type.js';
 import { toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
@@ -11,7 +16,7 @@ import { messageDigest } from '../../crypto/curve/digest.js';
  * Decodes the message as the type `kind`, and returns its digests in hex. Throws `CONTENT` if the decoder
  * rejects the message.
  */
-type Read = (kind: KindName) => Promise<readonly string[]>;
+type Read = (kind: MessageTypeName) => Promise<readonly string[]>;
 
 /**
  * Returns the message type among `kinds` whose decoder accepts `message` and yields its SHA-256 hash as the
@@ -24,10 +29,10 @@ export async function identifyKind(
   message: Uint8Array,
   kinds: readonly string[],
   read: Read,
-): Promise<KindName> {
+): Promise<MessageTypeName> {
   const sha256 = toHex(messageDigest(message));
-  const refusals = new Map<KindName, MpcError>();
-  for (const kind of kinds.filter(isKindName).filter((each) => KINDS[each].hash === 'SHA-256'))
+  const refusals = new Map<MessageTypeName, MpcError>();
+  for (const kind of kinds.filter(isMessageTypeName).filter((each) => MESSAGE_TYPES[each].hash === 'SHA-256'))
     try {
       if ((await read(kind)).join() === sha256) return kind;
       refusals.set(kind, inOtherForm(kind));
@@ -50,7 +55,7 @@ export async function identifyKind(
   );
 }
 
-const inOtherForm = (kind: KindName): MpcError =>
+const inOtherForm = (kind: MessageTypeName): MpcError =>
   refusal(
     `the message has the type ${kind} but is not in the exact form that is signed: it may be PEM, or end in a newline`,
     'send exactly the bytes whose SHA-256 is to be signed',
@@ -63,10 +68,12 @@ const SSH = /^(?:000000|535348534947)/;
  * Guesses which of `kinds` the message was meant to be. The guess only selects the error to report. It never
  * affects what is signed.
  */
-function likelyKind(message: Uint8Array, kinds: readonly string[]): KindName | undefined {
+function likelyKind(message: Uint8Array, kinds: readonly string[]): MessageTypeName | undefined {
   const looks = kindByLooks(message);
   const kind =
-    kinds.filter(isKindName).find((each) => (KINDS[each] as Kind).resembles?.(message)) ??
+    kinds
+      .filter(isMessageTypeName)
+      .find((each) => (MESSAGE_TYPES[each] as MessageType).resembles?.(message)) ??
     (looks !== 'ssh-certificate' && SSH.test(toHex(message.subarray(0, 6))) ? 'ssh' : looks);
   if (kind !== undefined && kinds.includes(kind)) return kind;
   return utf8(message) === undefined ? undefined : 'text';

@@ -3,7 +3,7 @@
  * the paths in a PSBT are known only after decoding.
  */
 import { isAtPath, pathText } from '../../approvals/paths.js';
-import type { DecodedMessage } from '../../content/kind.js';
+import type { DecodedMessage } from '../../content/message-type.js';
 import { MAX_PATH_LENGTH, type Path, parsePath } from '../../crypto/curve/derivation.js';
 import type { CommandResult } from '../schemas.js';
 import { type Client, forbidden } from './clients.js';

@@ -10,7 +10,7 @@ import { loadLibrary } from '../../content/ethereum/library.js';
 import { MAX_DEPTH, type Move } from '../../content/ethereum/move.js';
 import { isRefusal } from '../../content/ethereum/nested.js';
 import { WRAPPERS } from '../../content/ethereum/wrappers.js';
-import type { Context } from '../../content/kind.js';
+import type { Context } from '../../content/message-type.js';
 import { fromHex } from '../../core/bytes.js';
 import type { Log } from './chain-queries.js';
 

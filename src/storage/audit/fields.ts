@@ -202,7 +202,7 @@ export const settings = {
   facts: z.boolean(),
 };
 
-/** The decoded fields of one message by name, exactly as rules evaluate them. See content/kind.ts. */
+/** The decoded fields of one message by name, exactly as rules evaluate them. See content/message-type.ts. */
 export const messageFacts = z.record(
   z.string().regex(/^[a-z][A-Za-z]{0,31}$/, 'not the name of a fact'),
   z.union([
@@ -222,7 +222,7 @@ export const paths = z.array(z.string().regex(/^(m|[0-9/*]{1,120})$/, 'not a pat
 
 /**
  * Everything that rules evaluate about one message, apart from its decoded fields. See `Reading` in
- * content/kind.ts.
+ * content/message-type.ts.
  */
 export const decoded = z.strictObject({
   grave: words.optional(),

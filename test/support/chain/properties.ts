@@ -8,8 +8,8 @@ import { inspect } from 'node:util';
 import { formatUnits, parseUnits } from 'viem';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { judge } from '#src/approvals/rules.js';
-import { type KindName, readContent } from '#src/content/content.js';
-import type { DecodedMessage, SigningKey } from '#src/content/kind.js';
+import { type MessageTypeName, readContent } from '#src/content/content.js';
+import type { DecodedMessage, SigningKey } from '#src/content/message-type.js';
 import { policyFile } from '../approvals/approvals.js';
 import { cutInList } from '../input/cut-summary.js';
 import { Chance, count } from '../torture.js';
@@ -58,7 +58,7 @@ export interface Outcome {
 }
 
 export interface Trial {
-  readonly kind: KindName;
+  readonly kind: MessageTypeName;
   readonly message: Uint8Array;
   /** The names of its wrappers and calls. */
   readonly shapes: readonly string[];

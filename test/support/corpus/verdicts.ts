@@ -1,6 +1,6 @@
 /** Gives the corpus to the reader and the judge of some version, under rules that version 0.2.1 knows. */
 import { createHash } from 'node:crypto';
-import type { DecodedMessage, Facts } from '#src/content/kind.js';
+import type { DecodedFields, DecodedMessage } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
 import { policyFile } from '../approvals/approvals.js';
 import { BITCOIN, BITCOIN_PAYEE } from './bitcoin.js';
@@ -54,7 +54,7 @@ export interface Version {
     circumstances: never,
   ) => { readonly decision: string };
   /** The facts that a program gets, or `undefined` where neither a program nor `"auto"` is asked. */
-  readonly askProgram: (request: never) => Promise<Facts | undefined>;
+  readonly askProgram: (request: never) => Promise<DecodedFields | undefined>;
 }
 
 export interface Verdict {
@@ -64,7 +64,7 @@ export interface Verdict {
   readonly digests?: string | undefined;
   /** The names of the rules that allow it, and `auto`. */
   readonly allowedBy: readonly string[];
-  readonly facts?: Facts | undefined;
+  readonly facts?: DecodedFields | undefined;
 }
 
 /** What `version` says of each message. `catalog` has further fields of the policy. */

@@ -3,7 +3,7 @@ import { createPublicKey, verify } from 'node:crypto';
 import { schnorr, secp256k1 } from '@noble/curves/secp256k1.js';
 import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { hexToBytes, keccak256, parseEther, parseUnits, serializeTransaction } from 'viem';
-import type { KindName } from '#src/content/content.js';
+import type { MessageTypeName } from '#src/content/content.js';
 import { PAYEE } from '../approvals/approvals.js';
 import { PAYEE as BITCOIN_PAYEE, psbtOf } from '../input/psbts.js';
 
@@ -11,7 +11,7 @@ export type CoinCurve = 'secp256k1' | 'Ed25519' | 'BIP-340';
 
 /** A `key` is a public key as users get it. */
 export interface Coin {
-  readonly kind: KindName;
+  readonly kind: MessageTypeName;
   /** What a rule says to mean this coin. */
   readonly rule: { readonly asset: string; readonly chain?: number | string };
   /** A message that pays `amount` coins. */

@@ -15,7 +15,7 @@ import {
 import { z } from 'zod';
 import { catalogFaults, catalogShape } from '#src/config/catalog.js';
 import { readContent } from '#src/content/content.js';
-import type { Context, DecodedMessage } from '#src/content/kind.js';
+import type { Context, DecodedMessage } from '#src/content/message-type.js';
 import { keyOn } from './content.js';
 
 /** The address of `keyOn('secp256k1')`. */

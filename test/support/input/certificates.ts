@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
-import type { Context } from '#src/content/kind.js';
+import type { Context } from '#src/content/message-type.js';
 import { bytesToBigint, toHex } from '#src/core/bytes.js';
 import { element, sequenceOf } from '#src/core/der.js';
 import { keyOn } from './content.js';

@@ -1,8 +1,8 @@
 /** What tests of readers have in common: keys, messages, refusals. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { type KindName, readContent } from '#src/content/content.js';
-import type { Context, SigningKey } from '#src/content/kind.js';
+import { type MessageTypeName, readContent } from '#src/content/content.js';
+import type { Context, SigningKey } from '#src/content/message-type.js';
 import { MpcError } from '#src/core/errors.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
 
@@ -16,7 +16,7 @@ export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 
 /** Asserts that `message` is refused as one of `kind`, in words that fit `why`, with advice. */
 export async function refused(
-  kind: KindName,
+  kind: MessageTypeName,
   message: Uint8Array,
   context: Context,
   why: RegExp,

@@ -1,6 +1,6 @@
 /** A summary as a list of requests shows it once other summaries have used up the space. */
 import assert from 'node:assert/strict';
-import type { DecodedMessage } from '#src/content/kind.js';
+import type { DecodedMessage } from '#src/content/message-type.js';
 import { describeList, describeRequest, ROOM_FOR_SUMMARIES } from '#src/service/describe.js';
 
 export function cutInList(decoded: DecodedMessage): string {

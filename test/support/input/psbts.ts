@@ -4,7 +4,7 @@ import { HDKey } from '@scure/bip32';
 import { taprootTweakPrivKey } from '@scure/btc-signer/utils.js';
 import { initEccLib, type Payment, Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { readContent } from '#src/content/content.js';
-import type { Context, SigningKey } from '#src/content/kind.js';
+import type { Context, SigningKey } from '#src/content/message-type.js';
 import { finisherOf } from '#src/content/signed.js';
 import { signingKeyOf } from '#src/content/signing-key.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';

@@ -1,7 +1,7 @@
 /** What tests of typed data have in common. */
 import { TypedDataEncoder } from 'ethers';
 import { hashTypedData } from 'viem';
-import type { DecodedMessage } from '#src/content/kind.js';
+import type { DecodedMessage } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
 import { utf8 } from './content.js';
 

@@ -16,7 +16,7 @@ import {
 import { getUserOperationTypedData, type UserOperation } from 'viem/account-abstraction';
 import { privateKeyToAccount } from 'viem/accounts';
 import { readContent } from '#src/content/content.js';
-import type { Context, DecodedMessage } from '#src/content/kind.js';
+import type { Context, DecodedMessage } from '#src/content/message-type.js';
 import { keyOn, utf8 } from './content.js';
 
 const at = (byte: string): Address => getAddress(`0x${byte.repeat(20)}`);

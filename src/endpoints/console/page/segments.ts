@@ -3,8 +3,9 @@
  * keep their order. Their text differs from the line only in that amounts get thousands separators and
  * harmless escapes become letters. This module does not need a browser.
  */
-import type { Field } from '../../../content/kind.js';
+
 import type { Mark } from '../../../content/marks.js';
+import type { Field } from '../../../content/message-type.js';
 
 export interface Segment {
   readonly is: 'text' | 'spelt' | 'address' | Mark['is'];

@@ -2,8 +2,8 @@
 
 import { OPERATION_NAMES } from '../../../config/operations.js';
 import { plainAddress } from '../../../content/addresses.js';
-import { countOf, type Field } from '../../../content/kind.js';
 import { type Mark, marked, summaryMarks, withMarks } from '../../../content/marks.js';
+import { countOf, type Field } from '../../../content/message-type.js';
 import { labelled, shownName } from '../../../content/names.js';
 import { riskFlagWords } from '../../../content/risk-flag-words.js';
 import { fromHex } from '../../../core/bytes.js';

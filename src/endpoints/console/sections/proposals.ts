@@ -9,7 +9,7 @@ import * as edits from '../../../approvals/edits.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { declarationsIn } from '../../../config/abi-file.js';
 import { parseJson } from '../../../config/json-file.js';
-import type { DecodedMessage, Field } from '../../../content/kind.js';
+import type { DecodedMessage, Field } from '../../../content/message-type.js';
 import { MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
 import { whyNot } from '../../../daemon/approvals/why-not.js';

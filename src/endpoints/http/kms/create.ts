@@ -3,7 +3,7 @@
  * key attributes), and need the parties' approval as usual.
  */
 import { z } from 'zod';
-import { checkKinds, type KindName } from '../../../content/content.js';
+import { checkKinds, type MessageTypeName } from '../../../content/content.js';
 import { MpcError } from '../../../core/errors.js';
 import type { CurveName } from '../../../crypto/curve/curve.js';
 import type { Client } from '../../../service/clients/clients.js';
@@ -84,10 +84,10 @@ function checkSupported({ KeyUsage, Origin = 'AWS_KMS', Policy, ...members }: Ke
  * client's message types. The key signs raw digests only if the client was explicitly given the `digest` type
  * with `--kinds`.
  */
-function kindsFor({ name, kinds, limitsMade }: Client, curve: CurveName): KindName[] {
+function kindsFor({ name, kinds, limitsMade }: Client, curve: CurveName): MessageTypeName[] {
   if (!limitsMade) return ['bytes'];
   if (kinds.includes('digest') && canSignAll(['digest'], curve)) return ['digest'];
-  const chosen: KindName[] = kinds.includes('bytes') ? ['bytes'] : [];
+  const chosen: MessageTypeName[] = kinds.includes('bytes') ? ['bytes'] : [];
   for (const kind of kinds) if (canSignAll([...chosen, kind], curve)) chosen.push(kind);
   if (chosen.length > 0) return chosen;
   throw unsupported(
@@ -95,7 +95,7 @@ function kindsFor({ name, kinds, limitsMade }: Client, curve: CurveName): KindNa
   );
 }
 
-function canSignAll(kinds: readonly KindName[], curve: CurveName): boolean {
+function canSignAll(kinds: readonly MessageTypeName[], curve: CurveName): boolean {
   try {
     checkKinds(kinds, curve);
     return true;

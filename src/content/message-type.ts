@@ -65,7 +65,7 @@ export interface Field {
  * All values are exact. Texts are exactly as signed. Amounts are decimal numbers in whole units (`"0.05"`),
  * without a sign, an exponent or redundant zeros.
  */
-export interface Facts {
+export interface DecodedFields {
   /** The chain id of an EVM chain, or `solana`. */
   readonly chain?: ChainId | undefined;
   /**
@@ -175,7 +175,7 @@ export type Arguments = Readonly<Record<string, readonly string[]>>;
  */
 export interface InnerCall {
   /** The call's decoded fields, including the `chain`, `fee` and `type` of the message. */
-  readonly facts: Facts;
+  readonly facts: DecodedFields;
   /** The risk flags of the call and of the wrappers around it. */
   readonly riskFlags: readonly RiskFlag[];
   /**
@@ -219,12 +219,12 @@ export interface DecodedMessage {
   readonly marks?: Mark[] | undefined;
   /** A shorter heading for the console, if the summary is too long to be used as one. */
   readonly title?: string | undefined;
-  readonly facts: Facts;
+  readonly facts: DecodedFields;
   /**
    * A reduced set of decoded fields, which rules without `allow` see instead of `facts`. Such rules were
    * written for plain payments and permits, and must not match other messages by accident.
    */
-  readonly basicFacts?: Facts | undefined;
+  readonly basicFacts?: DecodedFields | undefined;
   /** The risk flags of the message, including those of its inner calls. By default there are none. */
   readonly riskFlags?: readonly RiskFlag[] | undefined;
   /**
@@ -300,7 +300,7 @@ export interface SignedForm {
 }
 
 /** A message type: its properties, its decoder, and its input and output formats. */
-export interface Kind {
+export interface MessageType {
   /** A short description of the type's messages, for the help and the documentation. */
   readonly about: string;
   readonly hash: HashName;

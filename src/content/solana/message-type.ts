@@ -9,7 +9,7 @@
 import { onDemand } from '../../core/on-demand.js';
 import { unwrapped } from '../../core/saved-text.js';
 import { BASE64, HEX } from '../forms.js';
-import type { Kind, TextForm } from '../kind.js';
+import type { MessageType, TextForm } from '../message-type.js';
 import { addressOf, bytesOf } from './address.js';
 import { fits, transactionOf, withoutEmptySignatures } from './message.js';
 
@@ -27,7 +27,7 @@ const BASE58: TextForm = {
   },
 };
 
-export const solana: Kind = {
+export const solana: MessageType = {
   about: 'the message of a Solana transaction, legacy or version 0',
   hash: 'SHA-256',
   curves: ['Ed25519'],

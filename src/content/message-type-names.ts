@@ -2,7 +2,7 @@
  * The names of the message types. They are in a separate file so that the help and the schemas can use them
  * without loading the decoders, which would slow the start.
  */
-export const KIND_NAMES = [
+export const MESSAGE_TYPE_NAMES = [
   'bytes',
   'text',
   'jwt',
@@ -23,7 +23,7 @@ export const KIND_NAMES = [
   'digest',
 ] as const;
 
-export type KindName = (typeof KIND_NAMES)[number];
+export type MessageTypeName = (typeof MESSAGE_TYPE_NAMES)[number];
 
-export const isKindName = (name: string): name is KindName =>
-  (KIND_NAMES as readonly string[]).includes(name);
+export const isMessageTypeName = (name: string): name is MessageTypeName =>
+  (MESSAGE_TYPE_NAMES as readonly string[]).includes(name);
