@@ -113,10 +113,10 @@ export function sortOffers(
       // policy is therefore also accepted if it is in force at two peers: their operators have vouched for
       // its passkeys.
       const isVouched = offers.filter(({ hash }) => hash === policy.hash).length >= 2;
-      const [, stranger] = [...fingerprintsIn(policy)].find(([each]) => !seen.has(each)) ?? [];
+      const [, unknown] = [...fingerprintsIn(policy)].find(([each]) => !seen.has(each)) ?? [];
       if (policy.people.size === 0) doubts.push(`the approval policy of ${peer} has no approvers`);
-      else if (stranger === undefined || isVouched) fit.set(policy.hash, policy);
-      else doubts.push(`${peer} offers a policy with a passkey of ${stranger} that no second party has seen`);
+      else if (unknown === undefined || isVouched) fit.set(policy.hash, policy);
+      else doubts.push(`${peer} offers a policy with a passkey of ${unknown} that no second party has seen`);
     } catch (error) {
       if (!(error instanceof MpcError)) throw error;
       doubts.push(error.message);

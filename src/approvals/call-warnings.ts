@@ -139,8 +139,9 @@ function* warningsOfEntries(rule: Rule, policy: ApprovalPolicy): Generator<strin
   const known = new Set(entries.flatMap(argumentsOf));
   // For `createProxyWithNonce`, the decoder adds the arguments of the new Safe's `setup` call, so names
   // outside the ABI are valid.
-  const stranger = Object.keys(rule.arguments ?? {}).find(
+  const unknownArgument = Object.keys(rule.arguments ?? {}).find(
     (name) => !known.has(shortName(name)) && !listed.has('createProxyWithNonce'),
   );
-  if (stranger !== undefined) yield `names the argument ${stranger}, which none of its functions has`;
+  if (unknownArgument !== undefined)
+    yield `names the argument ${unknownArgument}, which none of its functions has`;
 }

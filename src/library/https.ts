@@ -246,7 +246,7 @@ export class HttpsEndpoint implements Endpoint {
     const { data: answer } = schema.safeParse(value);
     if (reply.status < 300 && answer !== undefined) return answer;
     const { data: error } = failure.safeParse(value);
-    if (reply.status < 400 || error === undefined) throw strangeReply(this.#base, reply);
+    if (reply.status < 400 || error === undefined) throw unexpectedReplyError(this.#base, reply);
     const thrown = new MpcError(error.code, error.message, {
       hint: error.hint,
       culprits: error.culprits,
@@ -319,7 +319,7 @@ async function replyOf(response: IncomingMessage): Promise<Reply> {
  * Returns the error for a response that cannot come from a daemon. Redirects are not followed, because that
  * would send the secret to another address.
  */
-function strangeReply(base: string, { status, headers }: Reply): MpcError {
+function unexpectedReplyError(base: string, { status, headers }: Reply): MpcError {
   const { location, 'content-type': type = 'no content type' } = headers;
   if (status >= 300 && status < 400 && location !== undefined)
     return lostAnswer(

@@ -43,7 +43,7 @@ export interface TransportLimits {
    * The maximum number of incoming connections that are not authenticated yet. A further connection evicts an
    * older one.
    */
-  readonly strangers: number;
+  readonly unauthenticated: number;
 }
 
 export const DEFAULT_LIMITS: TransportLimits = {
@@ -59,5 +59,5 @@ export const DEFAULT_LIMITS: TransportLimits = {
   queuedBytes: 64 * 1024 * 1024,
   // This is enough to transfer the largest protocol message at 300 kbit/s.
   unacknowledgedMillis: 60_000,
-  strangers: 128,
+  unauthenticated: 128,
 };

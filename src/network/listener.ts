@@ -1,7 +1,7 @@
 /**
  * The listening side: accepts TLS connections on this party's port.
  *
- * Until a connection is authenticated, the limits of {@link Strangers} apply to it. A connection from a party
+ * Until a connection is authenticated, the limits of {@link UnauthenticatedConnections} apply to it. A connection from a party
  * is authenticated within milliseconds.
  */
 import type { AddressInfo, Socket } from 'node:net';
@@ -9,7 +9,7 @@ import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node
 import { MpcError, type PartyName } from '../core/errors.js';
 import type { TransportLimits } from './limits.js';
 import type { TransportLogger } from './log.js';
-import { connectionName, Strangers } from './strangers.js';
+import { connectionName, UnauthenticatedConnections } from './unauthenticated.js';
 
 export interface ListenAddress {
   readonly host: string;
@@ -23,7 +23,7 @@ export const formatAddress = ({ host, port }: ListenAddress): string =>
 export class Listener {
   readonly #server: Server;
   readonly #logger: TransportLogger;
-  readonly #strangers: Strangers;
+  readonly #unauthenticated: UnauthenticatedConnections;
 
   /**
    * `admit` must resolve once it has authenticated a connection as a party's. Otherwise it must end the
@@ -36,25 +36,25 @@ export class Listener {
     admit: (socket: TLSSocket) => Promise<void>,
   ) {
     this.#logger = logger;
-    this.#strangers = new Strangers({
-      most: limits.strangers,
+    this.#unauthenticated = new UnauthenticatedConnections({
+      most: limits.unauthenticated,
       millis: limits.handshakeMillis,
       dropped: (address, reason) => logger.warn({ address, reason }, 'dropped a connection'),
     });
     this.#server = createServer(tls);
     this.#server.on('connection', (socket: Socket) => {
       socket.setNoDelay(true);
-      this.#strangers.add(socket);
+      this.#unauthenticated.add(socket);
     });
     this.#server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) =>
-      this.#strangers.blame(connectionName(socket), error.code ?? 'the TLS handshake failed'),
+      this.#unauthenticated.blame(connectionName(socket), error.code ?? 'the TLS handshake failed'),
     );
     this.#server.on('secureConnection', (socket) => {
       const name = connectionName(socket);
       socket.on('error', () => {}); // The 'close' event reports the end.
       admit(socket).then(
-        () => this.#strangers.identified(name),
-        (error: Error) => this.#strangers.blame(name, error.message),
+        () => this.#unauthenticated.identified(name),
+        (error: Error) => this.#unauthenticated.blame(name, error.message),
       );
     });
   }
@@ -82,8 +82,8 @@ export class Listener {
   }
 
   /** Drops the connections that are not authenticated yet. */
-  dropStrangers(reason: string): void {
-    this.#strangers.dropAll(reason);
+  dropUnauthenticated(reason: string): void {
+    this.#unauthenticated.dropAll(reason);
   }
 
   get port(): number {
@@ -93,7 +93,7 @@ export class Listener {
   /** Stops listening, and drops all unauthenticated connections. The connections of parties stay open. */
   close(): void {
     this.#server.close();
-    this.#strangers.close();
+    this.#unauthenticated.close();
   }
 }
 

@@ -282,7 +282,7 @@ export class TlsTransport implements Network {
    * against the old files or the old list of parties.
    */
   #restartHandshakes(reason: string): void {
-    this.#listener.dropStrangers(reason);
+    this.#listener.dropUnauthenticated(reason);
     for (const dialler of this.#diallers) dialler.restart(reason);
   }
 

@@ -31,10 +31,10 @@ export function resolveQuorum(
   wanted: readonly PartyName[] = parties,
   receiver?: string,
 ): Quorum {
-  const strangers = wanted.filter((name) => !parties.includes(name));
-  if (strangers.length > 0) {
-    throw new MpcError('USAGE', `--quorum names ${strangers.join(', ')}, not a party of the cluster`, {
-      hint: `${didYouMean(strangers[0]!, parties)}choose among ${parties.join(', ')}`,
+  const unknownParties = wanted.filter((name) => !parties.includes(name));
+  if (unknownParties.length > 0) {
+    throw new MpcError('USAGE', `--quorum names ${unknownParties.join(', ')}, not a party of the cluster`, {
+      hint: `${didYouMean(unknownParties[0]!, parties)}choose among ${parties.join(', ')}`,
     });
   }
   const reduced = reduceQuorum(policy, new Set(wanted));

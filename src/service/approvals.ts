@@ -168,10 +168,10 @@ export function suspend(
     throw new MpcError('USAGE', 'parties are ignored only when a suspension is lifted', {
       hint: 'add --off',
     });
-  const stranger = ignore.find((name) => name === self || !partiesOf(cluster).includes(name));
-  if (stranger !== undefined)
-    throw new MpcError('USAGE', `${quoted(stranger, 40)} is not a peer of ${self}`, {
-      hint: `${didYouMean(stranger, partiesOf(cluster))}see who has suspended the approver: ecdsa-mpc approvals show --json`,
+  const unknownPeer = ignore.find((name) => name === self || !partiesOf(cluster).includes(name));
+  if (unknownPeer !== undefined)
+    throw new MpcError('USAGE', `${quoted(unknownPeer, 40)} is not a peer of ${self}`, {
+      hint: `${didYouMean(unknownPeer, partiesOf(cluster))}see who has suspended the approver: ecdsa-mpc approvals show --json`,
     });
   statements.prohibitions.suspend(person, on, [...new Set(ignore)]);
   return {

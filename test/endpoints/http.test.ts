@@ -133,7 +133,7 @@ test('rejects an unauthenticated request before its body arrives', TIMEOUT, asyn
 });
 
 test('closes idle connections, which cannot lock out a client', TIMEOUT, async () => {
-  const port = await serve({ strangers: 4, strangerMillis: 1_000 });
+  const port = await serve({ unauthenticated: 4, unauthenticatedMillis: 1_000 });
   const ends = Array.from({ length: 20 }, async (_, i) => {
     const socket =
       i % 2 === 0 ? connectTcp(port, HOST) : connect({ host: HOST, port, ca, servername: 'localhost' });
@@ -368,7 +368,7 @@ test(
   'an idle connection outlives load balancer timeouts and a flood of unauthenticated connections',
   TIMEOUT,
   async () => {
-    const port = await serve({ strangers: 4, strangerMillis: 2_000 });
+    const port = await serve({ unauthenticated: 4, unauthenticatedMillis: 2_000 });
     const [own, anonymous] = [new Agent({ keepAlive: true }), new Agent({ keepAlive: true })];
     const { response } = await respond(port, 'GET', '/v1/keys', bearer(shop), own);
     assert.equal(response.headers['keep-alive'], 'timeout=620');

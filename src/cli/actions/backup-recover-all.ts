@@ -177,9 +177,9 @@ export function warnOfReplacedKey(
 /** Throws `USAGE` unless `trust` names other parties of the cluster. */
 export function checkTrusted(cluster: ClusterConfig, self: PartyName, trust: readonly string[] = []): void {
   const peers = partiesOf(cluster).filter((name) => name !== self);
-  const stranger = trust.find((name) => !peers.includes(name));
-  if (stranger !== undefined)
-    throw new MpcError('USAGE', `--trust: ${stranger} is not another party of the cluster`, {
+  const unknownParty = trust.find((name) => !peers.includes(name));
+  if (unknownParty !== undefined)
+    throw new MpcError('USAGE', `--trust: ${unknownParty} is not another party of the cluster`, {
       hint: `choose from ${peers.join(', ')}`,
     });
 }

@@ -32,7 +32,7 @@ export async function list(options: FromOptions, context: CommandContext): Promi
   const found = await askDaemon('requests', { from }, options, context);
   if (options.json) return await printWhole(found, (id) => askDaemon('request', { id }, options, context));
   if (found.requests.length === 0)
-    return printLine(`no requests${from === undefined ? '' : strangerText(from, options)}`);
+    return printLine(`no requests${from === undefined ? '' : unknownPartyText(from, options)}`);
   const counts = new Map<PartyName, number>();
   for (const request of found.requests) {
     const count = (counts.get(request.from) ?? 0) + 1;
@@ -51,7 +51,7 @@ export async function list(options: FromOptions, context: CommandContext): Promi
  * Returns a remark if `name` is not a party of the cluster. An unknown name is not an error, because a former
  * party may still have requests.
  */
-function strangerText(name: string, { config }: SharedOptions): string {
+function unknownPartyText(name: string, { config }: SharedOptions): string {
   const parties = partiesOf(loadCluster(config));
   return parties.includes(name)
     ? ''
@@ -158,7 +158,7 @@ export async function reject(
   if (options.json) return printJson(rejected);
   if (rejected.ids.length === 0)
     printLine(
-      `no request of ${from} waits for a decision${from === undefined ? '' : strangerText(from, options)}`,
+      `no request of ${from} waits for a decision${from === undefined ? '' : unknownPartyText(from, options)}`,
     );
   for (const each of rejected.ids) printLine(`rejected ${each}`);
 }

@@ -6,7 +6,7 @@ import type { Leaf } from './abi.js';
 import type { Scene } from './action.js';
 import { COIN_ADDRESS } from './assets.js';
 import { isLargest, isLikelyReceiver, isLikelyTime, likelyAmounts } from './likely-units.js';
-import { isStranger, lossAt, payeeText } from './shown.js';
+import { isUnlistedAddress, lossAt, payeeText } from './shown.js';
 
 /**
  * The number of unlisted addresses, and also the number of amounts, that a summary always shows, whatever
@@ -23,7 +23,7 @@ const isReceiver = (leaf: Leaf): boolean => isLikelyReceiver(leaf) || /operator|
  * duplicates. Recipients come first, so that the token addresses of a swap path cannot push them out of the
  * summary.
  */
-function strangersIn(leaves: readonly Leaf[], scene: Scene): readonly Leaf[] {
+function unlistedAddressesIn(leaves: readonly Leaf[], scene: Scene): readonly Leaf[] {
   const seen = new Set<unknown>();
   const isLost = (leaf: Leaf): boolean =>
     isReceiver(leaf) && !!lossAt(leaf.value as string, scene, 'argument');
@@ -31,7 +31,7 @@ function strangersIn(leaves: readonly Leaf[], scene: Scene): readonly Leaf[] {
     .filter((leaf) => {
       if (leaf.type !== 'address') return false;
       const address = leaf.value as string;
-      return isLost(leaf) || (!COIN_ADDRESS.test(address) && isStranger(address, scene));
+      return isLost(leaf) || (!COIN_ADDRESS.test(address) && isUnlistedAddress(address, scene));
     })
     .toSorted(
       (a, b) => Number(isLost(b)) - Number(isLost(a)) || Number(isReceiver(b)) - Number(isReceiver(a)),
@@ -39,10 +39,10 @@ function strangersIn(leaves: readonly Leaf[], scene: Scene): readonly Leaf[] {
     .filter(({ value }) => !seen.has(value) && seen.add(value));
 }
 
-function strangerTexts(strangers: readonly Leaf[], scene: Scene): readonly string[] {
-  const more = strangers.length - ALWAYS;
+function unlistedAddressTexts(unlisted: readonly Leaf[], scene: Scene): readonly string[] {
+  const more = unlisted.length - ALWAYS;
   return [
-    ...strangers
+    ...unlisted
       .slice(0, ALWAYS)
       .map(({ path, value }) => `${path} ${payeeText(value as string, scene, 'argument')}`),
     ...(more > 0 ? [`${more} more in no list`] : []),
@@ -52,15 +52,15 @@ function strangerTexts(strangers: readonly Leaf[], scene: Scene): readonly strin
 const bracketed = (texts: readonly string[]): string => (texts.length === 0 ? '' : ` (${texts.join(', ')})`);
 
 /** Formats only the unlisted addresses among the arguments, for a summary. */
-export const strangeValues = (leaves: readonly Leaf[], scene: Scene): string =>
-  bracketed(strangerTexts(strangersIn(leaves, scene), scene));
+export const unlistedAddressesText = (leaves: readonly Leaf[], scene: Scene): string =>
+  bracketed(unlistedAddressTexts(unlistedAddressesIn(leaves, scene), scene));
 
 /**
  * Formats the most important arguments for a summary: unlisted addresses first, then amounts, then other
  * values that still fit. Strings and bytes appear only in the display fields.
  */
 export function chiefValues(leaves: readonly Leaf[], scene: Scene): string {
-  const strangers = strangersIn(leaves, scene);
+  const unlisted = unlistedAddressesIn(leaves, scene);
   const likely = likelyAmounts(leaves, scene);
   const textOf = (leaf: Leaf): string => {
     const amount = likely.get(leaf)?.amount;
@@ -77,11 +77,13 @@ export function chiefValues(leaves: readonly Leaf[], scene: Scene): string {
         ? 2
         : 1;
   };
-  const strange = new Set(strangers.map(({ value }) => value));
+  const unlistedValues = new Set(unlisted.map(({ value }) => value));
   const others = leaves
-    .filter(({ type, value }) => type !== undefined && typeof value !== 'object' && !strange.has(value))
+    .filter(
+      ({ type, value }) => type !== undefined && typeof value !== 'object' && !unlistedValues.has(value),
+    )
     .toSorted((a, b) => rankOf(b) - rankOf(a));
-  const texts = [...strangerTexts(strangers, scene)];
+  const texts = [...unlistedAddressTexts(unlisted, scene)];
   let shown = 0;
   for (const leaf of others) {
     const isAlways = shown < ALWAYS && rankOf(leaf) > 0;
@@ -89,6 +91,6 @@ export function chiefValues(leaves: readonly Leaf[], scene: Scene): string {
     texts.push(textOf(leaf));
     shown += 1;
   }
-  const isCut = texts.length > 0 && shown + Math.min(strangers.length, ALWAYS) < leaves.length;
+  const isCut = texts.length > 0 && shown + Math.min(unlisted.length, ALWAYS) < leaves.length;
   return bracketed([...texts, ...(isCut ? ['...'] : [])]);
 }

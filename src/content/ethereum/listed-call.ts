@@ -13,11 +13,11 @@ import { type Decoded, decodeCall, type Tree, type Value } from './abi.js';
 import type { Action, Call, Scene } from './action.js';
 import { argumentFacts, argumentFields, isUnread, otherAmount } from './arguments.js';
 import { chainText, coinAmount, coinOf, coins, tokens, type Unit, unitAt } from './assets.js';
-import { chiefValues, strangeValues } from './chief-values.js';
+import { chiefValues, unlistedAddressesText } from './chief-values.js';
 import { type Roles, rolesOf, signatureOf } from './entry.js';
 import { likelyAmounts } from './likely-units.js';
 import { partnersIn, type Selection, selected } from './selection.js';
-import { isStranger, lossAt, outflowOf, payeeText, recipientOf, restFields } from './shown.js';
+import { isUnlistedAddress, lossAt, outflowOf, payeeText, recipientOf, restFields } from './shown.js';
 
 /** The payment that a call makes, according to its catalog entry. */
 export interface Movement {
@@ -65,7 +65,7 @@ export function readListedCall(
   const details = movementText(movement, outflows, scene) + (other === undefined ? '' : `, ${other}`);
   const values = (): string => {
     if (details === '') return chiefValues(decoded.leaves, scene);
-    return roles.to === undefined ? strangeValues(decoded.leaves, scene) : '';
+    return roles.to === undefined ? unlistedAddressesText(decoded.leaves, scene) : '';
   };
   const guesses = outflows.filter(({ qualifier }) => qualifier);
   // Do not repeat a guess that the summary already contains. `chiefValues` shows a single guessed amount, but
@@ -218,12 +218,12 @@ function movementText(
     })
     .join('');
   const isLost = (each: string): boolean => most === '' && !!lossAt(each, scene, 'argument');
-  const [stranger, ...others] = payees
-    .filter((each) => isLost(each) || (scene.context.names !== undefined && isStranger(each, scene)))
+  const [firstUnlisted, ...others] = payees
+    .filter((each) => isLost(each) || (scene.context.names !== undefined && isUnlistedAddress(each, scene)))
     .sort(
       (a, b) =>
         Number(isLost(b)) - Number(isLost(a)) || Number((shares.get(b) ?? 0n) - (shares.get(a) ?? 0n)),
     );
-  if (stranger === undefined) return all + most;
-  return `${all}${most}, in no list: ${payeeText(stranger, scene, 'argument')}${others.length === 0 ? '' : ` and ${others.length} more`}`;
+  if (firstUnlisted === undefined) return all + most;
+  return `${all}${most}, in no list: ${payeeText(firstUnlisted, scene, 'argument')}${others.length === 0 ? '' : ` and ${others.length} more`}`;
 }

@@ -60,7 +60,7 @@ export const addressInSummary = (address: string, place: Place): string =>
 /**
  * Whether an address is unknown: it is in no list, and is neither the key's address nor the paying account.
  */
-export const isStranger = (address: string, place: Place): boolean =>
+export const isUnlistedAddress = (address: string, place: Place): boolean =>
   address !== place.account && nameOf(address, place) === undefined;
 
 /** Matches addresses that nobody owns: 0x…dEaD, the precompiles, and common placeholders. */

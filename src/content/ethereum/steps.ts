@@ -17,7 +17,7 @@ import type { RiskFlag } from '../risk-flags.js';
 import type { Action, Phrase, Scene } from './action.js';
 import { COIN_ADDRESS, COIN_DECIMALS, coinName } from './assets.js';
 import { isLikelyReceiver } from './likely-units.js';
-import { addressInSummary, isStranger, lossAt, recipientOf } from './shown.js';
+import { addressInSummary, isUnlistedAddress, lossAt, recipientOf } from './shown.js';
 
 /**
  * A decoded innermost call. Its decoded fields do not yet include those of the whole message: `chain`, `fee`
@@ -70,14 +70,14 @@ const permitsAll = (step: Step): boolean =>
  * Returns the unlisted recipients and spenders of a call. If the catalog entry defines no recipient, every
  * address argument counts as a possible one.
  */
-function strangersOf(step: Step, scene: Scene): readonly string[] {
+function unlistedRecipientsOf(step: Step, scene: Scene): readonly string[] {
   const { function: name, to, amount, account = scene.signer } = step.facts;
   const isRevocation =
     isPermission(step) && (amount === '0' || (name === 'setApprovalForAll' && !permitsAll(step)));
   if (isRevocation) return [];
   const payees =
     to ?? valuesOf(step).filter((value) => /^0x[\da-f]{40}$/i.test(value) && !COIN_ADDRESS.test(value));
-  return payees.filter((payee) => isStranger(payee, { ...scene, account }));
+  return payees.filter((payee) => isUnlistedAddress(payee, { ...scene, account }));
 }
 
 type CallOutflow = Outflow & { readonly step: Step };
@@ -116,12 +116,12 @@ const asPermitted = (each: CallOutflow): CallOutflow =>
 function chiefSteps(steps: readonly Step[], scene: Scene): Record<'warnings' | 'dangers' | 'others', Step[]> {
   const bySize = steps.toSorted((a, b) => Number(sizeOf(b) - sizeOf(a)));
   const byRisk = bySize.toSorted((a, b) => riskOf(b) - riskOf(a));
-  const strange = bySize.filter((step) => strangersOf(step, scene).length > 0);
-  const limited = strange.filter((step) => !permitsAll(step));
+  const toUnlisted = bySize.filter((step) => unlistedRecipientsOf(step, scene).length > 0);
+  const limited = toUnlisted.filter((step) => !permitsAll(step));
   const warnings = [
     byRisk.find(({ isWarning }) => isWarning),
     byRisk.find(({ own }) => own.includes('delegations')),
-    strange.find(permitsAll) ?? bySize.find(permitsAll),
+    toUnlisted.find(permitsAll) ?? bySize.find(permitsAll),
     bySize.find((step) => losesItems(step, scene)),
   ].filter((step) => step !== undefined);
   const dangers = [
@@ -182,7 +182,9 @@ export function headline(steps: readonly Step[], scene: Scene): Phrase {
     : named.map((step) => `${textOf(step)}${by(step)}`).join(', and ');
   if (steps.length === 1) return { what: text, isWarning };
   const permissions = steps.filter((step) => isPermission(step) && !named.includes(step)).length;
-  const unlisted = scene.context.names ? new Set(steps.flatMap((step) => strangersOf(step, scene))).size : 0;
+  const unlisted = scene.context.names
+    ? new Set(steps.flatMap((step) => unlistedRecipientsOf(step, scene))).size
+    : 0;
   const counts = [
     ...(permissions === 0 ? [] : [countOf(permissions, 'other permission')]),
     ...(unlisted === 0 ? [] : [`${unlisted} ${unlisted === 1 ? 'address' : 'addresses'} in no list`]),

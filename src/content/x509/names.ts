@@ -23,7 +23,7 @@ interface Attribute {
  * Matches characters that make a name ambiguous. Some verifiers cut a name at a control character, and they
  * differ in how they read an unpaired surrogate.
  */
-const STRANGE = /[\p{Cc}\p{Cs}]/u;
+const AMBIGUOUS_CHARACTERS = /[\p{Cc}\p{Cs}]/u;
 
 /** The named attributes whose value may be something other than a string. */
 const STRUCTURED = ['postalAddress', 'x500UniqueIdentifier'];
@@ -41,7 +41,7 @@ function attributeOf({ type: id, value: given }: AttributeTypeAndValue, at: numb
     utf8String ?? ascii ?? rare ?? (anyValue && stringOf(elementOf(new Uint8Array(anyValue), what)));
   if (typeof value !== 'string' && anyValue && (type === id || STRUCTURED.includes(type)))
     return { type: `${type};DER`, value: derText(anyValue, what), isJoined };
-  if (typeof value !== 'string' || STRANGE.test(value) || /[^ -~]/.test(ascii ?? ''))
+  if (typeof value !== 'string' || AMBIGUOUS_CHARACTERS.test(value) || /[^ -~]/.test(ascii ?? ''))
     throw refusal(`${what} cannot be read`, 'write the part as UTF-8 without control characters');
   return { type, value, rareString, isJoined };
 }
@@ -129,7 +129,7 @@ const PREFIXED = /^[\w.;]+=/;
  */
 export function nameIn(der: Uint8Array, what: string): string {
   const text = textIn(der, what);
-  if (STRANGE.test(text))
+  if (AMBIGUOUS_CHARACTERS.test(text))
     throw refusal(`${what} cannot be read`, 'write the name without control characters');
   return text;
 }
@@ -154,7 +154,8 @@ export function alternativeOf(name: GeneralName): Alternative {
     const value = name[form as keyof typeof USUAL];
     if (value === undefined) continue;
     if (regular.test(value)) return { title, value, prefix: PREFIXED.test(value) ? prefix : undefined };
-    if (!STRANGE.test(value)) return { title: `irregular ${title}`, value, prefix, isIrregular: true };
+    if (!AMBIGUOUS_CHARACTERS.test(value))
+      return { title: `irregular ${title}`, value, prefix, isIrregular: true };
   }
   throw refusal(
     `the alternative name ${excerpt(JSON.stringify(name))} cannot be read`,

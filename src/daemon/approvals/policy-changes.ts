@@ -32,10 +32,10 @@ export class PolicyChanges {
    * Each new passkey in `text` must have been used at the consoles of two parties.
    */
   checkNext(text: string): void {
-    const [stranger] = this.#unknownPasskeys(this.#state.file.next(text));
-    if (stranger === undefined) return;
+    const [approver] = this.#unknownPasskeys(this.#state.file.next(text));
+    if (approver === undefined) return;
     throw refused(
-      `a new passkey of ${stranger} was not used at the consoles of two parties, as far as ${this.#context.self} knows`,
+      `a new passkey of ${approver} was not used at the consoles of two parties, as far as ${this.#context.self} knows`,
     );
   }
 

@@ -24,7 +24,7 @@ import { z } from 'zod';
 import type { ConsoleAddress } from '../../config/settings.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
-import { connectionName, Strangers } from '../../network/strangers.js';
+import { connectionName, UnauthenticatedConnections } from '../../network/unauthenticated.js';
 import { parse } from '../../service/parse.js';
 import type { User } from '../../service/parts.js';
 import type { Service } from '../../service/service.js';
@@ -47,10 +47,10 @@ const MAX_PROPOSAL_BYTES = 1024 * 1024;
 /**
  * The maximum number of unauthenticated connections. A connection counts as authenticated only while it
  * handles a call with a valid session. Beyond the limit, new connections evict older ones: see
- * `network/strangers.ts`.
+ * `network/unauthenticated.ts`.
  */
-const MAX_STRANGERS = 256;
-const STRANGER_MILLIS = 30_000;
+const MAX_UNAUTHENTICATED = 256;
+const UNAUTHENTICATED_MILLIS = 30_000;
 
 const querySchema = z.strictObject({
   page: z.coerce.number().int().min(1).default(1),
@@ -73,8 +73,11 @@ export interface ConsoleOptions {
 
 /** Starts the console's server. Throws `PORT` if it cannot listen on the address. */
 export function serveConsole(options: ConsoleOptions): Promise<HttpServer> {
-  const strangers = new Strangers({ most: MAX_STRANGERS, millis: STRANGER_MILLIS });
-  return HttpServer.listen({ ...options, app: appOf(options, strangers), strangers });
+  const unauthenticated = new UnauthenticatedConnections({
+    most: MAX_UNAUTHENTICATED,
+    millis: UNAUTHENTICATED_MILLIS,
+  });
+  return HttpServer.listen({ ...options, app: appOf(options, unauthenticated), unauthenticated });
 }
 
 type Call = Context<{ Bindings: HttpBindings }>;
@@ -99,7 +102,7 @@ function signInOf({ address, sessions, service }: ConsoleOptions): SignIn | unde
   return signIn;
 }
 
-function appOf(options: ConsoleOptions, strangers: Strangers) {
+function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnections) {
   const {
     address: { origin },
     sessions,
@@ -192,11 +195,11 @@ function appOf(options: ConsoleOptions, strangers: Strangers) {
   app.use(async (call, next) => {
     checkSession(call);
     const { socket } = call.env.incoming;
-    strangers.identified(connectionName(socket));
+    unauthenticated.identified(connectionName(socket));
     try {
       await next();
     } finally {
-      strangers.add(socket);
+      unauthenticated.add(socket);
     }
   });
   app.use((call, next) =>

@@ -87,7 +87,7 @@ export async function ask<T>(
   } finally {
     socket.destroy();
   }
-  if (last === undefined) throw strangeAnswer();
+  if (last === undefined) throw unexpectedResponse();
   return last as T;
 }
 
@@ -129,7 +129,7 @@ function answer(
         }
       } catch (error) {
         over = true;
-        reject(error instanceof RangeError ? strangeAnswer(error) : error);
+        reject(error instanceof RangeError ? unexpectedResponse(error) : error);
       }
     });
     socket.once('error', (cause) => reject(gone(cause)));
@@ -156,7 +156,7 @@ function parseEvent(line: string): PartyEvent | { readonly event: 'end' } {
   const event = parseObject(line);
   if (event.event !== 'error') return event;
   const { data } = errorSchema.safeParse(event);
-  if (data === undefined) throw strangeAnswer();
+  if (data === undefined) throw unexpectedResponse();
   throw errorOf(data);
 }
 
@@ -176,7 +176,7 @@ function parseObject(line: string): PartyEvent | { readonly event: 'end' } {
     invariant(typeof value === 'object' && value !== null, 'not an object');
     return value;
   } catch (cause) {
-    throw strangeAnswer(cause);
+    throw unexpectedResponse(cause);
   }
 }
 
@@ -198,7 +198,7 @@ const gone = (cause?: unknown): MpcError =>
     cause,
   });
 
-export const strangeAnswer = (cause?: unknown): MpcError =>
+export const unexpectedResponse = (cause?: unknown): MpcError =>
   new MpcError('BUG', 'the daemon gives an answer that this version does not understand', {
     hint: 'restart the daemon after an upgrade; `ecdsa-mpc audit show` tells what became of the request',
     cause,

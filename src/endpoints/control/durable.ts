@@ -4,7 +4,7 @@ import { signResult } from '../../party/operations/sign-schemas.js';
 import type { OperationName } from '../../party/operations/table.js';
 import type { CommandResult, OperationResult } from '../../service/schemas.js';
 import { AWAY_MILLIS, keepAsking, type Patience } from '../keep-asking.js';
-import { type ClientOptions, errorOf, runCommand, strangeAnswer } from './client.js';
+import { type ClientOptions, errorOf, runCommand, unexpectedResponse } from './client.js';
 
 export type RequestFacts = CommandResult<'request-state'>;
 
@@ -50,6 +50,6 @@ export async function resultOfEnded<N extends OperationName>({
   // Import the other result schemas only when needed, because they load all protocol modules.
   const { operationResult } = await import('../../service/operation-result.js');
   const parsed = operationResult.safeParse(result);
-  if (!parsed.success) throw strangeAnswer(parsed.error);
+  if (!parsed.success) throw unexpectedResponse(parsed.error);
   return parsed.data as OperationResult<N>;
 }

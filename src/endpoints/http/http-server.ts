@@ -6,7 +6,7 @@ import { getRequestListener } from '@hono/node-server';
 import type { Hono } from 'hono';
 import type { BlankSchema, Env } from 'hono/types';
 import { MpcError } from '../../core/errors.js';
-import type { Strangers } from '../../network/strangers.js';
+import type { UnauthenticatedConnections } from '../../network/unauthenticated.js';
 
 const MAX_CONNECTIONS = 2_560;
 
@@ -27,7 +27,7 @@ export interface HttpOptions<E extends Env> {
    * Tracks unauthenticated connections. The server adds each new connection, and `app` must report when it
    * has authenticated one.
    */
-  readonly strangers?: Strangers | undefined;
+  readonly unauthenticated?: UnauthenticatedConnections | undefined;
   /** How long an idle connection stays open for another request. Default: five seconds. */
   readonly keepAliveMillis?: number | undefined;
 }
@@ -37,12 +37,12 @@ export class HttpServer {
   /** All open connections, including those that have not completed the TLS handshake. */
   readonly #sockets = new Set<Socket>();
 
-  private constructor(server: Server | HttpsServer, strangers: Strangers | undefined) {
+  private constructor(server: Server | HttpsServer, unauthenticated: UnauthenticatedConnections | undefined) {
     this.#server = server;
     server.on('connection', (socket: Socket) => {
       this.#sockets.add(socket);
       socket.once('close', () => this.#sockets.delete(socket));
-      strangers?.add(socket);
+      unauthenticated?.add(socket);
     });
   }
 
@@ -52,7 +52,7 @@ export class HttpServer {
     identity,
     app,
     setting,
-    strangers,
+    unauthenticated,
     keepAliveMillis = 5_000,
   }: HttpOptions<E>): Promise<HttpServer> {
     const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });
@@ -67,7 +67,7 @@ export class HttpServer {
       identity === undefined
         ? createHttpServer(limits, listener)
         : createHttpsServer({ ...limits, ...identity, minVersion: 'TLSv1.3' }, listener);
-    const http = new HttpServer(server, strangers);
+    const http = new HttpServer(server, unauthenticated);
     server.maxConnections = MAX_CONNECTIONS;
     // Disconnect clients that do not read their response. The timeout must exceed one minute, because a call
     // may wait that long for its response.

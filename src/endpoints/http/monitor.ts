@@ -9,16 +9,16 @@
 import type { HttpBindings } from '@hono/node-server';
 import { Hono } from 'hono';
 import type { MonitorAddress } from '../../config/settings.js';
-import { connectionName, Strangers } from '../../network/strangers.js';
+import { connectionName, UnauthenticatedConnections } from '../../network/unauthenticated.js';
 import { HttpServer, type TlsIdentity } from './http-server.js';
 import { hasToken, type TokenHash } from './token.js';
 
 /**
  * The maximum number of connections without an authorised request in progress. Beyond it, new connections
- * evict older ones: see `network/strangers.ts`.
+ * evict older ones: see `network/unauthenticated.ts`.
  */
-const MAX_STRANGERS = 64;
-const STRANGER_MILLIS = 30_000;
+const MAX_UNAUTHENTICATED = 64;
+const UNAUTHENTICATED_MILLIS = 30_000;
 
 /** Accepts any port, because a client that connects through a tunnel uses a different port. */
 const LOOPBACK_HOST = /^(localhost|127\.0\.0\.1|\[::1\])(:\d{1,5})?$/i;
@@ -46,11 +46,19 @@ export interface MonitorOptions {
 
 /** Throws `PORT` when the address cannot be listened on. */
 export function serveMonitor(options: MonitorOptions): Promise<HttpServer> {
-  const strangers = new Strangers({ most: MAX_STRANGERS, millis: STRANGER_MILLIS });
-  return HttpServer.listen({ ...options, app: appOf(options, strangers), setting: 'monitor', strangers });
+  const unauthenticated = new UnauthenticatedConnections({
+    most: MAX_UNAUTHENTICATED,
+    millis: UNAUTHENTICATED_MILLIS,
+  });
+  return HttpServer.listen({
+    ...options,
+    app: appOf(options, unauthenticated),
+    setting: 'monitor',
+    unauthenticated,
+  });
 }
 
-function appOf({ token, pages, failed }: MonitorOptions, strangers: Strangers) {
+function appOf({ token, pages, failed }: MonitorOptions, unauthenticated: UnauthenticatedConnections) {
   const app = new Hono<{ Bindings: HttpBindings }>();
   app.use(async (call, next) => {
     call.header('Cache-Control', 'no-store');
@@ -61,11 +69,11 @@ function appOf({ token, pages, failed }: MonitorOptions, strangers: Strangers) {
       return call.text('ask for localhost\n', 403);
     if (needed !== undefined && !hasToken(headers, needed))
       return call.text('show the token of the monitor\n', 401, { 'WWW-Authenticate': 'Bearer' });
-    strangers.identified(connectionName(socket));
+    unauthenticated.identified(connectionName(socket));
     try {
       return await next();
     } finally {
-      strangers.add(socket);
+      unauthenticated.add(socket);
     }
   });
   for (const [path, page] of Object.entries(pages))

@@ -15,7 +15,7 @@ import type { ApiAddress } from '../../config/settings.js';
 import { asMpcError, type MpcError } from '../../core/errors.js';
 import { TOO_LARGE_HINT } from '../../core/large-files.js';
 import { asciiJson } from '../../core/untrusted.js';
-import { connectionName, Strangers } from '../../network/strangers.js';
+import { connectionName, UnauthenticatedConnections } from '../../network/unauthenticated.js';
 import { isOperation } from '../../party/operations/table.js';
 import { Quota } from '../../service/clients/quota.js';
 import { isForClients, MAX_WAIT_MILLIS } from '../../service/clients/rights.js';
@@ -76,12 +76,12 @@ const REPEATABLE: readonly string[] = [
 export interface ApiLimits {
   /**
    * The maximum number of connections that are new, or whose last request was not authenticated. Beyond it,
-   * new connections evict older ones: see `network/strangers.ts`. Idle connections of authenticated clients
+   * new connections evict older ones: see `network/unauthenticated.ts`. Idle connections of authenticated clients
    * have a separate pool of the same size, so unauthenticated connections cannot evict them.
    */
-  readonly strangers: number;
+  readonly unauthenticated: number;
   /** How long a new connection may stay open before its first request is answered or authenticated. */
-  readonly strangerMillis: number;
+  readonly unauthenticatedMillis: number;
   /**
    * The maximum number of concurrent requests per client, so that one client cannot keep the others waiting.
    */
@@ -97,8 +97,8 @@ export interface ApiLimits {
 }
 
 const DEFAULT_LIMITS: ApiLimits = {
-  strangers: 512,
-  strangerMillis: 30_000,
+  unauthenticated: 512,
+  unauthenticatedMillis: 30_000,
   ofClient: 256,
   count: 8_192,
   bytes: 64 * 1024 * 1024,
@@ -132,7 +132,10 @@ export interface ApiOptions {
 /** Throws `PORT` when the address cannot be listened on. */
 export function serveApplications(options: ApiOptions): Promise<HttpServer> {
   const limits = { ...DEFAULT_LIMITS, ...options.limits };
-  const strangers = new Strangers({ most: limits.strangers, millis: limits.strangerMillis });
+  const unauthenticated = new UnauthenticatedConnections({
+    most: limits.unauthenticated,
+    millis: limits.unauthenticatedMillis,
+  });
   const { context, address, failed, warn = () => {} } = options;
   const ethereum = new EthereumEndpoint({
     context,
@@ -143,9 +146,9 @@ export function serveApplications(options: ApiOptions): Promise<HttpServer> {
   });
   return HttpServer.listen({
     ...options,
-    app: appOf(options, limits, strangers, ethereum),
+    app: appOf(options, limits, unauthenticated, ethereum),
     setting: 'api',
-    strangers,
+    unauthenticated,
     keepAliveMillis: KEEP_ALIVE_MILLIS,
   });
 }
@@ -153,7 +156,7 @@ export function serveApplications(options: ApiOptions): Promise<HttpServer> {
 function appOf(
   { address, context, identity, version, log, failed }: ApiOptions,
   limits: ApiLimits,
-  strangers: Strangers,
+  unauthenticated: UnauthenticatedConnections,
   ethereum: EthereumEndpoint,
 ): Hono<Env> {
   const isSecure = identity !== undefined || address.insecureSecrets === true;
@@ -161,14 +164,15 @@ function appOf(
   const { clock, store } = context.service.context;
   const replays = new ReplayGuard(context.service.context);
   const answered = new Quota(limits);
-  const idle = new Strangers({ most: limits.strangers, millis: IDLE_MILLIS });
+  const idle = new UnauthenticatedConnections({ most: limits.unauthenticated, millis: IDLE_MILLIS });
   const app = new Hono<Env>();
 
   app.use(async (call, next) => {
     const start = clock.millis();
     const { socket } = call.env.incoming;
     call.env.outgoing.once('close', () => {
-      const [from, to] = call.get('session') === undefined ? [idle, strangers] : [strangers, idle];
+      const [from, to] =
+        call.get('session') === undefined ? [idle, unauthenticated] : [unauthenticated, idle];
       from.identified(connectionName(socket));
       to.add(socket, IDLE_MILLIS);
     });
@@ -207,7 +211,7 @@ function appOf(
     const sent = { method: call.req.method, url, headers, body };
     const signed = isProved ? undefined : await checkSignature(client, sent, clock.now());
     using _checked = isProved ? undefined : answered.take(client.accessKeyId, body.length);
-    for (const each of [strangers, idle]) each.identified(connectionName(incoming.socket));
+    for (const each of [unauthenticated, idle]) each.identified(connectionName(incoming.socket));
     call.set('session', new ClientSession(context, client));
     call.set('body', body);
     call.set('signed', signed);

@@ -52,11 +52,11 @@ export function chooseKeys(
       hint: 'run the command at a party that holds the keys',
     });
   const known = new Set([...partiesOf(cluster), ...all.flatMap(possibleHolders)]);
-  const stranger = leaversOf(order).find((name) => !known.has(name));
-  if (stranger !== undefined)
+  const unknownParty = leaversOf(order).find((name) => !known.has(name));
+  if (unknownParty !== undefined)
     throw new MpcError(
       'USAGE',
-      `${stranger} is not a party of the cluster, and holds no key of ${store.party}`,
+      `${unknownParty} is not a party of the cluster, and holds no key of ${store.party}`,
       {
         hint: 'correct the name',
       },

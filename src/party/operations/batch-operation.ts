@@ -78,9 +78,9 @@ const shared = {
       new Set(entries.map(({ key }) => toHex(key))).size === entries.length;
     if (!isSound) throw refused('the batch names a key twice, or has keys of another operation');
     const parties = [...new Set(entries.flatMap((entry) => entry.parties))].toSorted();
-    const strangers = parties.filter((name) => !partiesOf(cluster).includes(name));
-    if (strangers.length > 0)
-      throw refused(`${strangers.join(', ')} are not in ${store.party}'s cluster file`);
+    const unknownParties = parties.filter((name) => !partiesOf(cluster).includes(name));
+    if (unknownParties.length > 0)
+      throw refused(`${unknownParties.join(', ')} are not in ${store.party}'s cluster file`);
     // This operation uses no key, so any curve and signing policy that all participants agree on will do.
     return { parties, curve: curveByName('P-256'), policy: allOf(parties), hasSetup: false };
   },

@@ -70,11 +70,11 @@ export function checkChanges(changes: HolderChanges, cluster: ClusterConfig): vo
   const twice = named.find((name, at) => named.indexOf(name) !== at);
   if (twice !== undefined)
     throw new MpcError('USAGE', `the changes name ${twice} twice`, { hint: 'name each party once' });
-  const stranger = [...replace.map(([, next]) => next), ...add].find(
+  const unknownParty = [...replace.map(([, next]) => next), ...add].find(
     (name) => !partiesOf(cluster).includes(name),
   );
-  if (stranger !== undefined)
-    throw new MpcError('USAGE', `${stranger} would get a share, and is not a party of the cluster`, {
+  if (unknownParty !== undefined)
+    throw new MpcError('USAGE', `${unknownParty} would get a share, and is not a party of the cluster`, {
       hint: 'correct the name, or add the party to every cluster.json first',
     });
 }
@@ -127,10 +127,10 @@ export function checkHeld(
   holders: readonly PartyName[],
   possible: readonly PartyName[],
 ): void {
-  const stranger =
+  const unknownParty =
     replace.find(([old]) => !holders.includes(old))?.[0] ?? remove.find((name) => !possible.includes(name));
-  if (stranger !== undefined)
-    throw new MpcError('USAGE', `${stranger} does not hold the key`, {
-      hint: `name one of ${holders.join(', ')}; if a resharing to ${stranger} was interrupted: ecdsa-mpc reshare --all --remove ${stranger}`,
+  if (unknownParty !== undefined)
+    throw new MpcError('USAGE', `${unknownParty} does not hold the key`, {
+      hint: `name one of ${holders.join(', ')}; if a resharing to ${unknownParty} was interrupted: ecdsa-mpc reshare --all --remove ${unknownParty}`,
     });
 }

@@ -143,8 +143,9 @@ export const importKey: OrderedOperation<
     checkNetwork(asked, curve.name);
     checkScheme(asked, store);
     const parties = partiesUnder(policy);
-    const strangers = parties.filter((party) => !partiesOf(cluster).includes(party));
-    if (strangers.length > 0) throw refused(`the policy names ${strangers.join(', ')}, not a party here`);
+    const unknownParties = parties.filter((party) => !partiesOf(cluster).includes(party));
+    if (unknownParties.length > 0)
+      throw refused(`the policy names ${unknownParties.join(', ')}, not a party here`);
     if (!parties.includes(importer))
       throw refused(`${importer} imports the key, and would get no share of it`);
     const stored = store.key(keyId);

@@ -96,8 +96,9 @@ export const keygen: OrderedOperation<
     const { name, curve, policy, kinds } = asked;
     checkKinds(kinds, curve);
     checkNetwork(asked, curve);
-    const strangers = leaves(policy).filter((party) => !partiesOf(cluster).includes(party));
-    if (strangers.length > 0) throw refused(`the policy names ${strangers.join(', ')}, not a party here`);
+    const unknownParties = leaves(policy).filter((party) => !partiesOf(cluster).includes(party));
+    if (unknownParties.length > 0)
+      throw refused(`the policy names ${unknownParties.join(', ')}, not a party here`);
     // A pending key with this name is no conflict, because this operation completes it.
     const isOther = (key: ListedKey) => key.terms.name === name && !isPending(newestOf(key));
     if (name !== null && store.find(name).some(isOther))

@@ -29,8 +29,8 @@ export function reachableMajority(
 /** Throws `DISAGREEMENT` unless `parties` are in the cluster, and are more than half of it. */
 export function checkMajority(parties: readonly PartyName[], { cluster }: KeyHolder): void {
   const all = partiesOf(cluster);
-  const strangers = parties.filter((name) => !all.includes(name));
-  if (strangers.length > 0) throw refused(`${strangers.join(', ')} is not a party here`);
+  const unknownParties = parties.filter((name) => !all.includes(name));
+  if (unknownParties.length > 0) throw refused(`${unknownParties.join(', ')} is not a party here`);
   if (!isMajority(parties, all)) throw refused(`${parties.join(', ')} are not a majority of the parties`);
 }
 

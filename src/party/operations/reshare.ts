@@ -156,9 +156,9 @@ export const reshare: OrderedOperation<
   participants(asked, { cluster, store, fingerprintOf }) {
     const { sharing, terms, policy, holders, lost, parties, newcomers } = asked;
     const { keyId, curve } = sharing;
-    const strangers = parties.filter((name) => !partiesOf(cluster).includes(name));
-    if (strangers.length > 0)
-      throw refused(`${strangers.join(', ')} are not in ${store.party}'s cluster file`);
+    const unknownParties = parties.filter((name) => !partiesOf(cluster).includes(name));
+    if (unknownParties.length > 0)
+      throw refused(`${unknownParties.join(', ')} are not in ${store.party}'s cluster file`);
     const added = leaves(policy).filter((name) => !holders.includes(name));
     const isSound =
       isSatisfied(sharing.policy, new Set(holders)) &&

@@ -225,8 +225,8 @@ export class SessionRun implements Run {
     from: readonly PartyName[],
     read: (peer: PartyName, frame: RoundFrame) => T,
   ): Promise<PeerMap<T>> {
-    const strangers = [...sent.keys(), ...from].filter((party) => !this.peers.includes(party));
-    invariant(strangers.length === 0, `not participants of this session: ${strangers.join(', ')}`);
+    const unknown = [...sent.keys(), ...from].filter((party) => !this.peers.includes(party));
+    invariant(unknown.length === 0, `not participants of this session: ${unknown.join(', ')}`);
     // Otherwise this party could get two rounds ahead of another, which would blame it.
     invariant(!this.#exchanging, `${placeOf(round)} starts before the last round has ended`);
     this.#exchanging = true;

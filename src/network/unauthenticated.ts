@@ -6,7 +6,7 @@
  */
 import type { Socket } from 'node:net';
 
-interface Stranger {
+interface UnauthenticatedConnection {
   readonly socket: Socket;
   readonly address: string;
   readonly timer: NodeJS.Timeout;
@@ -14,7 +14,7 @@ interface Stranger {
   reason: string;
 }
 
-export interface StrangersOptions {
+export interface UnauthenticatedConnectionsOptions {
   /** The maximum number of unauthenticated connections. */
   readonly most: number;
   /** How long a connection may take to authenticate. */
@@ -30,12 +30,12 @@ export interface StrangersOptions {
 export const connectionName = (socket: Socket): string =>
   [socket.localAddress, socket.localPort, socket.remoteAddress, socket.remotePort].join(' ');
 
-export class Strangers {
-  readonly #options: StrangersOptions;
+export class UnauthenticatedConnections {
+  readonly #options: UnauthenticatedConnectionsOptions;
   /** The connections by {@link connectionName}, oldest first. */
-  readonly #strangers = new Map<string, Stranger>();
+  readonly #unauthenticated = new Map<string, UnauthenticatedConnection>();
 
-  constructor(options: StrangersOptions) {
+  constructor(options: UnauthenticatedConnectionsOptions) {
     this.#options = options;
   }
 
@@ -52,9 +52,9 @@ export class Strangers {
     const timer = setTimeout(late, millis).unref();
     const closed = () => this.#drop(name);
     const reason = 'closed before it was identified';
-    this.#strangers.set(name, { socket, address, timer, closed, reason });
+    this.#unauthenticated.set(name, { socket, address, timer, closed, reason });
     socket.once('close', closed);
-    if (this.#strangers.size > this.#options.most) this.#makeRoom();
+    if (this.#unauthenticated.size > this.#options.most) this.#makeRoom();
   }
 
   /** Stops tracking a connection, because it has been authenticated. */
@@ -64,22 +64,22 @@ export class Strangers {
 
   /** Stores the reason that is reported when this connection closes. */
   blame(name: string, reason: string): void {
-    const stranger = this.#strangers.get(name);
-    if (stranger !== undefined) stranger.reason = reason;
+    const connection = this.#unauthenticated.get(name);
+    if (connection !== undefined) connection.reason = reason;
   }
 
   dropAll(reason: string): void {
-    for (const name of [...this.#strangers.keys()]) this.#drop(name, reason);
+    for (const name of [...this.#unauthenticated.keys()]) this.#drop(name, reason);
   }
 
   /** Drops all connections without reporting them. */
   close(): void {
-    for (const name of [...this.#strangers.keys()]) this.#forget(name)?.socket.destroy();
+    for (const name of [...this.#unauthenticated.keys()]) this.#forget(name)?.socket.destroy();
   }
 
   #makeRoom(): void {
     const names = new Map<string, string[]>();
-    for (const [name, { address }] of this.#strangers) {
+    for (const [name, { address }] of this.#unauthenticated) {
       const list = names.get(address);
       if (list === undefined) names.set(address, [name]);
       else list.push(name);
@@ -90,18 +90,18 @@ export class Strangers {
 
   /** Drops a connection, and reports `reason`, or the stored reason if none is given. */
   #drop(name: string, reason?: string): void {
-    const stranger = this.#forget(name);
-    if (stranger === undefined) return;
-    stranger.socket.destroy();
-    this.#options.dropped?.(stranger.address, reason ?? stranger.reason);
+    const connection = this.#forget(name);
+    if (connection === undefined) return;
+    connection.socket.destroy();
+    this.#options.dropped?.(connection.address, reason ?? connection.reason);
   }
 
-  #forget(name: string): Stranger | undefined {
-    const stranger = this.#strangers.get(name);
-    if (stranger === undefined) return undefined;
-    clearTimeout(stranger.timer);
-    stranger.socket.off('close', stranger.closed);
-    this.#strangers.delete(name);
-    return stranger;
+  #forget(name: string): UnauthenticatedConnection | undefined {
+    const connection = this.#unauthenticated.get(name);
+    if (connection === undefined) return undefined;
+    clearTimeout(connection.timer);
+    connection.socket.off('close', connection.closed);
+    this.#unauthenticated.delete(name);
+    return connection;
   }
 }

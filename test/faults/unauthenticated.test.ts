@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Credentials, TestAuthority } from '../support/network/certs.js';
-import { flood, type Visit, visits } from '../support/network/strangers.js';
+import { flood, type Visit, visits } from '../support/network/unauthenticated.js';
 import {
   assertSigned,
   doneOf,

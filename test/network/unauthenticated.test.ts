@@ -349,8 +349,8 @@ test('drops a stalled handshake after the time limit, both before and after TLS'
 
 test('a flood of a thousand connections keeps no party from connecting', TIMEOUT, async () => {
   const moved = await cluster.moved();
-  const strangers = 32;
-  const limits = { handshakeMillis: 60_000, strangers, pingMillis: 200 };
+  const unauthenticated = 32;
+  const limits = { handshakeMillis: 60_000, unauthenticated, pingMillis: 200 };
   const target = await TestNode.start(moved, 'alice', { limits });
   const early = await TestNode.start(moved, 'bob');
   await early.until(() => early.transport.missing.length === 1);
@@ -364,7 +364,7 @@ test('a flood of a thousand connections keeps no party from connecting', TIMEOUT
   await late.ready();
   for (const node of [early, late]) await node.send('alice', 'through the flood');
   await target.until(() => target.received.length === 2);
-  await target.until(() => flood.filter((socket) => !socket.closed).length <= strangers);
+  await target.until(() => flood.filter((socket) => !socket.closed).length <= unauthenticated);
   assert.deepEqual(target.lost, []);
   await closeAll(target, early, late);
 });
