@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { toHex } from '#src/core/bytes.js';
 import { describeKeys } from '#src/service/describe.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
+import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import { newHeader } from '#src/storage/keystore/header.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
-import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
 import {
   COST,
   openKeystore,
@@ -41,7 +41,7 @@ async function makeFolder(count: number): Promise<string> {
 function addKey(store: Keystore, name: string): void {
   using share = testKey().share(0);
   using setup = testSetup();
-  store.addSharing(share, 'keygen', setup, { ...DEFAULT_TERMS, name });
+  store.addSharing(share, 'keygen', setup, { ...DEFAULT_ATTRIBUTES, name });
   store.confirmSharing(share.sharing.keyId, share.sharing.shid);
 }
 

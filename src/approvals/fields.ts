@@ -7,7 +7,7 @@ import { isMessageTypeName } from '../content/message-type-names.js';
 import { isPurpose, PURPOSE_NAMES } from '../content/x509/purposes.js';
 import { isDisplayText } from '../core/display-name.js';
 import { isPartyName } from '../crypto/access/policy.js';
-import { isKeyName } from '../storage/keystore/terms.js';
+import { isKeyName } from '../storage/keystore/attributes.js';
 
 /** Returns the schema of a string for which `isFit` must return true. */
 export const textField = (isFit: (text: string) => boolean, error: string, hint: string) =>

@@ -4,7 +4,7 @@
  */
 import { type Fault, faultyFile } from '../config/json-file.js';
 import { OPERATION_ROWS } from '../config/operations.js';
-import { isKeyName } from '../storage/keystore/terms.js';
+import { isKeyName } from '../storage/keystore/attributes.js';
 import { checksumFaults } from './checks.js';
 import { OWN } from './comparisons.js';
 import { namesOf } from './key-names.js';

@@ -5,10 +5,10 @@
  */
 
 import { OPERATION_ROWS, type OperationName } from '../config/operations.js';
-import type { KeyTerms } from '../storage/keystore/terms.js';
+import type { KeyAttributes } from '../storage/keystore/attributes.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 
-type Name = KeyTerms['name'];
+type Name = KeyAttributes['name'];
 
 export interface KeyNames {
   /** The key name against which rules are matched. */
@@ -27,7 +27,7 @@ export interface KeyNames {
  * to give new holders a name that differs from the one it has stored.
  */
 export function namesOf(
-  stored: Pick<KeyTerms, 'name'> | undefined,
+  stored: Pick<KeyAttributes, 'name'> | undefined,
   operation: OperationName,
   after: Name | undefined,
 ): KeyNames {

@@ -22,7 +22,7 @@ import { rule } from '../config/json-file.js';
 import { RULE_OPERATIONS } from '../config/operations.js';
 import type { Catalog } from '../content/catalog.js';
 import type { PartyName } from '../core/errors.js';
-import { isKeyName } from '../storage/keystore/terms.js';
+import { isKeyName } from '../storage/keystore/attributes.js';
 import { riskFlagList } from './call-conditions.js';
 import {
   CONTENT_CONDITIONS,

@@ -1,7 +1,7 @@
 /** Warns about parts of an approval policy that its authors probably did not intend. */
 
 import { OPERATION_ROWS } from '../config/operations.js';
-import { isKeyName } from '../storage/keystore/terms.js';
+import { isKeyName } from '../storage/keystore/attributes.js';
 import { warningsOfAuthority } from './authority-warnings.js';
 import { warningsOfCalls } from './call-warnings.js';
 import { approversOf, consolesOf, isForBitcoin, listedOf } from './checks.js';

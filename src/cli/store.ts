@@ -5,9 +5,9 @@ import { clusterParty, loadCluster } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
 import { terminalSafe } from '../core/untrusted.js';
 import { displayPath } from '../storage/files/files.js';
+import { isDue, nameOf } from '../storage/keystore/attributes.js';
 import { checkStateFolder, isStateFolder, Keystore } from '../storage/keystore/keystore.js';
 import { readPassphrase } from '../storage/keystore/passphrase.js';
-import { isDue, nameOf } from '../storage/keystore/terms.js';
 import type { CommandContext, SharedOptions } from './options.js';
 import { stateFolder } from './party-files.js';
 import { terminalPrompt } from './prompt.js';
@@ -62,7 +62,9 @@ export async function withKeystore<T>(
   await beforeOpen?.();
   using keystore = await Keystore.open({ folder, party: self, passphrase, create });
   if (isNew) process.stderr.write(`made the state folder ${terminalSafe(displayPath(folder))}\n`);
-  const due = tellsDue ? keystore.list().filter(({ terms }) => isDue(terms, new Date())) : [];
+  const due = tellsDue
+    ? keystore.list().filter(({ terms: attributes }) => isDue(attributes, new Date()))
+    : [];
   for (const name of due.map(nameOf))
     process.stderr.write(
       `the waiting period of the deleted key ${name} is over; if the date is right, run \`ecdsa-mpc keys erase ${name} --self ${self}\`\n`,

@@ -2,7 +2,7 @@
 
 import { resolve } from 'node:path';
 import { z } from 'zod';
-import { isKeyName } from '../storage/keystore/terms.js';
+import { isKeyName } from '../storage/keystore/attributes.js';
 import { parseListenAddress } from './cluster.js';
 import { rule } from './json-file.js';
 import { nodeList } from './node-list.js';

@@ -23,7 +23,7 @@ import { confirmationSchema } from '../protocol/share-proof.js';
 import { MAX_ITEMS } from '../protocol/sign.js';
 import { epochField, recordField } from '../protocol/stored-sharing.js';
 import { FINAL_ENDS } from '../storage/audit/begun-requests.js';
-import { termsSchema } from '../storage/keystore/terms.js';
+import { attributesSchema } from '../storage/keystore/attributes.js';
 import { refusalSchema } from './approvals/why-not.js';
 import { SURVEY_SCHEMAS } from './batch-operations/survey-messages.js';
 import { RECOVERY_SCHEMAS } from './keys/recovery-messages.js';
@@ -283,7 +283,7 @@ export const CONTROL_SCHEMAS = {
   attributes: z.strictObject({
     isAnswer: z.boolean(),
     keys: z
-      .array(z.strictObject({ key: keyIdField, hash: bytesField(32), number: termsSchema.shape.number }))
+      .array(z.strictObject({ key: keyIdField, hash: bytesField(32), number: attributesSchema.shape.number }))
       .max(MAX_EPOCHS),
   }),
   /**

@@ -21,8 +21,8 @@ import { printId } from '../protocol/key-share.js';
 import { SSH_AGENT } from '../service/clients/clients.js';
 import type { Requester } from '../service/parts.js';
 import type { Service } from '../service/service.js';
+import { nameOf } from '../storage/keystore/attributes.js';
 import type { ListedKey, PublicStore, StoredKey } from '../storage/keystore/keystore.js';
-import { nameOf } from '../storage/keystore/terms.js';
 import type { Notice } from './control/server.js';
 import { listenAlone } from './control/socket.js';
 import { Binding } from './ssh/binding.js';
@@ -199,7 +199,7 @@ export class SshAgent {
    * in order and give up at the first refusal.
    */
   #keys(): readonly StoredKey[] {
-    const rank = ({ terms }: ListedKey): number => Number(!terms.kinds.includes('ssh'));
+    const rank = ({ terms: attributes }: ListedKey): number => Number(!attributes.kinds.includes('ssh'));
     return this.#store
       .list()
       .filter(signsSsh)
@@ -238,8 +238,9 @@ const ED25519_BLOB_BYTES = 51;
  * Whether the agent offers a key. The curve needs no check, because only P-256 and Ed25519 keys can have
  * these message types.
  */
-const signsSsh = ({ terms }: ListedKey): boolean =>
-  terms.state === 'enabled' && (terms.kinds.includes('ssh') || terms.kinds.includes('ssh-certificate'));
+const signsSsh = ({ terms: attributes }: ListedKey): boolean =>
+  attributes.state === 'enabled' &&
+  (attributes.kinds.includes('ssh') || attributes.kinds.includes('ssh-certificate'));
 
 const blobOf = (key: StoredKey): Uint8Array => keyBlob(inForce(key).sharing.publicKey.toBytes());
 

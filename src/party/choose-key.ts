@@ -6,8 +6,8 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 import { displayPath } from '../storage/files/files.js';
+import { isDue, nameOf } from '../storage/keystore/attributes.js';
 import type { PublicStore, StoredKey } from '../storage/keystore/keystore.js';
-import { isDue, nameOf } from '../storage/keystore/terms.js';
 import { isPending, newestOf } from './sharings.js';
 
 /** The minimum number of digits of a key id that select a key. */

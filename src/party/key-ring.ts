@@ -23,6 +23,7 @@ import { type IdleWork, SETUP_FORMS } from '../protocol/multiplication/multiplic
 import { type SharingState, sharingState } from '../protocol/refresh.js';
 import type { Descriptor } from '../protocol/session/session.js';
 import { confirmedSetup, confirmedSetupRounds, type PairwiseSetup } from '../protocol/setup.js';
+import type { KeyAttributes } from '../storage/keystore/attributes.js';
 import type {
   ConfirmedSharing,
   Keystore,
@@ -31,7 +32,6 @@ import type {
   SharingInfo,
   StoredKey,
 } from '../storage/keystore/keystore.js';
-import type { KeyTerms } from '../storage/keystore/terms.js';
 import { lossesOf } from './backups/losses.js';
 import { manifestsOf } from './backups/manifests.js';
 import { ShareEraser } from './erasure.js';
@@ -126,7 +126,7 @@ export class KeyRing {
    */
   confirm(sharing: Sharing, confirmation?: Confirmation): void {
     this.#recordHolders(sharing);
-    this.#outdateTerms(sharing);
+    this.#outdateAttributes(sharing);
     this.#erasing(sharing.keyId, () => this.#eraser.replaced(sharing, confirmation));
   }
 
@@ -134,7 +134,7 @@ export class KeyRing {
    * Marks recovered attributes as outdated if another sharing comes into force. They count only while the
    * sharing of their manifest does, because a thief with an old share could have signed that manifest.
    */
-  #outdateTerms({ keyId, shid }: Sharing): void {
+  #outdateAttributes({ keyId, shid }: Sharing): void {
     const present = this.store.key(keyId)?.sharings.find(({ confirmed }) => confirmed);
     if (present && !equalBytes(present.sharing.shid, shid)) lossesOf(this.store).outdate(printId(keyId));
   }
@@ -177,15 +177,15 @@ export class KeyRing {
    */
   useUnconfirmed(sharing: Sharing): void {
     const hasConfirmed = this.stored(sharing.keyId).sharings.some(({ confirmed }) => confirmed);
-    this.#outdateTerms(sharing);
+    this.#outdateAttributes(sharing);
     if (hasConfirmed) this.#eraser.overruled(sharing);
     else this.store.preferSharing(sharing.keyId, sharing.shid);
     this.#changed(sharing.keyId);
   }
 
   /** Stores attributes that this party has approved. */
-  changeTerms(keyId: Uint8Array, terms: KeyTerms): void {
-    this.#storeTerms(keyId, terms);
+  changeAttributes(keyId: Uint8Array, terms: KeyAttributes): void {
+    this.#storeAttributes(keyId, terms);
     lossesOf(this.store).agreed(printId(keyId));
     this.#changed(keyId);
   }
@@ -194,15 +194,15 @@ export class KeyRing {
    * Stores the attributes of a recovered key, which come from its manifest or were reported by `parties`. The
    * key is on hold until they are verified.
    */
-  recoverTerms(keyId: Uint8Array, terms: KeyTerms, parties?: readonly PartyName[]): void {
-    this.#storeTerms(keyId, terms, parties);
+  recoverAttributes(keyId: Uint8Array, terms: KeyAttributes, parties?: readonly PartyName[]): void {
+    this.#storeAttributes(keyId, terms, parties);
     lossesOf(this.store).setStage(printId(keyId), 'unverified');
     this.#changed(keyId);
   }
 
   /** Stores the attributes from the manifest of a sharing that this party does not hold. */
-  recoverOutdatedTerms(keyId: Uint8Array, terms: KeyTerms): void {
-    this.#storeTerms(keyId, terms);
+  recoverOutdatedAttributes(keyId: Uint8Array, terms: KeyAttributes): void {
+    this.#storeAttributes(keyId, terms);
     lossesOf(this.store).setStage(printId(keyId), 'outdated');
     this.#changed(keyId);
   }
@@ -211,17 +211,17 @@ export class KeyRing {
    * Changes attributes other than the name and the message types. A recovered key that lacks those two keeps
    * waiting for them.
    */
-  changeState(keyId: Uint8Array, changed: Partial<Omit<KeyTerms, 'name' | 'kinds'>>): void {
+  changeState(keyId: Uint8Array, changed: Partial<Omit<KeyAttributes, 'name' | 'kinds'>>): void {
     const { terms } = this.stored(keyId);
     // Keep the old revision number while the attributes are unverified. With a new number, the name and
     // message types from an old manifest would look current.
     const isUnverified = lossesOf(this.store).stageOf(printId(keyId)) === 'unverified';
     const { number = terms.number } = isUnverified ? terms : changed;
-    this.#storeTerms(keyId, { ...terms, ...changed, number });
+    this.#storeAttributes(keyId, { ...terms, ...changed, number });
     this.#changed(keyId);
   }
 
-  #storeTerms(keyId: Uint8Array, terms: KeyTerms, parties?: readonly PartyName[]): void {
+  #storeAttributes(keyId: Uint8Array, terms: KeyAttributes, parties?: readonly PartyName[]): void {
     const { name, kinds, state, deletedAt } = terms;
     const former = this.stored(keyId).terms.name;
     this.#log.record({
@@ -235,7 +235,7 @@ export class KeyRing {
       parties: parties && [...parties],
     });
     this.#log.sync();
-    this.store.changeTerms(keyId, terms);
+    this.store.changeAttributes(keyId, terms);
   }
 
   /** Erases this party's shares of a key that has moved to other holders, on its operator's command. */

@@ -69,12 +69,12 @@ export async function backUpAll(
   const keys = store.list();
   const backedUp: Result['backedUp'] = [];
   const left: Result['left'] = store.faults.map((fault) => ({ reason: withHint(fault) }));
-  for (const { keyId, terms } of keys) {
+  for (const { keyId, terms: attributes } of keys) {
     // Yield to the event loop, so that a daemon can handle requests even while it goes through keys that need
     // no new backup.
     await setImmediate();
     throwIfAborted(signal);
-    const key = { keyId: printId(keyId), name: terms.name ?? undefined };
+    const key = { keyId: printId(keyId), name: attributes.name ?? undefined };
     try {
       // Retry once. A backup that started before the settings were reloaded can take the same file name and
       // make the first attempt fail. The second attempt finds that file.

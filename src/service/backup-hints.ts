@@ -5,8 +5,8 @@
 import { MpcError, type PartyName } from '../core/errors.js';
 import type { FolderState } from '../daemon/keys/backup-coverage.js';
 import { inForce } from '../party/sharings.js';
+import { nameOf } from '../storage/keystore/attributes.js';
 import type { ListedKey, PublicStore } from '../storage/keystore/keystore.js';
-import { nameOf } from '../storage/keystore/terms.js';
 
 const HINTS = {
   none: (at, there) => `backups are not set up at ${at}: run \`ecdsa-mpc backup setup PUBLIC-KEY\`${there}`,

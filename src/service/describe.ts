@@ -123,19 +123,19 @@ export function stateOfKey({ keyId, sharings, backups }: ListedKey): KeyState {
 }
 
 export function describeKey(key: StoredKey): KeyDescription {
-  const { terms, sharings, backups } = key;
+  const { terms: attributes, sharings, backups } = key;
   const [newest] = sharings;
   const used = inForce(key);
   const { publicKey, ...facts } = factsOf(used.sharing);
   const { share, backedUp } = stateOfKey(key);
   return {
     ...facts,
-    name: terms.name ?? undefined,
-    kinds: [...terms.kinds],
+    name: attributes.name ?? undefined,
+    kinds: [...attributes.kinds],
     network: isForBitcoin(used.sharing.curve.name) ? networkOfSharing(used.sharing) : undefined,
-    solana: share === 'pending' ? undefined : solanaAddressOf(used.sharing.publicKey, terms.kinds),
-    state: terms.state,
-    deletedAt: terms.deletedAt ?? undefined,
+    solana: share === 'pending' ? undefined : solanaAddressOf(used.sharing.publicKey, attributes.kinds),
+    state: attributes.state,
+    deletedAt: attributes.deletedAt ?? undefined,
     share,
     publicKey: share === 'pending' ? undefined : publicKey,
     parties: [...used.sharing.parties],
@@ -154,7 +154,7 @@ export function describeWithFreezes(store: PublicStore, key: StoredKey): KeyDesc
   const described = {
     ...describeKey(key),
     sharesSince: sharesSince(store, key).toISOString(),
-    awaitsTerms: lossesOf(store).awaitsTerms(printId(key.keyId)) || undefined,
+    awaitsTerms: lossesOf(store).awaitsAttributes(printId(key.keyId)) || undefined,
   };
   return frozen === undefined ? described : { ...described, frozen };
 }
@@ -366,7 +366,7 @@ export function describeStatus({
     ...countRequests(listRequests(daemon, self), self),
     ...describeKeys(
       store,
-      listed.filter(({ terms }) => terms.state !== 'archived'),
+      listed.filter(({ terms: attributes }) => attributes.state !== 'archived'),
     ),
     differentAttributes: different.length > 0 ? different.slice(0, MAX_STALE) : undefined,
     staleShares: stale.length > 0 ? stale.slice(0, MAX_STALE) : undefined,
@@ -434,9 +434,9 @@ const MAX_MISSING = 10;
 export const describeBackups = (missing: readonly MissingBackups[], keys: number): Status['backups'] => ({
   keys,
   complete: keys - missing.length,
-  missing: missing.slice(0, MAX_MISSING).map(({ key: { keyId, terms }, parties }) => ({
+  missing: missing.slice(0, MAX_MISSING).map(({ key: { keyId, terms: attributes }, parties }) => ({
     key: printId(keyId),
-    name: terms.name ?? undefined,
+    name: attributes.name ?? undefined,
     parties: [...parties],
   })),
 });

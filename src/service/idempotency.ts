@@ -60,12 +60,12 @@ export function recognise(
 function spelledOut(name: OperationName, order: Order, store: PublicStore): Order {
   const schema = operationOf(name).order;
   if (!(schema instanceof z.ZodObject && 'key' in schema.shape)) return order;
-  const { keyId, terms } = chooseKey(store, order.key);
+  const { keyId, terms: attributes } = chooseKey(store, order.key);
   const items = order.items?.map((item) => {
     // Leave an invalid item as it is. A later step rejects it.
     const { data } = itemOrder.safeParse(item);
     if (data === undefined) return item;
-    const kind = data.kind ?? defaultKind(terms.kinds);
+    const kind = data.kind ?? defaultKind(attributes.kinds);
     return { ...item, kind, message: Buffer.from(plainMessage(kind, data.message)).toString('base64') };
   });
   return { ...order, key: printId(keyId), items };

@@ -20,7 +20,8 @@ import type { Service } from './service.js';
 /** Either a whole message whose SHA-256 hash is to be signed, or a raw digest of 32 bytes. */
 export type Unnamed = { readonly message: Uint8Array } | { readonly digest: Uint8Array };
 
-export const signsDigests = ({ terms }: ListedKey): boolean => terms.kinds.includes('digest');
+export const signsDigests = ({ terms: attributes }: ListedKey): boolean =>
+  attributes.kinds.includes('digest');
 
 /** Whether the key can sign the SHA-256 hash of at least one type of message. */
 export const signsSha256 = (key: ListedKey): boolean =>

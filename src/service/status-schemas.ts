@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { NETWORK_NAMES } from '../core/bitcoin-networks.js';
 import { sharingFields } from '../party/operations/results.js';
-import { KEY_STATES } from '../storage/keystore/terms.js';
+import { KEY_STATES } from '../storage/keystore/attributes.js';
 import { frozenDescription } from './freeze-schemas.js';
 import { sharesStatus } from './share-schemas.js';
 

@@ -99,7 +99,7 @@ test('every file that declares rounds has its place in the table', () => {
     'party/batch-operations/one-shot.ts',
     // Only daemons run its rounds: test/daemon/approvals/gate-records.test.ts falsifies them.
     'party/operations/majority.ts',
-    'party/operations/terms.ts',
+    'party/operations/attributes.ts',
     'protocol/agree-on-sharing.ts',
     'protocol/dealing.ts',
     'protocol/deliver-partials.ts',

@@ -95,10 +95,10 @@ const has = (store: Keystore, { sharing }: Known): boolean =>
   store.key(keyId)!.sharings.some((each) => isSameSharing(each.sharing, sharing));
 
 function assertIntact(store: Keystore, known: Known): void {
-  const { sharings, terms } = store.key(keyId)!;
+  const { sharings, terms: attributes } = store.key(keyId)!;
   const inForce = sharings.filter(({ confirmed }) => confirmed);
   assert.deepEqual(
-    [inForce.map(({ sharing }) => isSameSharing(sharing, known.sharing)), terms],
+    [inForce.map(({ sharing }) => isSameSharing(sharing, known.sharing)), attributes],
     [[true], REAL],
   );
 }

@@ -81,9 +81,9 @@ async function recover(folder: string, store = Keystore.inMemory('alice')) {
     tell() {},
   };
   const outcome = await recoverInto(store, context.cluster, job);
-  const { sharings, terms } = store.key(keyId)!;
+  const { sharings, terms: attributes } = store.key(keyId)!;
   const epochs = sharings.map((each) => `${each.sharing.epoch}${each.confirmed ? '' : '?'}`).join(' ');
-  return { ...outcome, store, state: [epochs, terms.name, lossesOf(store).stageOf(printId(keyId))] };
+  return { ...outcome, store, state: [epochs, attributes.name, lossesOf(store).stageOf(printId(keyId))] };
 }
 
 test("recovers the confirmed sharing, all later ones and the attributes, whatever the manifest's text encoding", async () => {
@@ -204,7 +204,7 @@ test('the drill reports the files of a party whose files are all damaged', async
 });
 
 test('a state folder from an old copy does not overwrite a newer manifest', () => {
-  context.keys.changeTerms(keyId, { ...manifest.attributes!, name: 'older', number: 0 });
+  context.keys.changeAttributes(keyId, { ...manifest.attributes!, name: 'older', number: 0 });
   assert.equal(readFileSync(join(alice, NAME), 'utf8'), text);
   assert.match([...manifestsOf(keystore).problems.values()].join(), /is newer than the state folder/);
 });

@@ -75,8 +75,8 @@ test('shows the deletion date of a key, after which only `keys erase` erases its
   assert.match(unfolded(await processes.run('alice', 'keys', 'erase', 'treasury')), /waits until 20/);
   {
     using store = await openKeystore(processes.stateOf('alice'));
-    const [{ keyId, terms }] = store.keys() as [ReturnType<typeof store.keys>[0]];
-    store.changeTerms(keyId, { ...terms, deletedAt: new Date().toISOString() });
+    const [{ keyId, terms: attributes }] = store.keys() as [ReturnType<typeof store.keys>[0]];
+    store.changeAttributes(keyId, { ...attributes, deletedAt: new Date().toISOString() });
   }
   const { stdout, stderr } = await processes.run('alice', 'keys');
   assert.match(

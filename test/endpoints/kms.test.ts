@@ -105,7 +105,7 @@ const NEW_KEY = { KeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' } as const;
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
 const countKeys = (): number => alice.context.store.list().length;
-const termsOf = (KeyId = '') => alice.context.store.find(KeyId.replaceAll('-', ''))[0]!.terms;
+const attributesOf = (KeyId = '') => alice.context.store.find(KeyId.replaceAll('-', ''))[0]!.terms;
 const sha256 = (data: string | Uint8Array) => createHash('sha256').update(data).digest();
 
 async function assertSigns(kms: KMS, KeyId: string, MessageType: 'RAW' | 'DIGEST' = 'RAW'): Promise<void> {
@@ -165,7 +165,7 @@ test('a key keeps its creation date after a refresh and a restart', async () => 
   const dates = new KeyDates(store.folder);
   assert.deepEqual(await dates.of(store.find('notes')), [CreationDate]);
   // The fixture's first key was not created through a daemon.
-  const [oldest] = await dates.of(store.list().filter(({ terms }) => terms.name === null));
+  const [oldest] = await dates.of(store.list().filter(({ terms: attributes }) => attributes.name === null));
   assert.ok(oldest!.getTime() < began);
 });
 
@@ -330,7 +330,7 @@ test('a client creates a key, can name it only once, and signs with it', async (
   const { KeyMetadata } = await kms.createKey({ ...NEW_KEY, Description: 'Created by a tool', Tags });
   const { KeyId: TargetKeyId, Arn } = KeyMetadata!;
   assert.deepEqual((await kms.describeKey({ KeyId: Arn })).KeyMetadata, KeyMetadata);
-  assert.deepEqual(termsOf(TargetKeyId).kinds, ['bytes']);
+  assert.deepEqual(attributesOf(TargetKeyId).kinds, ['bytes']);
   const alias = (AliasName: string, by = kms) => by.createAlias({ AliasName, TargetKeyId });
   for (const name of ['release', 'alias/Release', 'alias/aws/kms', 'alias/beef'])
     await assert.rejects(alias(name), { name: 'InvalidAliasNameException' }, name);
@@ -389,7 +389,7 @@ test('tags and a description survive a restart, and only a client with the keyge
 
 test("access to a digest key does not make a client's new keys sign raw digests", async () => {
   const { KeyMetadata } = await kmsOf(clientOf(['hashes'], ['keygen'])).createKey(NEW_KEY);
-  assert.deepEqual(termsOf(KeyMetadata!.KeyId).kinds, ['bytes']);
+  assert.deepEqual(attributesOf(KeyMetadata!.KeyId).kinds, ['bytes']);
 });
 
 test('a key for SSH logins and certificates reports what is wrong with an invalid certificate', async () => {
@@ -425,7 +425,7 @@ test("an Ed25519 key can be created, sign and verify with AWS's algorithm name, 
 test('a Solana message is decoded and signed in full', async () => {
   const kms = kmsOf(maker(['solana', 'text']));
   const KeyId = (await kms.createKey({ ...NEW_KEY, KeySpec: 'ECC_NIST_EDWARDS25519' })).KeyMetadata!.KeyId;
-  assert.deepEqual(termsOf(KeyId).kinds, ['solana']);
+  assert.deepEqual(attributesOf(KeyId).kinds, ['solana']);
   const der = Buffer.from((await kms.getPublicKey({ KeyId })).PublicKey!);
   const Message = solanaTransfer(der);
   const order = { KeyId, Message, MessageType: 'RAW', SigningAlgorithm: 'ED25519_SHA_512' } as const;
@@ -439,7 +439,7 @@ test('a new key gets the message types of its client', async () => {
   const made = await wallet.createKey({ CustomerMasterKeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' });
   await assertSigns(wallet, made.KeyMetadata!.KeyId!, 'DIGEST');
   const { KeyMetadata } = await kmsOf(maker(['ethereum', 'jwt', 'text'])).createKey(NEW_KEY);
-  assert.deepEqual(termsOf(KeyMetadata!.KeyId).kinds, ['jwt', 'text']);
+  assert.deepEqual(attributesOf(KeyMetadata!.KeyId).kinds, ['jwt', 'text']);
   await assert.rejects(kmsOf(maker(['ethereum'])).createKey(NEW_KEY), /signs none of the message types /);
 });
 
@@ -489,7 +489,7 @@ test('retries and a later new call all get the single key or alias that was appr
   await approvingOne(() => assert.rejects(kms.createAlias(alias), waits));
   await until(() => alice.daemon.initiator.list().length === 0, 'the alias');
   await kms.createAlias(alias);
-  assert.equal(termsOf(alias.TargetKeyId).name, 'patient');
+  assert.equal(attributesOf(alias.TargetKeyId).name, 'patient');
 });
 
 test('a client that has disconnected gets its key with the next call', async () => {
@@ -549,7 +549,7 @@ test('the approval rules evaluate a dry run, and stop a client from taking a key
     name: 'AccessDeniedException',
     message: /takes or gives up the name petty/,
   });
-  assert.equal(termsOf(KeyId).name, null);
+  assert.equal(attributesOf(KeyId).name, null);
   await assert.rejects(kms.sign({ ...HELLO, ...NOTES, DryRun: true }), { name: 'DryRunOperationException' });
   await assert.rejects(kms.sign({ ...HELLO, KeyId, DryRun: true }), (error: Error) => {
     assert.equal(error.name, 'AccessDeniedException');

@@ -17,7 +17,9 @@ function storeOf(keys: Readonly<Record<string, string | null>>): Keystore {
     list: () => stored,
     key: (id: Uint8Array) => stored.find(({ keyId }) => keyId === id),
     find: (text: string) =>
-      stored.filter(({ keyId, terms }) => terms.name === text || toHex(keyId).startsWith(text)),
+      stored.filter(
+        ({ keyId, terms: attributes }) => attributes.name === text || toHex(keyId).startsWith(text),
+      ),
   } as unknown as Keystore;
 }
 

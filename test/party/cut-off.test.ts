@@ -11,10 +11,10 @@ import { systemClock } from '#src/core/clock.js';
 import { MpcError } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { attributes } from '#src/party/operations/attributes.js';
 import { keygen, makeKey } from '#src/party/operations/keygen.js';
 import type { RunContext } from '#src/party/operations/operation.js';
 import { refresh } from '#src/party/operations/refresh.js';
-import { terms } from '#src/party/operations/terms.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { garbled, type Intercept, valueAt, valuesOf } from '../support/protocol/memory-network.js';
 import { type Home, Homes, keygenContent } from '../support/storage/stores.js';
@@ -76,7 +76,7 @@ test('after an interrupted refresh, all parties report the same epoch for an att
   const request = { operation: 'terms', ...asked, key, number: 1, name: 'main', state: 'enabled' } as const;
   const changed = await homes.command(async (home) => {
     const newest = home.keystore.key(key)!.sharings[0]!.sharing.epoch;
-    const { sharing } = await terms.run(contextOf(home, 'terms'), { ...request, kinds: ['bytes'] });
+    const { sharing } = await attributes.run(contextOf(home, 'terms'), { ...request, kinds: ['bytes'] });
     return [newest, sharing.epoch];
   });
   assert.deepEqual(valuesOf(changed), [

@@ -21,9 +21,11 @@ const key = new HoldersOfKey();
 after(() => key[Symbol.dispose]());
 
 function markDeleted(holders: Holders): void {
-  const { keyId, terms } = holders.key('alice')!;
+  const { keyId, terms: attributes } = holders.key('alice')!;
   const deletedAt = new Date().toISOString();
-  holders.at('alice').keystore.changeTerms(keyId, { ...terms, state: 'pending-deletion', deletedAt });
+  holders
+    .at('alice')
+    .keystore.changeAttributes(keyId, { ...attributes, state: 'pending-deletion', deletedAt });
 }
 
 test("only erasure.ts calls the key store's methods that erase shares", () => {

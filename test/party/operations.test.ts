@@ -21,8 +21,8 @@ import { type SignRequest, sign } from '#src/party/operations/sign.js';
 import { signWith } from '#src/party/signing/ecdsa.js';
 import { Presignature, type PresignatureBinding } from '#src/protocol/presign.js';
 import { sharingState } from '#src/protocol/refresh.js';
+import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '#src/storage/keystore/attributes.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
-import { DEFAULT_TERMS, type KeyTerms } from '#src/storage/keystore/terms.js';
 import { errorAt, runParties, valueAt, valuesOf } from '../support/protocol/memory-network.js';
 import { keygenAt, quickSetups } from '../support/protocol/protocols.js';
 import { Homes, itemOf, signRequestOf } from '../support/storage/stores.js';
@@ -43,7 +43,7 @@ const asked = { nonce: new Uint8Array(16), client: null };
 interface Held {
   readonly origin?: 'keygen' | 'import';
   readonly pending?: boolean;
-  readonly terms?: Partial<KeyTerms>;
+  readonly terms?: Partial<KeyAttributes>;
 }
 
 /** Returns a key store that holds the key, or an empty one if `held` is null. */
@@ -51,7 +51,7 @@ function storeOf(self: PartyName, held: Held | null = {}): Keystore {
   const store = Keystore.inMemory(self);
   if (held === null) return store;
   store.addSharing(valueAt(shares, self), held.origin ?? 'keygen', undefined, {
-    ...DEFAULT_TERMS,
+    ...DEFAULT_ATTRIBUTES,
     ...held.terms,
   });
   if (!held.pending) store.confirmSharing(keyId, shid);
@@ -153,7 +153,7 @@ test('signing: stops decoding at the message that exceeds 1,000 inner calls', as
   const made = await runParties(PARTIES, (party) => keygenAt(party, curveByName('secp256k1'), policy));
   const share = valueAt(made, 'alice');
   const store = Keystore.inMemory('alice');
-  store.addSharing(share, 'keygen', undefined, DEFAULT_TERMS);
+  store.addSharing(share, 'keygen', undefined, DEFAULT_ATTRIBUTES);
   store.confirmSharing(share.sharing.keyId, share.sharing.shid);
   const read = (...messages: readonly string[]) =>
     sign.read!({ ...signing, key: share.sharing.keyId, items: messages.map(item) }, { ...alice(), store });
@@ -279,7 +279,7 @@ test('key generation and import: a test network must be agreed on, is shown, and
 test('key generation: completes a pending key only if operation, signing policy and attributes match', async () => {
   const completes = async (held: Held, wanted = policy, network?: 'signet'): Promise<boolean> => {
     const outcomes = await at(PARTIES, { ...held, pending: true }, (context) =>
-      complete({ ...context, session: { ...context.session, policy: wanted } }, DEFAULT_TERMS, {
+      complete({ ...context, session: { ...context.session, policy: wanted } }, DEFAULT_ATTRIBUTES, {
         operation: 'keygen',
         network,
         isWanted: () => true,

@@ -40,7 +40,7 @@ test('a message needs an explicit type if the key signs several', () => {
   const { keyId, shid, parties } = share.sharing;
   store.addSharing(share, 'keygen');
   store.confirmSharing(keyId, shid);
-  store.changeTerms(keyId, { ...store.key(keyId)!.terms, kinds: ['ethereum', 'text'] });
+  store.changeAttributes(keyId, { ...store.key(keyId)!.terms, kinds: ['ethereum', 'text'] });
   const cluster = { parties: parties.map((name) => ({ name })) };
   const requester = { cluster, store, clock: systemClock, random: randomBytes, client: null };
   const ask = (kind?: 'bytes') => () =>

@@ -16,7 +16,7 @@ import { helloSchema } from '#src/network/hello.js';
 import { header } from '#src/protocol/session/frames.js';
 import { MAX_ITEMS } from '#src/protocol/sign.js';
 import { clampedDate } from '#src/storage/audit/fields.js';
-import { isKeyName } from '#src/storage/keystore/terms.js';
+import { isKeyName } from '#src/storage/keystore/attributes.js';
 import { BODIES, STATEMENTS } from '../support/daemons/control-messages.js';
 import { rounds } from '../support/protocol/all-rounds.js';
 

@@ -18,7 +18,7 @@ const TEN_MINUTES = 600_000;
 
 function rename({ alice: { keystore }, key }: DurablePair, name: string): void {
   const keyId = fromHex(key)!;
-  keystore.changeTerms(keyId, { ...keystore.key(keyId)!.terms, name });
+  keystore.changeAttributes(keyId, { ...keystore.key(keyId)!.terms, name });
 }
 
 test('calls with the same idempotency key and content are one request, whatever their spelling and timing', async () => {

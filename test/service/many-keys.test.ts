@@ -9,8 +9,8 @@ import { keyNamed } from '#src/service/clients/clients.js';
 import { describeKeys, stateOfKey } from '#src/service/describe.js';
 import type { KeyDescription } from '#src/service/schemas.js';
 import { folderInMemory } from '#src/storage/files/folder.js';
+import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
-import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { command } from '../support/processes/command.js';
 import { openKeystore, PASSPHRASE, testBackup, testKey } from '../support/storage/stored-keys.js';
@@ -24,7 +24,7 @@ after(() => fileKey.dispose());
   for (let index = 0; index < COUNT; index += 1) {
     using share = testKey().share(0);
     const { keyId, shid } = share.sharing;
-    store.addSharing(share, 'keygen', undefined, { ...DEFAULT_TERMS, name: `key-${index}` });
+    store.addSharing(share, 'keygen', undefined, { ...DEFAULT_ATTRIBUTES, name: `key-${index}` });
     if (index > 0) store.confirmSharing(keyId, shid);
     if (index > 1) store.recordBackup(keyId, testBackup(share));
   }

@@ -23,8 +23,8 @@ import { NO_LOG } from '#src/party/key-log.js';
 import { AuditLog } from '#src/storage/audit/log.js';
 import { MAX_REJECTIONS } from '#src/storage/audit/record.js';
 import { folderInMemory } from '#src/storage/files/folder.js';
+import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import { SEALED_MAX_BYTES } from '#src/storage/keystore/sealed.js';
-import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { REQUESTS, STATEMENTS } from '../support/daemons/control-messages.js';
 import { KEY, opened, writeLog } from '../support/storage/audit-logs.js';
@@ -91,7 +91,9 @@ test('the key store refuses an overlong date and an oversized file, and stays un
   using share = testKey().share(0);
   store.addSharing(share, 'keygen');
   const before = contents(store);
-  assert.throws(() => store.changeTerms(share.sharing.keyId, { ...DEFAULT_TERMS, deletedAt: LONG_DATE }));
+  assert.throws(() =>
+    store.changeAttributes(share.sharing.keyId, { ...DEFAULT_ATTRIBUTES, deletedAt: LONG_DATE }),
+  );
   using large = Secret.own(new Uint8Array(SEALED_MAX_BYTES));
   assert.throws(() => store.writeOwn('losses', large), /too long/);
   assert.deepEqual([contents(store), store.readOwn('losses')], [before, undefined]);

@@ -17,7 +17,7 @@ import { inlineCompute } from '../../protocol/compute/inline.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { isSameSharing, recordOf } from '../../protocol/stored-sharing.js';
 import { displayPath } from '../../storage/files/files.js';
-import { isDue } from '../../storage/keystore/terms.js';
+import { isDue } from '../../storage/keystore/attributes.js';
 import { printJson, printLine } from '../ui.js';
 import {
   allOf,

@@ -10,7 +10,7 @@ import { printJson, printLine } from '../ui.js';
 import { withSelf } from '../with-self.js';
 import { perform } from './operation.js';
 
-interface TermsOptions extends SharedOptions {
+interface AttributesOptions extends SharedOptions {
   readonly name?: string;
   readonly kinds?: readonly MessageTypeName[];
 }
@@ -19,9 +19,9 @@ interface DeleteOptions extends SharedOptions {
   readonly days?: number;
 }
 
-export async function changeTerms(
+export async function changeAttributes(
   key: string,
-  options: TermsOptions,
+  options: AttributesOptions,
   context: CommandContext,
 ): Promise<void> {
   const { name, kinds } = options;

@@ -36,7 +36,7 @@ export function keysCommand(context: CommandContext): Command {
     .option('--all', 'include archived keys')
     .action(async (_options, self: Command) => (await actions()).keys(self.optsWithGlobals(), context))
     .addCommand(exportCommand(context))
-    .addCommand(termsCommand(context))
+    .addCommand(attributesCommand(context))
     .addCommand(freezeCommand(context))
     .addCommand(unfreezeCommand(context))
     .addCommand(forgetCommand(context));
@@ -69,7 +69,7 @@ function exportCommand(context: CommandContext): Command {
   return addExamples(command, EXPORT_EXAMPLES);
 }
 
-function termsCommand(context: CommandContext): Command {
+function attributesCommand(context: CommandContext): Command {
   const command = withAskingOptions(new Command('terms'))
     .summary('change key attributes: the name and allowed message types')
     .description(`Rename a key, or change the message types that it may sign. ${ALL_AGREE}`)
@@ -77,7 +77,7 @@ function termsCommand(context: CommandContext): Command {
     .option('--name <name>', 'the new name (default: unchanged)')
     .addOption(kindsOption('unchanged'))
     .action(async (key: string, _options, self: Command) =>
-      (await changeActions()).changeTerms(key, self.optsWithGlobals(), context),
+      (await changeActions()).changeAttributes(key, self.optsWithGlobals(), context),
     );
   return addExamples(
     command,

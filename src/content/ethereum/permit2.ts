@@ -60,7 +60,7 @@ const transfer: KnownType['read'] = (message, scene) => {
 
 const DETAILS = 'PermitDetails(address token,uint160 amount,uint48 expiration,uint48 nonce)';
 const PERMISSIONS = 'TokenPermissions(address token,uint256 amount)';
-const TERMS = 'address spender,uint256 nonce,uint256 deadline';
+const COMMON_MEMBERS = 'address spender,uint256 nonce,uint256 deadline';
 
 /**
  * Returns a pattern for a transfer type that has one more member, the witness. Only the spender checks the
@@ -68,7 +68,9 @@ const TERMS = 'address spender,uint256 nonce,uint256 deadline';
  */
 function withWitness(beginning: string): RegExp {
   const literal = (text: string): string => text.replace(/[()[\]]/g, '\\$&');
-  return new RegExp(`^${literal(`${beginning},${TERMS}`)},[^,)]+\\)(?:.*\\))?${literal(PERMISSIONS)}`);
+  return new RegExp(
+    `^${literal(`${beginning},${COMMON_MEMBERS}`)},[^,)]+\\)(?:.*\\))?${literal(PERMISSIONS)}`,
+  );
 }
 
 export const PERMIT2_TYPES: readonly KnownType[] = [
@@ -80,8 +82,11 @@ export const PERMIT2_TYPES: readonly KnownType[] = [
     type: `PermitBatch(PermitDetails[] details,address spender,uint256 sigDeadline)${DETAILS}`,
     read: allowance,
   },
-  { type: `PermitTransferFrom(TokenPermissions permitted,${TERMS})${PERMISSIONS}`, read: transfer },
-  { type: `PermitBatchTransferFrom(TokenPermissions[] permitted,${TERMS})${PERMISSIONS}`, read: transfer },
+  { type: `PermitTransferFrom(TokenPermissions permitted,${COMMON_MEMBERS})${PERMISSIONS}`, read: transfer },
+  {
+    type: `PermitBatchTransferFrom(TokenPermissions[] permitted,${COMMON_MEMBERS})${PERMISSIONS}`,
+    read: transfer,
+  },
   { type: withWitness('PermitWitnessTransferFrom(TokenPermissions permitted'), read: transfer },
   { type: withWitness('PermitBatchWitnessTransferFrom(TokenPermissions[] permitted'), read: transfer },
 ];

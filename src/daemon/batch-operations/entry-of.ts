@@ -21,9 +21,9 @@ export function entryOf(
   if (content.operation !== 'refresh' && content.operation !== 'reshare')
     throw refused(`a batch operation cannot contain a request for ${content.operation}`);
   const key = content.operation === 'refresh' ? content.key : content.sharing.keyId;
-  const [terms, after] = [store.key(key)?.terms, operation.nameAfter(content)];
-  const isKnown = terms !== undefined || after !== undefined;
-  const name = isKnown ? (namesOf(terms, operation.name, after).keyName ?? null) : toldName;
+  const [attributes, after] = [store.key(key)?.terms, operation.nameAfter(content)];
+  const isKnown = attributes !== undefined || after !== undefined;
+  const name = isKnown ? (namesOf(attributes, operation.name, after).keyName ?? null) : toldName;
   const head = { id: fromHex(id)!, key, name, parties: [...participants.parties] };
   if (content.operation === 'refresh')
     return { ...head, epoch: content.epoch, before: participants.policy, resharing: null };

@@ -7,8 +7,8 @@ import type { PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
 import { inForce } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
+import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
-import { nameOf } from '../../storage/keystore/terms.js';
 import type { DaemonContext } from '../context.js';
 import { type ControlBody, MAX_EPOCHS } from '../control-messages.js';
 

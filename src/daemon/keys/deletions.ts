@@ -11,8 +11,8 @@ import { lossesOf } from '../../party/backups/losses.js';
 import { checkDue } from '../../party/choose-key.js';
 import { inForce } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
+import { isDue, nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
-import { isDue, nameOf } from '../../storage/keystore/terms.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
 import { BusyError } from '../requests/key-lock.js';
@@ -100,7 +100,7 @@ export class Deletions implements Disposable {
    * period is not over by this party's clock, unless `isAbandoned` is true.
    */
   async erase(
-    { keyId, terms }: ListedKey,
+    { keyId, terms: attributes }: ListedKey,
     by: readonly PartyName[] | 'operator',
     signal: AbortSignal,
     isAbandoned = false,
@@ -116,7 +116,7 @@ export class Deletions implements Disposable {
       // Check again, because the deletion may have been cancelled while this party waited for the lock.
       if (!isAbandoned) checkDue(stored, clock.now());
       keys.erase(keyId, by);
-      emit({ event: 'key-erased', party: self, keyId: key, name: terms.name ?? undefined });
+      emit({ event: 'key-erased', party: self, keyId: key, name: attributes.name ?? undefined });
     } finally {
       lock.release(DELETION);
     }
@@ -149,11 +149,11 @@ export class Deletions implements Disposable {
    */
   async #eraseIfAgreed(key: ListedKey): Promise<void> {
     const { self, store, keys, random, signal } = this.#context;
-    const { keyId, terms } = key;
+    const { keyId, terms: attributes } = key;
     try {
       const { parties, policy } = inForce(keys.stored(keyId)).sharing;
       // After a recovery the date comes from peers, and can be before 1970, so clamp it to zero.
-      const message = { id: random(32), key: keyId, at: Math.max(0, Date.parse(terms.deletedAt!)) };
+      const message = { id: random(32), key: keyId, at: Math.max(0, Date.parse(attributes.deletedAt!)) };
       const question: Question = {
         message,
         peers: parties.filter((name) => name !== self),
@@ -169,7 +169,7 @@ export class Deletions implements Disposable {
       const areQuorum = isSatisfied(policy, new Set(agreed));
       if (!areQuorum && agreed.length < question.peers.length)
         throw waits(key, 'too few of its parties can be asked');
-      if (losses.lacksTerms(id) || (!areQuorum && losses.stageOf(id) !== undefined))
+      if (losses.lacksAttributes(id) || (!areQuorum && losses.stageOf(id) !== undefined))
         throw waits(key, `${self} knows of the deletion only from a recovery`);
       await this.erase(key, agreed, signal);
     } catch (error) {
@@ -192,7 +192,7 @@ export class Deletions implements Disposable {
   }
 }
 
-const isDeleted = ({ terms }: ListedKey): boolean => terms.deletedAt !== null;
+const isDeleted = ({ terms: attributes }: ListedKey): boolean => attributes.deletedAt !== null;
 
 function objection(key: ListedKey, peer: PartyName, answer: Exclude<Answer, 'agreed'>): MpcError {
   if (answer === 'early') return waits(key, `${peer} says that the period is not over`);

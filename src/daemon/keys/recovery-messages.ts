@@ -8,7 +8,7 @@ import { bytesField } from '../../core/codec.js';
 import { dateField, timeField } from '../../core/time-fields.js';
 import { keyIdField } from '../../party/operations/fields.js';
 import { epochField } from '../../protocol/stored-sharing.js';
-import { termsSchema } from '../../storage/keystore/terms.js';
+import { attributesSchema } from '../../storage/keystore/attributes.js';
 
 /** The maximum number of keys in one question or answer. */
 export const MAX_ASKED = 200;
@@ -48,7 +48,7 @@ export const RECOVERY_SCHEMAS = {
              * The key's attributes, the id of the sharing in force, and the time at which that sharing was
              * created.
              */
-            z.strictObject({ terms: termsSchema, shid: bytesField(32), since: dateField }),
+            z.strictObject({ terms: attributesSchema, shid: bytesField(32), since: dateField }),
           ]),
           /** The ids of the sharings that the sender would use together with the receiver. */
           sharings: z.array(bytesField(32)).max(MAX_REPORTED).exactOptional(),

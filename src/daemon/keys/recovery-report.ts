@@ -22,11 +22,11 @@ export function reportFor(peer: PartyName, store: Keystore, key: StoredKey | und
   const { shid, parties } = inForce(key).sharing;
   if (!parties.includes(peer)) return { held: 'removed', sharings };
   return {
-    held: losses.lacksTerms(id)
+    held: losses.lacksAttributes(id)
       ? 'lost'
       : { terms: key.terms, shid, since: sharesSince(store, key).toISOString() },
     sharings,
     confirmed: store.lastConfirmed(key.keyId)?.sharing.epoch ?? null,
-    unverified: losses.awaitsTerms(id),
+    unverified: losses.awaitsAttributes(id),
   };
 }

@@ -10,11 +10,11 @@ import { equalBytes } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
-import { lacksTermsAt, type Stage } from '../../party/backups/losses.js';
+import { lacksAttributesAt, type Stage } from '../../party/backups/losses.js';
 import { inForce, isPending } from '../../party/sharings.js';
 import type { Sharing } from '../../protocol/key-share.js';
+import { highestNumber, type KeyAttributes, numberOf } from '../../storage/keystore/attributes.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
-import { highestNumber, type KeyTerms, numberOf } from '../../storage/keystore/terms.js';
 import type { ControlBody } from '../control-messages.js';
 
 export type Report = Omit<ControlBody<'terms-held'>['keys'][number], 'key'>;
@@ -35,7 +35,7 @@ export interface Evidence {
 export type Step =
   /** Put this sharing in force although it has no confirmation. */
   | { readonly do: 'use'; readonly sharing: Sharing }
-  | { readonly do: 'take'; readonly terms: KeyTerms; readonly parties: readonly PartyName[] }
+  | { readonly do: 'take'; readonly terms: KeyAttributes; readonly parties: readonly PartyName[] }
   | { readonly do: 'release' }
   | { readonly do: 'wait'; readonly reason: string };
 
@@ -45,18 +45,18 @@ const TRUST =
 export function nextStep(evidence: Evidence): Step {
   const sharing = commonSharing(evidence);
   if (sharing !== undefined) return { do: 'use', sharing };
-  const newer = newerTerms(evidence);
+  const newer = newerAttributes(evidence);
   if (newer !== undefined) return newer;
   const reason = whyHeld(evidence);
   if (reason !== undefined) return { do: 'wait', reason };
-  return evidence.stage === 'outdated' ? witnessedTerms(evidence) : { do: 'release' };
+  return evidence.stage === 'outdated' ? witnessedAttributes(evidence) : { do: 'release' };
 }
 
 /** Returns the holders that report the same attributes as this party has stored. */
 const witnessesOf = (evidence: Evidence): PartyName[] =>
   holdersOf(evidence).filter((peer) => {
-    const terms = termsOf(evidence, peer);
-    return terms !== undefined && textOf(terms) === textOf(evidence.key.terms);
+    const attributes = attributesOf(evidence, peer);
+    return attributes !== undefined && textOf(attributes) === textOf(evidence.key.terms);
   });
 
 /**
@@ -64,11 +64,11 @@ const witnessesOf = (evidence: Evidence): PartyName[] =>
  * same ones. The manifest's version number may be forged, so it is capped at the highest number that those
  * holders report.
  */
-function witnessedTerms(evidence: Evidence): Step {
-  const { terms } = evidence.key;
+function witnessedAttributes(evidence: Evidence): Step {
+  const { terms: attributes } = evidence.key;
   const parties = witnessesOf(evidence);
-  const highest = Math.max(...parties.map((peer) => termsOf(evidence, peer)!.number));
-  return { do: 'take', terms: { ...terms, number: Math.min(terms.number, highest) }, parties };
+  const highest = Math.max(...parties.map((peer) => attributesOf(evidence, peer)!.number));
+  return { do: 'take', terms: { ...attributes, number: Math.min(attributes.number, highest) }, parties };
 }
 
 /** Whether all other holders say that they do not share the key with this party. */
@@ -83,7 +83,7 @@ const holdersOf = ({ self, key }: Evidence): PartyName[] =>
     .sharing.parties.filter((name) => name !== self)
     .toSorted();
 
-function termsOf({ key, reports }: Evidence, peer: PartyName): KeyTerms | undefined {
+function attributesOf({ key, reports }: Evidence, peer: PartyName): KeyAttributes | undefined {
   const { held, unverified, confirmed } = reports.get(peer) ?? {};
   const { sharing, confirmation } = inForce(key);
   // Ignore the attributes of a peer that has recovered an earlier sharing. That peer only repeats a manifest
@@ -92,7 +92,7 @@ function termsOf({ key, reports }: Evidence, peer: PartyName): KeyTerms | undefi
   return typeof held === 'object' && !isOutdated ? held.terms : undefined;
 }
 
-const textOf = ({ name, kinds, state }: KeyTerms): string =>
+const textOf = ({ name, kinds, state }: KeyAttributes): string =>
   `${name ?? 'no name'}, signs ${kinds.toSorted().join(', ')}, ${state}`;
 
 const holds = ({ reports }: Evidence, peer: PartyName, { shid }: Sharing): boolean =>
@@ -119,7 +119,7 @@ function trustedAmong({ trusted, reports }: Evidence, parties: readonly PartyNam
  */
 function isCredible(evidence: Evidence, group: readonly PartyName[]): boolean {
   const voting = trustedAmong(evidence, holdersOf(evidence)).filter(
-    (peer) => termsOf(evidence, peer) !== undefined || evidence.reports.get(peer)!.held === 'removed',
+    (peer) => attributesOf(evidence, peer) !== undefined || evidence.reports.get(peer)!.held === 'removed',
   );
   return (
     satisfyPolicy(evidence, group) || (voting.length > 0 && voting.every((peer) => group.includes(peer)))
@@ -160,22 +160,22 @@ function commonSharing(evidence: Evidence): Sharing | undefined {
  * same number also count as newer if they add a name, because a recovered key is stored without its name
  * while another key has that name.
  */
-function newerAt(evidence: Evidence, peer: PartyName): KeyTerms | undefined {
+function newerAt(evidence: Evidence, peer: PartyName): KeyAttributes | undefined {
   const { key, stage, clock } = evidence;
-  const terms = termsOf(evidence, peer);
-  if (terms === undefined || stage === 'agreed') return undefined;
-  const number = Math.max(0, Math.min(terms.number, highestNumber(clock.now())));
+  const attributes = attributesOf(evidence, peer);
+  if (attributes === undefined || stage === 'agreed') return undefined;
+  const number = Math.max(0, Math.min(attributes.number, highestNumber(clock.now())));
   const ahead = number - numberOf(key.terms, clock);
-  const hasName = ahead === 0 && key.terms.name === null && terms.name !== null;
-  return lacksTermsAt(stage) || ahead > 0 || hasName ? { ...terms, number } : undefined;
+  const hasName = ahead === 0 && key.terms.name === null && attributes.name !== null;
+  return lacksAttributesAt(stage) || ahead > 0 || hasName ? { ...attributes, number } : undefined;
 }
 
-function newerTerms(evidence: Evidence): Step | undefined {
+function newerAttributes(evidence: Evidence): Step | undefined {
   const groups = new Map<string, PartyName[]>();
   for (const peer of holdersOf(evidence)) {
-    const terms = newerAt(evidence, peer);
-    if (terms === undefined) continue;
-    const text = `${textOf(terms)} ${terms.deletedAt === null}`;
+    const attributes = newerAt(evidence, peer);
+    if (attributes === undefined) continue;
+    const text = `${textOf(attributes)} ${attributes.deletedAt === null}`;
     groups.set(text, [...(groups.get(text) ?? []), peer]);
   }
   const [parties, another] = [...groups.values()].filter((group) => isCredible(evidence, group));
@@ -185,10 +185,10 @@ function newerTerms(evidence: Evidence): Step | undefined {
   const all = parties.map((peer) => newerAt(evidence, peer)!);
   const deletedAt =
     all
-      .map((terms) => terms.deletedAt)
+      .map((attributes) => attributes.deletedAt)
       .toSorted()
       .at(-1) ?? null;
-  const number = Math.min(...all.map((terms) => terms.number));
+  const number = Math.min(...all.map((attributes) => attributes.number));
   return { do: 'take', terms: { ...all[0]!, deletedAt, number }, parties };
 }
 
@@ -205,12 +205,12 @@ function objectionOf(evidence: Evidence, peer: PartyName): string | undefined {
   // Anybody could have forged an unconfirmed manifest. So even with a higher number, it does not override the
   // report of a holder that is not recovering.
   const isOutranked = stage === 'unverified' && !inForce(key).confirmed && !reports.get(peer)?.unverified;
-  const terms = isOutranked ? termsOf(evidence, peer) : newerAt(evidence, peer);
-  if (terms === undefined || textOf(terms) === textOf(key.terms)) return undefined;
+  const attributes = isOutranked ? attributesOf(evidence, peer) : newerAt(evidence, peer);
+  if (attributes === undefined || textOf(attributes) === textOf(key.terms)) return undefined;
   const allowsDefaults =
-    terms.state === 'enabled' && key.terms.kinds.every((kind) => terms.kinds.includes(kind));
+    attributes.state === 'enabled' && key.terms.kinds.every((kind) => attributes.kinds.includes(kind));
   if (stage === 'single' && allowsDefaults) return undefined;
-  return `${peer} reports other attributes (${textOf(terms)}), and too few holders confirm them; run \`ecdsa-mpc keys terms\` at ${peer}`;
+  return `${peer} reports other attributes (${textOf(attributes)}), and too few holders confirm them; run \`ecdsa-mpc keys terms\` at ${peer}`;
 }
 
 /** Returns the reason why the recovered key must not be used yet, or undefined if it can be released. */

@@ -160,12 +160,12 @@ export class Recovery {
   /** Returns messages that say what is not fully recovered yet, and what the operator can do. */
   problems(): string[] {
     const byReason = new Map<string, string[]>();
-    for (const { keyId, terms } of this.#recovering()) {
+    for (const { keyId, terms: attributes } of this.#recovering()) {
       const evidence = this.#evidenceOn(keyId);
       const step = evidence && this.#stepOf(evidence);
       if (step?.do !== 'wait') continue;
       if (!byReason.has(step.reason)) byReason.set(step.reason, []);
-      byReason.get(step.reason)!.push(terms.name ?? printId(keyId).slice(0, 8));
+      byReason.get(step.reason)!.push(attributes.name ?? printId(keyId).slice(0, 8));
     }
     const problems = Array.from(byReason, ([reason, names]) => {
       const named = `${names.slice(0, 10).join(', ')}${names.length > 10 ? `, and ${names.length - 10} more` : ''}`;
@@ -235,10 +235,10 @@ export class Recovery {
   }
 
   /** Whether the key's name comes from a manifest, and its holders report a different name. */
-  #isOutdated({ keyId, terms }: ListedKey): boolean {
+  #isOutdated({ keyId, terms: attributes }: ListedKey): boolean {
     const evidence = this.#evidenceOn(keyId);
     const step = evidence && nextStep(evidence);
-    return step?.do === 'take' && step.terms.name !== terms.name;
+    return step?.do === 'take' && step.terms.name !== attributes.name;
   }
 
   /**
@@ -254,8 +254,8 @@ export class Recovery {
     if (step.do === 'use') keys.useUnconfirmed(step.sharing);
     if (step.do === 'take') {
       const namesake = this.#namesake(key, step.terms.name);
-      if (namesake !== undefined) store.changeTerms(namesake.keyId, { ...namesake.terms, name: null });
-      keys.recoverTerms(keyId, step.terms, step.parties);
+      if (namesake !== undefined) store.changeAttributes(namesake.keyId, { ...namesake.terms, name: null });
+      keys.recoverAttributes(keyId, step.terms, step.parties);
     }
     if (step.do !== 'release') return;
     for (const { held } of reports.values())

@@ -14,8 +14,8 @@ import { lossesOf } from '../../party/backups/losses.js';
 import { sharesSince } from '../../party/share-age.js';
 import { inForce, isPending } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
+import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
-import { nameOf } from '../../storage/keystore/terms.js';
 import type { RefreshPreview } from '../batch-operations/refresh-previews.js';
 import type { PublicContext } from '../context.js';
 

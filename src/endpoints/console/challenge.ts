@@ -13,7 +13,7 @@ import { withoutHidden } from '../../core/display-name.js';
 import { MpcError } from '../../core/errors.js';
 import type { PublicContext } from '../../daemon/context.js';
 import { parse } from '../../service/parse.js';
-import { nameOf } from '../../storage/keystore/terms.js';
+import { nameOf } from '../../storage/keystore/attributes.js';
 
 /** The maximum length of the reason for a rejection, in characters. */
 const MAX_REASON = 200;

@@ -28,7 +28,8 @@ export function publishedJwks(
   published: readonly string[],
   name: string,
 ): Jwks | undefined {
-  const listed = published.includes(name) && store.find(name).find(({ terms }) => terms.name === name);
+  const listed =
+    published.includes(name) && store.find(name).find(({ terms: attributes }) => attributes.name === name);
   const used = listed ? inForce(store.key(listed.keyId)!) : undefined;
   if (used === undefined || isPending(used)) return undefined;
   return { keys: [jwkOf(used.sharing.curve.name, used.sharing.publicKey.toUncompressed())] };

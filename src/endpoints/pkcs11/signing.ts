@@ -9,8 +9,8 @@ import { asMpcError, type ErrorCode, MpcError } from '../../core/errors.js';
 import { withHint } from '../../core/with-hint.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
 import { signsDigests, type Unnamed } from '../../service/sign-unnamed.js';
+import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
-import { nameOf } from '../../storage/keystore/terms.js';
 import { CallError, CKM, CKR } from './constants.js';
 import { MAX_MESSAGE_BYTES } from './wire.js';
 

@@ -10,8 +10,8 @@ import { asMpcError } from '../../core/errors.js';
 import { publicKeyPem } from '../../crypto/curve/pem.js';
 import { inForce, isPending, newestOf } from '../../party/sharings.js';
 import { signsDigests, signsSha256 } from '../../service/sign-unnamed.js';
+import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey, PublicStore, StoredKey } from '../../storage/keystore/keystore.js';
-import { nameOf } from '../../storage/keystore/terms.js';
 import {
   type Attributes,
   fits,

@@ -11,7 +11,7 @@ import { displayPath, jsonIn } from '../../storage/files/files.js';
 import type { PublicStore } from '../../storage/keystore/keystore.js';
 
 /**
- * The stages of a recovered key. `lacksTerms` means that the key has no trustworthy attributes. `isHeld`
+ * The stages of a recovered key. `lacksAttributes` means that the key has no trustworthy attributes. `isHeld`
  * means that the key is on hold, so a daemon does not sign with it.
  */
 const STAGES = {
@@ -40,7 +40,7 @@ const STAGES = {
 } as const;
 export type Stage = keyof typeof STAGES;
 
-export const lacksTermsAt = (stage: Stage): boolean => STAGES[stage].lacksTerms;
+export const lacksAttributesAt = (stage: Stage): boolean => STAGES[stage].lacksTerms;
 
 /**
  * The size limit for the peers' answers: half of the maximum size of an encrypted file. A peer whose answer
@@ -89,10 +89,10 @@ const version1 = z
     folder: z.strictObject(folderFields).nullable(),
   })
   .transform(
-    ({ terms, trusted, folder }): LossesFile => ({
+    ({ terms: attributes, trusted, folder }): LossesFile => ({
       version: 3,
       keys: Object.fromEntries(
-        Object.entries(terms).map(([key, state]) => [key, state === 'usable' ? state : 'unknown']),
+        Object.entries(attributes).map(([key, state]) => [key, state === 'usable' ? state : 'unknown']),
       ),
       trusted,
       folder,
@@ -148,7 +148,7 @@ export class Losses {
     return this.#file.keys[key];
   }
 
-  lacksTerms(key: string): boolean {
+  lacksAttributes(key: string): boolean {
     return STAGES[this.stageOf(key) ?? 'deleted'].lacksTerms;
   }
 
@@ -158,12 +158,12 @@ export class Losses {
 
   /** Whether the key waits for anything from its other holders. */
   isRecovering(key: string): boolean {
-    return this.lacksTerms(key) || this.isHeld(key);
+    return this.lacksAttributes(key) || this.isHeld(key);
   }
 
   /** Whether the attributes of the key are missing, or may be outdated. */
-  awaitsTerms(key: string): boolean {
-    return this.lacksTerms(key) || this.stageOf(key) === 'unverified';
+  awaitsAttributes(key: string): boolean {
+    return this.lacksAttributes(key) || this.stageOf(key) === 'unverified';
   }
 
   /** Whether `peer` has yet to report what it knows about an earlier state folder of this party. */

@@ -17,7 +17,7 @@ import { type Confirmation, type KeyShare, printId, type Sharing } from '../../p
 import { verifyConfirmation } from '../../protocol/share-proof.js';
 import { recordOf, sharingOfRecord } from '../../protocol/stored-sharing.js';
 import { jsonIn, newerVersion, readText } from '../../storage/files/files.js';
-import { type KeyTerms, termsSchema } from '../../storage/keystore/terms.js';
+import { attributesSchema, type KeyAttributes } from '../../storage/keystore/attributes.js';
 
 const FORMAT = 'ecdsa-mpc backup manifest';
 const VERSION = 1;
@@ -30,7 +30,7 @@ export const backupManifestSchema = z.strictObject({
   version: z.literal(VERSION),
   party: z.string().refine(isPartyName),
   written: dateField,
-  attributes: termsSchema.nullable(),
+  attributes: attributesSchema.nullable(),
   pending: z.enum(['keygen', 'import', 'reshare']).nullable(),
   siblings: z.array(idField),
   sharing: z.string(),
@@ -54,7 +54,7 @@ export interface BackupManifest {
    * The key's attributes. Null if the party has left the key, or has not yet got its attributes back after a
    * recovery.
    */
-  readonly attributes: KeyTerms | null;
+  readonly attributes: KeyAttributes | null;
   /** The unfinished operation that gave the party its first share. */
   readonly pending: Fields['pending'];
   /**

@@ -19,8 +19,8 @@ import {
   PUBLIC,
   putInPlace,
 } from '../../storage/files/files.js';
+import { nameOf, numberOf } from '../../storage/keystore/attributes.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
-import { nameOf, numberOf } from '../../storage/keystore/terms.js';
 import { inForce } from '../sharings.js';
 import { lossesOf } from './losses.js';
 import {
@@ -35,8 +35,8 @@ import {
  * Returns a string that changes whenever the key may need a new backup or manifest. Comparing it avoids a
  * disk access for every signature.
  */
-export const revisionOf = ({ terms, sharings }: ListedKey): string =>
-  JSON.stringify([terms, sharings.map(({ sharing, confirmed }) => [printId(sharing.shid), confirmed])]);
+export const revisionOf = ({ terms: attributes, sharings }: ListedKey): string =>
+  JSON.stringify([attributes, sharings.map(({ sharing, confirmed }) => [printId(sharing.shid), confirmed])]);
 
 export class Manifests {
   /** The reason why a key's manifest is out of date, by key id in hex. */
@@ -77,7 +77,7 @@ export class Manifests {
     }
     this.#revisions.set(id, this.#revisionOf(key));
     const { sharing, confirmed, confirmation, origin } = inForce(key);
-    const attributes = lossesOf(this.#store).lacksTerms(id) ? null : key.terms;
+    const attributes = lossesOf(this.#store).lacksAttributes(id) ? null : key.terms;
     if (attributes === null && confirmation === null) return;
     const siblings = key.sharings
       .filter((each) => each.sharing !== sharing && each.sharing.epoch === sharing.epoch)
@@ -92,7 +92,7 @@ export class Manifests {
    * attributes that it has stored, and its manifest, which lacked them, must then still be updated.
    */
   #revisionOf(key: ListedKey): string {
-    return `${revisionOf(key)} ${lossesOf(this.#store).lacksTerms(printId(key.keyId))}`;
+    return `${revisionOf(key)} ${lossesOf(this.#store).lacksAttributes(printId(key.keyId))}`;
   }
 
   #write(
@@ -148,7 +148,7 @@ export class Manifests {
       ? changesOf(present) - changesOf(manifest)
       : 0;
     const ahead = confirmedEpoch(present) - confirmedEpoch(manifest) || changes;
-    if (ahead <= 0) return ahead < 0 || !lossesOf(this.#store).awaitsTerms(printId(keyId));
+    if (ahead <= 0) return ahead < 0 || !lossesOf(this.#store).awaitsAttributes(printId(keyId));
     throw new MpcError('BACKUP', `${displayPath(file)} is newer than the state folder`, {
       hint: `stop the daemon, and run \`ecdsa-mpc backup recover ${displayPath(dirname(file))}\``,
     });

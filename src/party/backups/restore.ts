@@ -9,8 +9,8 @@ import type { Backup } from '../../protocol/backup/backup-file.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { printId } from '../../protocol/key-share.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
+import { numberOf } from '../../storage/keystore/attributes.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
-import { numberOf } from '../../storage/keystore/terms.js';
 import type { KeyRing } from '../key-ring.js';
 import { lossesOf } from './losses.js';
 import { type BackupManifest, isConfirmed } from './manifest-file.js';
@@ -65,16 +65,18 @@ export function restoreManifest(keys: KeyRing, manifest: BackupManifest): string
   const isStored = key.sharings.some((info) => isSameSharing(info.sharing, sharing));
   // Confirm first, because that marks any attributes from the manifest of an earlier sharing as outdated.
   if (isStored && isConfirmed(manifest)) keys.confirm(sharing, confirmation!);
-  const lacksTerms = lossesOf(store).lacksTerms(printId(keyId));
+  const lacksAttributes = lossesOf(store).lacksAttributes(printId(keyId));
   if (attributes === null) return undefined;
   const isLater = isStored && numberOf(attributes, store.clock) > numberOf(key.terms, store.clock);
-  if (!lacksTerms && !isLater) return undefined;
+  if (!lacksAttributes && !isLater) return undefined;
   // Drop the name if another key has it. That can happen if this key was deleted and its name was reused.
   const { name } = attributes;
   const isTaken =
-    name !== null && name !== key.terms.name && store.find(name).some(({ terms }) => terms.name === name);
-  const terms = { ...attributes, name: isTaken ? null : name };
-  if (isStored) keys.recoverTerms(keyId, terms);
-  else keys.recoverOutdatedTerms(keyId, terms);
+    name !== null &&
+    name !== key.terms.name &&
+    store.find(name).some(({ terms: keyAttributes }) => keyAttributes.name === name);
+  const keyAttributes = { ...attributes, name: isTaken ? null : name };
+  if (isStored) keys.recoverAttributes(keyId, keyAttributes);
+  else keys.recoverOutdatedAttributes(keyId, keyAttributes);
   return undefined;
 }

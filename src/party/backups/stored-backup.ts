@@ -20,7 +20,7 @@ import { networkOfSharing, otherNetwork } from '../key-network.js';
 import type { backupField } from './backup-field.js';
 import { lossesOf } from './losses.js';
 import { manifestsOf } from './manifests.js';
-import { recoveredTerms } from './recovered-terms.js';
+import { recoveredAttributes } from './recovered-attributes.js';
 import { BackupMaker, backupText } from './recovery.js';
 
 /** The recovery key and the file for a new backup. */
@@ -94,7 +94,7 @@ export function confirmedOf(key: StoredKey): Sharing {
 }
 
 /**
- * Stores the share `x`, which was decrypted from the backup that `subject` describes. If `needsTerms` is set,
+ * Stores the share `x`, which was decrypted from the backup that `subject` describes. If `needsAttributes` is set,
  * a daemon never signs with the key under its default attributes. `lastKey` is the fingerprint of the
  * recovery key of the share's newest backup (see replaced-key.ts).
  *
@@ -106,7 +106,7 @@ export function storeRecovered(
   cluster: ClusterConfig,
   subject: BackupSubject,
   x: Secret,
-  needsTerms = false,
+  needsAttributes = false,
   origin: SharingInfo['origin'] = 'backup',
   lastKey?: string,
 ): void {
@@ -117,19 +117,19 @@ export function storeRecovered(
   using share = makeKeyShare(sharing, keystore.party, x.clone());
   const { keyId, shid, curve } = sharing;
   const [losses, id] = [lossesOf(keystore), printId(keyId)];
-  const hasTerms = keystore.key(keyId) !== undefined && !losses.lacksTerms(id);
+  const hasAttributes = keystore.key(keyId) !== undefined && !losses.lacksAttributes(id);
   const stage = losses.stageOf(id);
-  const withoutTerms =
-    stage === 'unknown' || stage === 'outdated' ? stage : needsTerms ? 'unknown' : 'single';
+  const withoutAttributes =
+    stage === 'unknown' || stage === 'outdated' ? stage : needsAttributes ? 'unknown' : 'single';
   losses.noteIfEmpty(keystore.clock.now());
   losses.trust([]);
   if (lastKey !== undefined) losses.noteRecoveryKey(lastKey);
-  losses.setStage(id, hasTerms ? 'unverified' : withoutTerms);
+  losses.setStage(id, hasAttributes ? 'unverified' : withoutAttributes);
   // Attributes from an unconfirmed manifest count only while its sharing is the only one, so adding a second
   // sharing outdates them.
   if (stage === 'unverified' && !keystore.key(keyId)?.sharings.some(({ confirmed }) => confirmed))
     losses.outdate(id);
-  keystore.addSharing(share, origin, undefined, recoveredTerms(curve.name));
+  keystore.addSharing(share, origin, undefined, recoveredAttributes(curve.name));
   // The share is at least as old as its backup.
   const madeAt = dateInLabel(subject.label);
   if (madeAt !== undefined) keystore.backdateSharing(keyId, shid, madeAt);

@@ -12,9 +12,9 @@ export interface BatchKey {
   readonly name?: string | undefined;
 }
 
-export const batchKeyOf = ({ keyId, terms }: Pick<ListedKey, 'keyId' | 'terms'>): BatchKey => ({
+export const batchKeyOf = ({ keyId, terms: attributes }: Pick<ListedKey, 'keyId' | 'terms'>): BatchKey => ({
   keyId: printId(keyId),
-  name: terms.name ?? undefined,
+  name: attributes.name ?? undefined,
 });
 
 /** The maximum number of keys that the final error names. Every key is also reported in its own event. */

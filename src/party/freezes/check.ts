@@ -2,8 +2,8 @@
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, isSatisfied, leaves, type Policy } from '../../crypto/access/policy.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
+import { nameOf } from '../../storage/keystore/attributes.js';
 import type { PublicStore } from '../../storage/keystore/keystore.js';
-import { nameOf } from '../../storage/keystore/terms.js';
 import { freezesOf } from './freezes.js';
 
 /**

@@ -8,14 +8,14 @@ import { addressesOf } from '../../content/addresses.js';
 import { solanaAddressOf } from '../../content/solana/address.js';
 import { equalBytes } from '../../core/bytes.js';
 import { printId } from '../../protocol/key-share.js';
-import { nameOf, numberOf } from '../../storage/keystore/terms.js';
+import { nameOf, numberOf } from '../../storage/keystore/attributes.js';
 import { checkParties, chooseKey } from '../choose-key.js';
 import { inForce, newestOf } from '../sharings.js';
+import { BEFORE_STORING, changeAttributes, changeFields, holdersOf } from './attributes.js';
 import { askedBy, keyField } from './fields.js';
 import { gated } from './gate.js';
 import type { OrderedOperation } from './operation.js';
 import { keyResult } from './results.js';
-import { BEFORE_STORING, changeFields, changeTerms, holdersOf } from './terms.js';
 
 const DAY_MILLIS = 24 * 3_600_000;
 const DEFAULT_DAYS = 30;
@@ -100,6 +100,6 @@ export const deletion: OrderedOperation<z.output<typeof order>, DeleteRequest, t
   run: gated(BEFORE_STORING, (context, { days, ...change }) => {
     const deletedAt = new Date(context.clock.now().getTime() + days * DAY_MILLIS).toISOString();
     const changed = { state: 'pending-deletion', deletedAt } as const;
-    return changeTerms(context, change, `deleted after ${days} days`, changed);
+    return changeAttributes(context, change, `deleted after ${days} days`, changed);
   }),
 };

@@ -16,7 +16,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { didYouMean } from '../../core/similar.js';
 import { quoted } from '../../core/untrusted.js';
 import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
-import { isKeyName } from '../../storage/keystore/terms.js';
+import { isKeyName } from '../../storage/keystore/attributes.js';
 import type { RequesterContext } from './operation.js';
 
 /**

@@ -19,7 +19,7 @@ import { CURVE_NAMES, type CurveName } from '../../crypto/curve/names.js';
 import { importRounds, importKey as importSession } from '../../protocol/import.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { policyField } from '../../protocol/stored-sharing.js';
-import { DEFAULT_TERMS, type KeyTerms } from '../../storage/keystore/terms.js';
+import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '../../storage/keystore/attributes.js';
 import { checkNetwork, networkText } from '../key-network.js';
 import { openSession } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
@@ -37,7 +37,7 @@ import {
   testNetworkField,
 } from './fields.js';
 import { gated } from './gate.js';
-import { complete, partiesUnder, setUpKey, termsText } from './keygen.js';
+import { attributesText, complete, partiesUnder, setUpKey } from './keygen.js';
 import { backUpNewShare } from './new-share.js';
 import type { ImportInputs, KeyContext, KeyHolder, OrderedOperation } from './operation.js';
 import { keyResult } from './results.js';
@@ -168,8 +168,8 @@ export const importKey: OrderedOperation<
 
   facts(asked) {
     const key = printId(keyOf(asked).keyId);
-    const terms = `policy ${formatPolicy(asked.policy)}, ${termsText(asked)}${networkText(asked)}`;
-    return { summary: `import the private key of ${key} from ${asked.importer}, ${terms}`, key };
+    const attributes = `policy ${formatPolicy(asked.policy)}, ${attributesText(asked)}${networkText(asked)}`;
+    return { summary: `import the private key of ${key} from ${asked.importer}, ${attributes}`, key };
   },
 
   async read(asked) {
@@ -193,17 +193,17 @@ export const importKey: OrderedOperation<
     async (context, asked) => {
       const { keyId } = keyOf(asked);
       const { keys, emit } = context;
-      const terms = { ...DEFAULT_TERMS, name: asked.name, kinds: asked.kinds };
-      const isAsked = (sharing: Sharing): boolean => isAskedFor(asked, sharing, terms);
+      const attributes = { ...DEFAULT_ATTRIBUTES, name: asked.name, kinds: asked.kinds };
+      const isAsked = (sharing: Sharing): boolean => isAskedFor(asked, sharing, attributes);
       const sharing = await keys.confirming(
         keyId,
         async () =>
-          (await complete(context, terms, {
+          (await complete(context, attributes, {
             operation: 'import',
             keyId,
             network: asked.network,
             isWanted: isAsked,
-          })) ?? (await share(context, asked, terms)),
+          })) ?? (await share(context, asked, attributes)),
       );
       // In this step all parties report that they have seen all confirmations. The original key must not be
       // destroyed before that.
@@ -250,9 +250,9 @@ function checkScheme({ curve: name, publicKey, chainCode }: ImportRequest, store
 }
 
 /** Whether an already imported key matches the request. */
-const isAskedFor = (asked: ImportRequest, { policy, history }: Sharing, terms: KeyTerms): boolean =>
+const isAskedFor = (asked: ImportRequest, { policy, history }: Sharing, attributes: KeyAttributes): boolean =>
   formatPolicy(policy) === formatPolicy(asked.policy) &&
-  termsText(terms) === termsText(asked) &&
+  attributesText(attributes) === attributesText(asked) &&
   history?.network === asked.network &&
   (asked.chainCode === null || equalBytes(asked.chainCode, history!.chainCode));
 
@@ -294,7 +294,7 @@ function explain(asked: ImportRequest): readonly Field[] {
 async function share(
   context: KeyContext & ImportInputs,
   asked: ImportRequest,
-  terms: KeyTerms,
+  attributes: KeyAttributes,
 ): Promise<Sharing> {
   const { keys, session, name, privateKey } = context;
   const { self, store } = keys;
@@ -314,7 +314,7 @@ async function share(
     rounds: importRounds(params),
     terms: {
       importer,
-      terms: termsText(terms),
+      terms: attributesText(attributes),
       network: network ?? MAIN_NETWORK,
       chainCode: chainCode === null ? 'new' : toHex(chainCode),
     },
@@ -324,8 +324,8 @@ async function share(
     await context.gate();
     return await importSession(run, params, { privateKey, epoch }, async (pending) => {
       // An earlier attempt may have stored other attributes.
-      if (stored !== undefined) store.changeTerms(keyId, terms);
-      store.addSharing(pending, 'import', undefined, terms);
+      if (stored !== undefined) store.changeAttributes(keyId, attributes);
+      store.addSharing(pending, 'import', undefined, attributes);
       await backUpNewShare(context, pending);
     });
   });

@@ -16,8 +16,8 @@ import { dkg, dkgRounds } from '../../protocol/dkg.js';
 import type { Sharing } from '../../protocol/key-share.js';
 import { completePending, pendingRounds } from '../../protocol/pending.js';
 import { policyField } from '../../protocol/stored-sharing.js';
+import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '../../storage/keystore/attributes.js';
 import type { ListedKey, ListedSharing, SharingInfo } from '../../storage/keystore/keystore.js';
-import { DEFAULT_TERMS, type KeyTerms } from '../../storage/keystore/terms.js';
 import { checkNetwork, networkText } from '../key-network.js';
 import { listOf, openSession, type SessionContext } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
@@ -113,7 +113,11 @@ export const keygen: OrderedOperation<
   }),
 
   run: gated('before a new share is stored, or a pending one is confirmed', async (context, asked) => {
-    const sharing = await makeKey(context, { ...DEFAULT_TERMS, name: asked.name, kinds: asked.kinds }, asked);
+    const sharing = await makeKey(
+      context,
+      { ...DEFAULT_ATTRIBUTES, name: asked.name, kinds: asked.kinds },
+      asked,
+    );
     try {
       await setUpKey(context, sharing);
     } catch (error) {
@@ -134,15 +138,15 @@ export const partiesUnder = (policy: Policy): readonly PartyName[] => leaves(pol
  */
 export async function makeKey(
   context: KeyContext & KeygenInputs,
-  terms: KeyTerms = DEFAULT_TERMS,
+  attributes: KeyAttributes = DEFAULT_ATTRIBUTES,
   { network }: OnNetwork = {},
 ): Promise<Sharing> {
-  const completed = await complete(context, terms, {
+  const completed = await complete(context, attributes, {
     operation: 'keygen',
     network,
     isWanted: ({ epoch }) => epoch === 0,
   });
-  const sharing = completed ?? (await generate(context, terms, network));
+  const sharing = completed ?? (await generate(context, attributes, network));
   context.maker?.completed(sharing.keyId);
   const { keyId, epoch, curve, publicKey } = factsOf(sharing);
   const event = { event: 'key', party: context.keys.self, keyId, epoch, curve, publicKey } as const;
@@ -178,7 +182,7 @@ export interface Completable {
  */
 export async function complete(
   { keys, session, name, gate }: KeyContext,
-  terms: KeyTerms,
+  attributes: KeyAttributes,
   { operation, keyId, network, ...wanted }: Completable,
 ): Promise<Sharing | undefined> {
   // Whatever a peer names, never confirm a sharing here that comes from a refresh or has other parties.
@@ -191,7 +195,7 @@ export async function complete(
   const made = (is: (info: ListedSharing) => boolean): SharingInfo[] =>
     keys.store
       .list(keyId && [keyId])
-      .filter((key) => key.sharings.some(is) && termsText(key.terms) === termsText(terms))
+      .filter((key) => key.sharings.some(is) && attributesText(key.terms) === attributesText(attributes))
       .flatMap((key) => keys.stored(key.keyId).sharings.filter((info) => is(info) && isWanted(info)));
   const find = (wanted: Uint8Array) => made(({ sharing }) => equalBytes(sharing.shid, wanted))[0];
   const plan = {
@@ -200,7 +204,7 @@ export async function complete(
     keyId,
     parties: partiesUnder(session.policy),
     rounds: pendingRounds(session.curve),
-    terms: { terms: termsText(terms), network: network ?? MAIN_NETWORK },
+    terms: { terms: attributesText(attributes), network: network ?? MAIN_NETWORK },
   };
   const done = await openSession(session, plan, (run) =>
     completePending(run, session.curve, {
@@ -220,7 +224,7 @@ export async function complete(
 
 async function generate(
   context: KeyContext & KeygenInputs,
-  terms: KeyTerms,
+  attributes: KeyAttributes,
   network: TestNetwork | undefined,
 ): Promise<Sharing> {
   const { keys, session, name, maker } = context;
@@ -230,13 +234,13 @@ async function generate(
     operation: 'keygen',
     parties,
     rounds: dkgRounds(session),
-    terms: { terms: termsText(terms), network: network ?? MAIN_NETWORK },
+    terms: { terms: attributesText(attributes), network: network ?? MAIN_NETWORK },
   };
   using share = await openSession(session, plan, (run) =>
     dkg(run, { ...session, network }, async (pending) => {
       maker?.begins(pending.sharing.keyId);
       await context.gate();
-      keys.store.addSharing(pending, 'keygen', undefined, terms);
+      keys.store.addSharing(pending, 'keygen', undefined, attributes);
       await backUpNewShare(context, pending);
     }),
   );
@@ -251,5 +255,5 @@ const fits = ({ curve, policy }: SessionContext, sharing: Sharing): boolean =>
   listOf(sharing.parties) === listOf(leaves(policy));
 
 /** Formats the name and message types of a key, for comparison between participants. */
-export const termsText = ({ name, kinds }: Pick<KeyTerms, 'name' | 'kinds'>): string =>
+export const attributesText = ({ name, kinds }: Pick<KeyAttributes, 'name' | 'kinds'>): string =>
   `${name ?? 'no name'}, signs ${kinds.join(' ')}`;

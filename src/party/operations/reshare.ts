@@ -20,8 +20,8 @@ import {
   sharingOfRecord,
 } from '../../protocol/stored-sharing.js';
 import type { KnownSharing } from '../../protocol/succession.js';
+import { attributesSchema, highestNumber, type KeyAttributes } from '../../storage/keystore/attributes.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
-import { highestNumber, type KeyTerms, termsSchema } from '../../storage/keystore/terms.js';
 import { backupField } from '../backups/backup-field.js';
 import { type MadeBackupFile, newTarget } from '../backups/stored-backup.js';
 import { checkComplete, chooseKey } from '../choose-key.js';
@@ -31,6 +31,7 @@ import { networkOfSharing, otherNetwork } from '../key-network.js';
 import { listOf, openSession } from '../session.js';
 import { factsOf } from '../sharing-facts.js';
 import { inForce } from '../sharings.js';
+import { keptState, stateField, textOf } from './attributes.js';
 import {
   anyPartiesField,
   askedBy,
@@ -46,7 +47,6 @@ import { setUpKey } from './keygen.js';
 import { backUpNewShare } from './new-share.js';
 import type { BackupInputs, BackupOutcome, KeyContext, KeyHolder, OrderedOperation } from './operation.js';
 import { madeBackupField, resultOf, sharingFields } from './results.js';
-import { keptState, stateField, textOf } from './terms.js';
 
 const order = z.strictObject({
   key: keyField,
@@ -68,7 +68,7 @@ const request = z.strictObject({
    * The schema excludes a pending deletion, so an initiator cannot use this field to make a party erase its
    * share.
    */
-  terms: termsSchema.extend({ state: stateField, deletedAt: z.null() }),
+  terms: attributesSchema.extend({ state: stateField, deletedAt: z.null() }),
   policy: policyField,
   /** The parties that bring their current shares. */
   holders: partiesField,
@@ -154,7 +154,7 @@ export const reshare: OrderedOperation<
   backupTarget: ({ backup }) => backup && newTarget(backup),
 
   participants(asked, { cluster, store, fingerprintOf }) {
-    const { sharing, terms, policy, holders, lost, parties, newcomers } = asked;
+    const { sharing, terms: attributes, policy, holders, lost, parties, newcomers } = asked;
     const { keyId, curve } = sharing;
     const unknownParties = parties.filter((name) => !partiesOf(cluster).includes(name));
     if (unknownParties.length > 0)
@@ -173,7 +173,7 @@ export const reshare: OrderedOperation<
     if (holders.includes(store.party)) {
       if (!stored?.sharings.some((info) => isSameSharing(info.sharing, sharing)))
         throw refused(`${store.party} has no share of epoch ${sharing.epoch} of ${printId(keyId)}`);
-      if (added.length > 0 && !isWithin(terms, stored.terms))
+      if (added.length > 0 && !isWithin(attributes, stored.terms))
         throw refused(
           `${store.party} has different attributes for the key: ${textOf(stored.terms)}; reshare the key to its current holders only, then change its attributes`,
         );
@@ -184,7 +184,7 @@ export const reshare: OrderedOperation<
         `${store.party} has the key ${printId(keyId)} for Bitcoin's ${other}, not ${networkOfSharing(sharing)}`,
       );
     checkResharing(store, asked);
-    const name = added.includes(store.party) ? terms.name : null;
+    const name = added.includes(store.party) ? attributes.name : null;
     const namesake = name === null ? undefined : store.find(name).find((each) => each.terms.name === name);
     if (namesake !== undefined && !equalBytes(namesake.keyId, keyId))
       throw refused(`${store.party} has another key named ${name}`);
@@ -223,7 +223,7 @@ export const reshare: OrderedOperation<
  * Whether the attributes for new holders allow nothing that this holder's own attributes forbid. They need
  * not be equal, because holders can have different attributes after an interrupted change.
  */
-const isWithin = ({ name, kinds, state }: KeyTerms, own: KeyTerms): boolean =>
+const isWithin = ({ name, kinds, state }: KeyAttributes, own: KeyAttributes): boolean =>
   name === own.name &&
   kinds.every((kind) => own.kinds.includes(kind)) &&
   own.state !== 'pending-deletion' &&
@@ -231,7 +231,7 @@ const isWithin = ({ name, kinds, state }: KeyTerms, own: KeyTerms): boolean =>
 
 /** Describes the resharing for approvers. */
 function explain(asked: ReshareRequest, stored: StoredKey | undefined): readonly Field[] {
-  const { sharing, terms, newcomers } = asked;
+  const { sharing, terms: attributes, newcomers } = asked;
   const { publicKey, epoch, history } = sharing;
   return [
     ...fieldsOf([
@@ -240,7 +240,7 @@ function explain(asked: ReshareRequest, stored: StoredKey | undefined): readonly
     ]),
     ...holderRows(sharing.policy, asked, outsidersOf(stored, [])),
     ...fieldsOf([
-      ['terms of those who get a share', newcomers.length > 0 ? [textOf(terms)] : []],
+      ['terms of those who get a share', newcomers.length > 0 ? [textOf(attributes)] : []],
       [
         'to be destroyed afterwards',
         [
@@ -351,7 +351,7 @@ export const expectedAs = (
 async function change(context: KeyContext & BackupInputs, asked: ReshareRequest): Promise<BackupOutcome> {
   const { keys, session, name, emit, clock } = context;
   const { store, self } = keys;
-  const { sharing: old, terms, policy, holders, lost, parties, newcomers } = asked;
+  const { sharing: old, terms: attributes, policy, holders, lost, parties, newcomers } = asked;
   const { keyId, shid } = old;
   const succession = { old, policy, holders, lost };
   const stored = store.key(keyId);
@@ -378,11 +378,12 @@ async function change(context: KeyContext & BackupInputs, asked: ReshareRequest)
         if (stored !== undefined) store.addSuccessor(successor);
       },
       store: async (share) => {
-        const number = Math.min(terms.number, highestNumber(clock.now()));
+        const number = Math.min(attributes.number, highestNumber(clock.now()));
         // A party that rejoins the key takes the attributes from the request, because it has missed all
         // changes since it left.
-        if (stored !== undefined && held === undefined) keys.changeTerms(keyId, { ...terms, number });
-        store.addSharing(share, 'reshare', undefined, { ...terms, number });
+        if (stored !== undefined && held === undefined)
+          keys.changeAttributes(keyId, { ...attributes, number });
+        store.addSharing(share, 'reshare', undefined, { ...attributes, number });
         backup = await backUpNewShare(context, share);
       },
       confirm: (successor, confirmation) => {

@@ -21,7 +21,7 @@ import { printId } from '../../protocol/key-share.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import { predecessorsField } from '../../storage/audit/fields.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
-import { checkNoPayment } from '../backups/recovered-terms.js';
+import { checkNoPayment } from '../backups/recovered-attributes.js';
 import { checkComplete, checkEnabled, checkParties, chooseKey } from '../choose-key.js';
 import { checkUnfrozen, frozenLast } from '../freezes/check.js';
 import { chooseQuorum, resolveQuorum } from '../quorum.js';

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { OperationName } from '../../config/operations.js';
 import type { PartyEvent } from '../events.js';
 import { approvals } from './approvals.js';
+import { attributes } from './attributes.js';
 import { refreshAll, reshareAll } from './batch-operation.js';
 import { deletion } from './delete.js';
 import { importKey } from './import.js';
@@ -12,7 +13,6 @@ import type { OrderedOperation, Outcome, Result, RunContext } from './operation.
 import { refresh } from './refresh.js';
 import { reshare } from './reshare.js';
 import { sign } from './sign.js';
-import { terms } from './terms.js';
 import { unfreeze } from './unfreeze.js';
 
 const TABLE = {
@@ -25,7 +25,7 @@ const TABLE = {
   reshare,
   'reshare-all': reshareAll,
   sign,
-  terms,
+  terms: attributes,
   unfreeze,
 } as const satisfies { [N in OperationName]: { readonly name: N } };
 

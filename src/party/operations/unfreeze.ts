@@ -10,8 +10,8 @@ import { MpcError } from '../../core/errors.js';
 import { allOf } from '../../crypto/access/policy.js';
 import { curveByName } from '../../crypto/curve/curve.js';
 import { printId } from '../../protocol/key-share.js';
+import { nameOf } from '../../storage/keystore/attributes.js';
 import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
-import { nameOf } from '../../storage/keystore/terms.js';
 import { chooseKey } from '../choose-key.js';
 import { freezesOf } from '../freezes/freezes.js';
 import { askedBy, askedFields, keyField, keyIdField, needsDaemon, partiesField } from './fields.js';
@@ -118,8 +118,8 @@ export const unfreeze: OrderedOperation<
   },
 
   run: gated(BEFORE_GATE_RECORD, async (context, asked) => {
-    const terms = { freeze: textOfName(freezeOf(asked)) };
-    await commitByMajority(context, { operation: 'unfreeze', parties: asked.parties, terms });
+    const attributes = { freeze: textOfName(freezeOf(asked)) };
+    await commitByMajority(context, { operation: 'unfreeze', parties: asked.parties, terms: attributes });
     return {};
   }),
 };

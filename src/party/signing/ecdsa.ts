@@ -18,7 +18,14 @@ import type { KeyContext, SignInputs } from '../operations/operation.js';
 import { presignBatch } from '../operations/presign.js';
 import { listOf, openSession } from '../session.js';
 import { readItems } from './messages.js';
-import { type Asked, keyAt, type Scheme, type SignOutcome, signingTerms, termsOf } from './scheme.js';
+import {
+  type Asked,
+  descriptorOf,
+  keyAt,
+  type Scheme,
+  type SignOutcome,
+  signingDescriptor,
+} from './scheme.js';
 
 export const ecdsa: Scheme = {
   hasPresignatures: true,
@@ -53,7 +60,7 @@ export const ecdsa: Scheme = {
 async function signAtOnce(context: KeyContext & SignInputs, asked: Asked): Promise<SignOutcome> {
   const { keys, session, name, shared } = context;
   const { key, quorum, items } = asked;
-  const use = { operation: 'sign', parties: quorum, terms: termsOf(asked), shared };
+  const use = { operation: 'sign', parties: quorum, terms: descriptorOf(asked), shared };
   using state = await keys.open(context, key, use);
   const { sharing } = state.share;
   const messages = context.messages ?? (await readItems(items, sharing, session.cluster));
@@ -130,7 +137,7 @@ export async function signWith(
       keyId,
       sharings: [sharing],
       rounds: signRounds(session.curve, items.length),
-      terms: Object.assign(signingTerms(asked), reserved.descriptor),
+      terms: Object.assign(signingDescriptor(asked), reserved.descriptor),
     };
     const signatures: readonly Signature[] | undefined = await openSession(session, plan, (run) =>
       signSession(run, {

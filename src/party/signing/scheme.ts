@@ -64,7 +64,7 @@ export const keyAt = (sharing: Sharing, path: Path): Pick<DerivedKey, 'publicKey
   path.length === 0 ? { publicKey: sharing.publicKey, offset: 0n } : deriveKey(rootKeyOf(sharing), path);
 
 /** Returns the parameters on which the participants must agree in every signing session. */
-export const signingTerms = ({ quorum, receivers, items }: Asked): Record<string, string> => ({
+export const signingDescriptor = ({ quorum, receivers, items }: Asked): Record<string, string> => ({
   quorum: listOf(quorum),
   receiver: listOf(receivers),
   kind: items.map(({ kind }) => kind).join(','),
@@ -75,8 +75,8 @@ export const signingTerms = ({ quorum, receivers, items }: Asked): Record<string
  * Returns the parameters on which the participants must agree before the digests are computed. These include
  * a hash of the messages.
  */
-export const termsOf = (asked: Asked): Descriptor => ({
-  ...signingTerms(asked),
+export const descriptorOf = (asked: Asked): Descriptor => ({
+  ...signingDescriptor(asked),
   message: toHex(
     messageDigest(
       asked.items.length === 1

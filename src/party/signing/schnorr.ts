@@ -18,7 +18,7 @@ import type { DecodedItem, KeyContext } from '../operations/operation.js';
 import { openSession } from '../session.js';
 import { usableOf } from '../sharings.js';
 import { readItems } from './messages.js';
-import { type Asked, keyAt, type Scheme, signingTerms, termsOf } from './scheme.js';
+import { type Asked, descriptorOf, keyAt, type Scheme, signingDescriptor } from './scheme.js';
 
 export const schnorr: Scheme = {
   hasPresignatures: false,
@@ -41,7 +41,7 @@ export const schnorr: Scheme = {
       keyId,
       sharings,
       rounds: schnorrRounds(newest.curve, items.length),
-      terms: Object.assign(signingTerms(asked), schnorrDescriptor(items)),
+      terms: Object.assign(signingDescriptor(asked), schnorrDescriptor(items)),
     };
     return await openSession(session, plan, async (run) => {
       using share = keys.store.loadShare(keyId, run.sharing!.shid);
@@ -77,7 +77,7 @@ export const schnorr: Scheme = {
 async function sharingsOffered(context: KeyContext, asked: Asked): Promise<readonly Sharing[]> {
   const { keys, shared } = context;
   if (shared) return usableOf(keys.stored(asked.key)).map(({ sharing }) => sharing);
-  const use = { operation: 'sign', parties: asked.quorum, terms: termsOf(asked) };
+  const use = { operation: 'sign', parties: asked.quorum, terms: descriptorOf(asked) };
   using state = await keys.open(context, asked.key, use);
   return [state.share.sharing];
 }

@@ -4,7 +4,7 @@ import { refused } from '../operations/fields.js';
 import type { KeyContext, SignInputs, StoredSigning } from '../operations/operation.js';
 import { listOf, openSession } from '../session.js';
 import { inForce } from '../sharings.js';
-import { type Asked, type Scheme, type SignOutcome, signingTerms } from './scheme.js';
+import { type Asked, type Scheme, type SignOutcome, signingDescriptor } from './scheme.js';
 
 /**
  * Finishes an earlier attempt with the partial signatures that this party stored during it. Throws
@@ -25,7 +25,7 @@ export async function signStored(
     throw refused('the stored partial signature is for other digests');
   const { sharing } = inForce(keys.store.key(keyId)!);
   const again = scheme.again(sharing, messages, stored);
-  const terms = { ...signingTerms(asked), ...again.terms };
+  const terms = { ...signingDescriptor(asked), ...again.terms };
   const plan = { id: name, operation: 'sign again', parties: quorum, keyId, rounds: again.rounds, terms };
   const delivery = { receivers, gate: () => gate(stored), keeper: keeperOf?.(stored) };
   const signatures = await openSession(session, plan, (run) => again.run(run, delivery));

@@ -21,8 +21,8 @@ import { didYouMean } from '../../core/similar.js';
 import { chooseKey } from '../../party/choose-key.js';
 import type { KeyMaker } from '../../party/operations/operation.js';
 import { printId } from '../../protocol/key-share.js';
+import { isKeyName } from '../../storage/keystore/attributes.js';
 import type { Keystore, ListedKey, PublicStore, StoredKey } from '../../storage/keystore/keystore.js';
-import { isKeyName } from '../../storage/keystore/terms.js';
 import {
   type Client,
   MAX_CLIENTS,
@@ -128,7 +128,9 @@ export class Clients implements Disposable {
         hint: 'divide the keys among several clients',
       });
     const chosen = keys.map((key) => chooseKey(this.#store, key));
-    const signed = new Set(chosen.flatMap(({ terms }) => terms.kinds.filter(isMessageTypeName)));
+    const signed = new Set(
+      chosen.flatMap(({ terms: attributes }) => attributes.kinds.filter(isMessageTypeName)),
+    );
     const client: Client = {
       name,
       accessKeyId: newAccessKeyId(),
@@ -274,8 +276,8 @@ function idOfName(store: PublicStore, name: string): Uint8Array | undefined {
 }
 
 /** The message types that `client` may sign with `key`. */
-export const kindsOf = (client: Client, { keyId, terms }: StoredKey): readonly string[] =>
-  terms.kinds.filter((kind) => isMessageTypeName(kind) && allowsKind(client, keyId, kind));
+export const kindsOf = (client: Client, { keyId, terms: attributes }: StoredKey): readonly string[] =>
+  attributes.kinds.filter((kind) => isMessageTypeName(kind) && allowsKind(client, keyId, kind));
 
 /** Whether `client` has permission to sign the message type `kind` with its key `keyId`. */
 export const allowsKind = (client: Client, keyId: Uint8Array, kind: string): boolean =>

@@ -143,11 +143,11 @@ export const checkRight = (client: Client, operation: OperationName): void =>
  * So a client that could have named its key in `keygen` may do so afterwards, but only once. The parties
  * evaluate this like any other change of key attributes.
  */
-export function checkNaming(client: Client, { keyId, terms }: ListedKey): void {
+export function checkNaming(client: Client, { keyId, terms: attributes }: ListedKey): void {
   checkRight(client, 'keygen');
   const hint = 'the operator can name the key: ecdsa-mpc keys terms KEY --name NAME';
   if (!hasMade(client, keyId)) throw forbidden(client, 'name a key that it has not created', hint);
-  if (terms.name !== null) throw forbidden(client, `give the key ${terms.name} another name`, hint);
+  if (attributes.name !== null) throw forbidden(client, `give the key ${attributes.name} another name`, hint);
 }
 
 /**

@@ -153,7 +153,7 @@ export class ClientSession {
    */
   isNameTaken(name: string): boolean {
     checkRight(this.client, 'keygen');
-    return this.#store.list().some(({ terms }) => terms.name === name);
+    return this.#store.list().some(({ terms: attributes }) => attributes.name === name);
   }
 
   /** Returns the result of a request, or undefined if the request has not ended within `millis`. */

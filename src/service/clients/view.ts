@@ -4,8 +4,8 @@
  */
 import { MpcError } from '../../core/errors.js';
 import { printId } from '../../protocol/key-share.js';
+import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
-import { nameOf } from '../../storage/keystore/terms.js';
 import { countRequests, describeBackups, describeKeys, describeList, describeStale } from '../describe.js';
 import { findRequest, type ListedRequest, listRequests } from '../open-requests.js';
 import type { CommandName, CommandResult, RequestDescription, Status } from '../schemas.js';
@@ -90,7 +90,7 @@ export class ClientView {
       operations: whole.operations.filter(isOwnKey),
       reservations: whole.reservations.filter(isOwnKey),
       ...countRequests(this.#listed(), whole.party),
-      ...this.describeKeys(keys.filter(({ terms }) => terms.state !== 'archived')),
+      ...this.describeKeys(keys.filter(({ terms: attributes }) => attributes.state !== 'archived')),
       staleShares: describeStale(this.service.daemon, (key) => isOwnKey({ key })),
       backups: describeBackups(this.service.daemon.coverage.missing(keys), keys.length),
       presignatures: whole.presignatures.filter(isOwnKey),

@@ -139,8 +139,8 @@ async function addressOf(
   }
 }
 
-const kindsOf = ({ client }: ClientSession, { keyId, terms }: ListedKey): EthereumKind[] =>
-  KINDS.filter((kind) => terms.kinds.includes(kind) && allowsKind(client, keyId, kind));
+const kindsOf = ({ client }: ClientSession, { keyId, terms: attributes }: ListedKey): EthereumKind[] =>
+  KINDS.filter((kind) => attributes.kinds.includes(kind) && allowsKind(client, keyId, kind));
 
 /**
  * Returns the client's Ethereum keys: those whose names or ids are in `wanted`, or all if `wanted` is empty.
@@ -157,7 +157,9 @@ export function keysOf(session: ClientSession, wanted: readonly string[] = []): 
     );
   if (wanted.length === 0) return all;
   return [...new Set(wanted)].map((name) => {
-    const key = all.find(({ keyId, terms }) => terms.name === name || printId(keyId) === name);
+    const key = all.find(
+      ({ keyId, terms: attributes }) => attributes.name === name || printId(keyId) === name,
+    );
     if (key !== undefined) return key;
     throw new MpcError('USAGE', `the client has no key ${quoted(name, 80)} for Ethereum`, {
       hint: 'correct `key` in the URL: GET /v1/keys lists the keys',

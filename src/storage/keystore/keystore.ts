@@ -30,6 +30,7 @@ import { recordOf, sharingOfRecord } from '../../protocol/stored-sharing.js';
 import { displayPath } from '../files/files.js';
 import { folderInMemory, folderOnDisk } from '../files/folder.js';
 import { checkPrivateFolder } from '../files/private.js';
+import { DEFAULT_ATTRIBUTES, type KeyAttributes } from './attributes.js';
 import { KeyFiles } from './key-files.js';
 import { takeLock } from './lock.js';
 import {
@@ -47,7 +48,6 @@ import {
 import { type KeystoreOptions, prepareFolder, unlockFolder } from './opening.js';
 import { mayFollow, notedAfter, replacedBy, withoutRecord } from './replaced.js';
 import { settleStaging } from './staging.js';
-import { DEFAULT_TERMS, type KeyTerms } from './terms.js';
 
 export type { BackupRecord, ListedSharing, SetupInfo, SharingInfo } from './manifest.js';
 export { checkStateFolder, isStateFolder, type KeystoreOptions } from './opening.js';
@@ -56,7 +56,7 @@ export { checkStateFolder, isStateFolder, type KeystoreOptions } from './opening
 export interface StoredKey {
   readonly keyId: Uint8Array;
   readonly curve: Sharing['curve'];
-  readonly terms: KeyTerms;
+  readonly terms: KeyAttributes;
   /** The sharings, highest epoch first. Within an epoch, the most recently stored one comes first. */
   readonly sharings: readonly SharingInfo[];
   /**
@@ -234,12 +234,17 @@ export class Keystore implements Disposable {
    * only if this party has no share of the key yet. Throws `FILE` if the sharing is already stored, or if
    * another key has the same name.
    */
-  addSharing(share: KeyShare, origin: SharingInfo['origin'], setup?: NewSetup, terms = DEFAULT_TERMS): void {
+  addSharing(
+    share: KeyShare,
+    origin: SharingInfo['origin'],
+    setup?: NewSetup,
+    attributes = DEFAULT_ATTRIBUTES,
+  ): void {
     const { sharing, self, x } = share;
     invariant(self === this.party, 'the share of another party');
     const { keyId, shid } = sharing;
     const stored = this.#files.manifest(keyId) ?? emptyManifest(sharing);
-    const before = stored.sharings.length === 0 ? { ...stored, terms } : stored;
+    const before = stored.sharings.length === 0 ? { ...stored, terms: attributes } : stored;
     this.#checkName(before);
     if (before.sharings.some((each) => equalBytes(each.sharing.shid, shid)))
       throw this.#storedAlready('sharing', shid);
@@ -375,8 +380,8 @@ export class Keystore implements Disposable {
   }
 
   /** Replaces the attributes of a key. Throws `FILE` if another key has the new name. */
-  changeTerms(keyId: Uint8Array, terms: KeyTerms): void {
-    const manifest = { ...this.#manifest(keyId), terms };
+  changeAttributes(keyId: Uint8Array, attributes: KeyAttributes): void {
+    const manifest = { ...this.#manifest(keyId), terms: attributes };
     this.#checkName(manifest);
     this.#files.write(manifest);
   }
@@ -554,9 +559,9 @@ function inOrder<S extends ListedSharing>(
   manifest: (Omit<ListedKey, 'sharings'> & { readonly sharings: readonly S[] }) | undefined,
 ) {
   if (manifest === undefined || manifest.sharings.length === 0) return undefined;
-  const { keyId, curve, terms, successors, backups } = manifest;
+  const { keyId, curve, terms: attributes, successors, backups } = manifest;
   const sharings = manifest.sharings.toSorted((a, b) => b.sharing.epoch - a.sharing.epoch);
-  return { keyId, curve, terms, sharings, successors, backups };
+  return { keyId, curve, terms: attributes, sharings, successors, backups };
 }
 
 /** Returns the manifest with the pairwise setups of one sharing replaced. */

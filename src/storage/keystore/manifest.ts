@@ -30,8 +30,8 @@ import {
   RECORD_MAX_BYTES,
   sharingFromFile,
 } from '../../protocol/stored-sharing.js';
+import { attributesSchema, DEFAULT_ATTRIBUTES, type KeyAttributes } from './attributes.js';
 import { CONTENT_MAX_BYTES } from './sealed.js';
-import { DEFAULT_TERMS, type KeyTerms, termsSchema } from './terms.js';
 
 /** A pairwise setup, which two or more of the key's parties created in one session. */
 export interface SetupInfo {
@@ -79,7 +79,7 @@ export interface Manifest {
   readonly curve: Curve;
   readonly publicKey: Point;
   readonly keyId: Uint8Array;
-  readonly terms: KeyTerms;
+  readonly terms: KeyAttributes;
   /** The sharings, with the most recently stored one first. */
   readonly sharings: readonly SharingInfo[];
   /**
@@ -116,7 +116,7 @@ export const emptyManifest = ({ curve, publicKey, keyId }: Sharing): Manifest =>
   curve,
   publicKey,
   keyId,
-  terms: DEFAULT_TERMS,
+  terms: DEFAULT_ATTRIBUTES,
   sharings: [],
   successors: [],
   departure: null,
@@ -230,7 +230,7 @@ const recordField = z.custom<Uint8Array>(
 );
 
 export const manifestSchema = manifestSchema1.extend({
-  terms: termsSchema.extend({ deletedAt: storedDate.nullable() }),
+  terms: attributesSchema.extend({ deletedAt: storedDate.nullable() }),
   sharings: z.array(sharingSchema),
   successors: z.array(recordField).max(MAX_SUCCESSORS),
   departure: z.strictObject({ record: recordField, certificate: confirmationSchema }).nullable(),
@@ -280,7 +280,15 @@ const fieldsOf = (bytes: Uint8Array, version: number): z.output<typeof manifestS
  * validates the whole manifest.
  */
 export function listManifest(bytes: Uint8Array, version: number, keyId: Uint8Array): ListedManifest {
-  const { curve, terms, sharings, successors, departure, backups, condemned } = fieldsOf(bytes, version);
+  const {
+    curve,
+    terms: attributes,
+    sharings,
+    successors,
+    departure,
+    backups,
+    condemned,
+  } = fieldsOf(bytes, version);
   const listed = sharings.map(({ shid, epoch, parties, confirmed, origin, madeAt }) => ({
     sharing: { shid, epoch, parties },
     confirmed,
@@ -290,7 +298,7 @@ export function listManifest(bytes: Uint8Array, version: number, keyId: Uint8Arr
   return {
     keyId,
     curve: curveByName(curve),
-    terms,
+    terms: attributes,
     sharings: listed,
     successors,
     departure: departureOf(departure),
@@ -310,7 +318,7 @@ export function decodeManifest(
   party: PartyName,
 ): Manifest {
   const fields = fieldsOf(bytes, version);
-  const { terms, successors, departure, backups, condemned } = fields;
+  const { terms: attributes, successors, departure, backups, condemned } = fields;
   const curve = curveByName(fields.curve);
   const publicKey = pointOf(curve, fields.publicKey);
   if (!equalBytes(keyId, keyIdOf(curve, publicKey))) throw new UndecodableError('public key of another key');
@@ -323,7 +331,7 @@ export function decodeManifest(
     curve,
     publicKey,
     keyId,
-    terms,
+    terms: attributes,
     sharings,
     successors,
     departure: departureOf(departure),
@@ -335,7 +343,7 @@ export function decodeManifest(
 /** Converts the fields of version 1 to those of the newest version. */
 const withoutHistory = (fields: z.output<typeof manifestSchema1>): z.output<typeof manifestSchema> => ({
   ...fields,
-  terms: DEFAULT_TERMS,
+  terms: DEFAULT_ATTRIBUTES,
   sharings: fields.sharings.map((sharing) => ({ ...sharing, certificate: null, history: null })),
   successors: [],
   departure: null,

@@ -10,7 +10,7 @@ import { hasTakenEffect } from '#src/daemon/approvals/majority-inputs.js';
 import { encodeControl, encodeRequest } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import { approvals } from '#src/party/operations/approvals.js';
-import { terms } from '#src/party/operations/terms.js';
+import { attributes } from '#src/party/operations/attributes.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
@@ -203,7 +203,7 @@ test('holders report differing key attributes until the suggested command is run
   await settled();
   const { context, daemon } = daemons.at('bob');
   const changed = { ...context.store.key(sharing.keyId)!.terms, name: 'vault', number: 5 };
-  context.keys.changeTerms(sharing.keyId, changed);
+  context.keys.changeAttributes(sharing.keyId, changed);
   await daemons.restart('charlie');
   const reports = () => daemons.homes.parties.map((self) => daemons.at(self).daemon.attributes.list()[0]);
   await until(
@@ -215,6 +215,6 @@ test('holders report differing key attributes until the suggested command is run
   );
   assert.match(reports()[0]!.hint, /^bob has newer ones/);
   assert.match(reports()[1]!.hint, /run at bob: ecdsa-mpc keys enable [0-9a-f]{32}$/);
-  await daemon.ask(terms.requestOf({ key: 'vault', state: 'enabled' }, context), nobody());
+  await daemon.ask(attributes.requestOf({ key: 'vault', state: 'enabled' }, context), nobody());
   await until(() => reports().every((each) => each === undefined), 'the difference is gone');
 });

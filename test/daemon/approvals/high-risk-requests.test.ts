@@ -39,8 +39,11 @@ after(() => made[Symbol.dispose]());
 async function start(): Promise<DurablePair> {
   const pair = await DurablePair.of(made, { facts: true });
   for (const { keystore } of [pair.alice, pair.bob]) {
-    const [{ keyId, terms }] = keystore.list() as [ReturnType<typeof keystore.list>[number]];
-    keystore.changeTerms(keyId, { ...terms, kinds: ['ethereum', 'ethereum-typed-data', 'bitcoin'] });
+    const [{ keyId, terms: attributes }] = keystore.list() as [ReturnType<typeof keystore.list>[number]];
+    keystore.changeAttributes(keyId, {
+      ...attributes,
+      kinds: ['ethereum', 'ethereum-typed-data', 'bitcoin'],
+    });
   }
   return pair;
 }

@@ -11,7 +11,7 @@ import type { PartyName } from '#src/core/errors.js';
 import { type OperationName, type OrderOf, operationOf, type Request } from '#src/party/operations/table.js';
 import { explain } from '#src/service/approvals.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
-import { isKeyName } from '#src/storage/keystore/terms.js';
+import { isKeyName } from '#src/storage/keystore/attributes.js';
 import { CHANGES, NEEDS, REHEARSALS, type Rule, side, TREASURY } from '../../support/approvals/named-keys.js';
 import { decisionAt, policyWith, waitingAt } from '../../support/approvals/people.js';
 import { type Daemons, DaemonsWithKey, failure, nobody, recordsOf } from '../../support/daemons/daemons.js';
@@ -27,7 +27,7 @@ async function start(...rules: Rule[]) {
   await daemons.startAll({ policy: policyWith(...rules) });
   const call = (self: PartyName, name: string): void => {
     const { keystore } = daemons.at(self);
-    keystore.changeTerms(sharing.keyId, { ...keystore.key(sharing.keyId)!.terms, name });
+    keystore.changeAttributes(sharing.keyId, { ...keystore.key(sharing.keyId)!.terms, name });
   };
   for (const self of PARTIES) call(self, 'treasury');
   const nameAt = (self: PartyName) => daemons.at(self).keystore.key(sharing.keyId)?.terms.name;

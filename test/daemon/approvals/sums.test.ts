@@ -58,7 +58,7 @@ async function start(...rules: Record<string, unknown>[]) {
   await daemons.startAll({ policy: policyWith(SMALL, ...rules) });
   for (const self of PARTIES) {
     const { keystore } = daemons.at(self);
-    keystore.changeTerms(sharing.keyId, { ...keystore.key(sharing.keyId)!.terms, kinds: ['ethereum'] });
+    keystore.changeAttributes(sharing.keyId, { ...keystore.key(sharing.keyId)!.terms, kinds: ['ethereum'] });
   }
   let next = 0;
   const pay = (eth: string, receivers = ['alice'], initiator = 'alice', nonce = next++) => {

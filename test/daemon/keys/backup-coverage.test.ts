@@ -11,8 +11,8 @@ import type { PartyName } from '#src/core/errors.js';
 import { type ControlBody, MAX_BACKED_UP } from '#src/daemon/control-messages.js';
 import { BackupCoverage } from '#src/daemon/keys/backup-coverage.js';
 import { createBackup } from '#src/service/create-backup.js';
+import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import type { ListedKey } from '#src/storage/keystore/keystore.js';
-import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
 import { freePort } from '../../network/node.js';
 import { DaemonProcesses, resultIn } from '../../support/daemons/daemon-processes.js';
 import { type Daemons, DaemonsWithKey, nobody, refreshContent } from '../../support/daemons/daemons.js';
@@ -100,7 +100,7 @@ function keyOf(parties: readonly PartyName[], keyId = randomBytes(16)): ListedKe
   const shid = randomBytes(32);
   const backup = { label: '', epoch: 0, shid, file: '', recipient: '', madeAt: '' };
   const info = { sharing: { shid, epoch: 0, parties }, confirmed: true, origin: 'keygen' } as const;
-  return { keyId, terms: DEFAULT_TERMS, sharings: [info], backups: [backup] } as unknown as ListedKey;
+  return { keyId, terms: DEFAULT_ATTRIBUTES, sharings: [info], backups: [backup] } as unknown as ListedKey;
 }
 
 /** Creates alice's `BackupCoverage` for `keys`, and records the messages that it sends. */

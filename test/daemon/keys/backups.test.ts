@@ -133,7 +133,7 @@ test('a daemon with a missing backup folder still reshares and signs, notifies i
   await daemon.backups.checkFolder();
   const manifest = () => validManifest(join(mount, manifestName('alice', sharing.keyId)));
   await until(() => manifest() && !whyNot() && daemon.backups.problems().length === 0, 'the backup');
-  context.keys.changeTerms(sharing.keyId, { ...keystore.list()[0]!.terms, name: 'renamed', number: 1 });
+  context.keys.changeAttributes(sharing.keyId, { ...keystore.list()[0]!.terms, name: 'renamed', number: 1 });
   assert.deepEqual([manifest()!.sharing.epoch, manifest()!.attributes!.name], [1, 'renamed']);
 
   await daemons.restart('alice');
@@ -194,7 +194,7 @@ test('a folder that replaces the backup folder gets all backups, and the origina
   mkdirSync(mount);
   await daemon.backups.checkFolder();
   await until(manifest, 'a backup in the empty mount point');
-  context.keys.changeTerms(sharing.keyId, { ...keystore.list()[0]!.terms, name: 'renamed', number: 1 });
+  context.keys.changeAttributes(sharing.keyId, { ...keystore.list()[0]!.terms, name: 'renamed', number: 1 });
   rmSync(mount, { recursive: true });
   renameSync(`${mount}.away`, mount);
   await daemon.backups.checkFolder();

@@ -66,7 +66,7 @@ test('a start with a clock that is 31 days ahead erases nothing, even if one pee
   assert.deepEqual(withShare(holders, HOLDERS), ['alice', 'bob']);
 });
 
-for (const [what, terms, words] of [
+for (const [what, attributes, words] of [
   ['cancelled', { state: 'enabled', deletedAt: null }, /but charlie says that the key is not deleted/],
   ['put off', { deletedAt: '2200-01-01T00:00:00.000Z' }, /but charlie says that the period is not over/],
 ] as const)
@@ -74,7 +74,7 @@ for (const [what, terms, words] of [
     const { holders, warnings, wait } = await deleted();
     holders
       .at('charlie')
-      .keystore.changeTerms(holders.sharing.keyId, { ...holders.key('charlie')!.terms, ...terms });
+      .keystore.changeAttributes(holders.sharing.keyId, { ...holders.key('charlie')!.terms, ...attributes });
     await wait();
     assert.deepEqual(withShare(holders, HOLDERS), HOLDERS);
     assert.match(warnings.join(), words);
@@ -123,8 +123,8 @@ test('ignores answers from a party that is not a holder, and answers to a differ
 
 test('asks the peers as usual about a deletion date before 1970, which a recovery can produce', async () => {
   const { holders, settings, warnings } = await deleted();
-  const terms = { ...holders.key('alice')!.terms, deletedAt: '1960-01-01T00:00:00.000Z' };
-  holders.at('alice').keystore.changeTerms(holders.sharing.keyId, terms);
+  const attributes = { ...holders.key('alice')!.terms, deletedAt: '1960-01-01T00:00:00.000Z' };
+  holders.at('alice').keystore.changeAttributes(holders.sharing.keyId, attributes);
   await holders.daemons.restart('alice', settings);
   await until(() => /the period is not over/.test(warnings.join()), 'the answers');
   assert.deepEqual(withShare(holders, HOLDERS), HOLDERS);

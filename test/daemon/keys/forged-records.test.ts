@@ -255,18 +255,18 @@ test('refuses to give new holders key attributes that allow more than those of a
   const holders = await key.start({}, [...HOLDERS, 'dave']);
   const { keyId } = holders.sharing;
   const order = { policy: { and: ['alice', 'dave'] } };
-  const withTerms = (change: Partial<Reshare['terms']>): string =>
-    refusalOf(holders, ({ terms }) => ({ terms: { ...terms, ...change } }), order);
+  const withAttributes = (change: Partial<Reshare['terms']>): string =>
+    refusalOf(holders, ({ terms: attributes }) => ({ terms: { ...attributes, ...change } }), order);
   const set = (change: object): void =>
-    holders.at('alice').keystore.changeTerms(keyId, { ...holders.key('alice')!.terms, ...change });
+    holders.at('alice').keystore.changeAttributes(keyId, { ...holders.key('alice')!.terms, ...change });
   const other = /^alice has different attributes for the key/;
-  assert.match(withTerms({ name: 'rehearsal' }), other);
-  assert.match(withTerms({ kinds: ['bytes', 'digest'] }), other);
+  assert.match(withAttributes({ name: 'rehearsal' }), other);
+  assert.match(withAttributes({ kinds: ['bytes', 'digest'] }), other);
   set({ state: 'disabled' });
-  assert.match(withTerms({}), other);
-  assert.equal(withTerms({ state: 'disabled' }), 'none');
+  assert.match(withAttributes({}), other);
+  assert.equal(withAttributes({ state: 'disabled' }), 'none');
   set({ state: 'pending-deletion', deletedAt: new Date().toISOString() });
-  assert.match(withTerms({ state: 'disabled' }), other);
+  assert.match(withAttributes({ state: 'disabled' }), other);
 });
 
 test('refuses an attribute change or a resharing that gives a key the name of another key', async (context) => {
@@ -274,8 +274,8 @@ test('refuses an attribute change or a resharing that gives a key the name of an
   const alice = holders.at('alice');
   const asNewcomer = { lost: ['alice'] };
   const renamed = holders.request('bob', 'terms', { name: 'taken' });
-  const { terms, ...stored } = holders.key('alice')!;
-  const namesake = { ...stored, keyId: randomBytes(16), terms: { ...terms, name: 'taken' } };
+  const { terms: attributes, ...stored } = holders.key('alice')!;
+  const namesake = { ...stored, keyId: randomBytes(16), terms: { ...attributes, name: 'taken' } };
   context.mock.method(alice.keystore, 'find', () => [namesake]);
   assert.throws(() => operationOf('terms').participants(renamed, alice.context), /another key named taken/);
   assert.match(
@@ -292,7 +292,7 @@ test('refuses an attribute change that is outdated, or that combines confusable 
   const check = (content: Request) => () => operationOf('terms').participants(content, context);
   assert.throws(check({ ...honest, kinds: ['bytes', 'text'] }), /must not sign/);
   for (const number of [1, 2]) {
-    keystore.changeTerms(honest.key, { ...holders.key('alice')!.terms, number });
+    keystore.changeAttributes(honest.key, { ...holders.key('alice')!.terms, number });
     assert.throws(check(honest), /alice has newer attributes/);
   }
 });

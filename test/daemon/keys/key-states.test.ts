@@ -6,13 +6,13 @@ import { after, before, test } from 'node:test';
 import { safeEncode } from 'zod';
 import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
+import { attributes } from '#src/party/operations/attributes.js';
 import { deletion } from '#src/party/operations/delete.js';
 import { newNonce } from '#src/party/operations/fields.js';
 import { operationOf, type Request } from '#src/party/operations/table.js';
-import { terms } from '#src/party/operations/terms.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { printId } from '#src/protocol/key-share.js';
-import type { KeyTerms } from '#src/storage/keystore/terms.js';
+import type { KeyAttributes } from '#src/storage/keystore/attributes.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import { REQUESTS } from '../../support/daemons/control-messages.js';
 import {
@@ -39,7 +39,7 @@ const shared = new DaemonsWithKey(PARTIES, 2);
 before(() => shared.make());
 after(() => shared[Symbol.dispose]());
 
-const termsAt = (daemons: Daemons, self: PartyName, { keyId }: Sharing): KeyTerms | undefined =>
+const attributesAt = (daemons: Daemons, self: PartyName, { keyId }: Sharing): KeyAttributes | undefined =>
   daemons.at(self).keystore.key(keyId)?.terms;
 
 /** Submits the request that `requestOf` creates at alice, and waits until all parties have completed it. */
@@ -50,7 +50,7 @@ async function change(daemons: Daemons, requestOf: (party: object) => Request): 
 }
 
 const setState = (daemons: Daemons, state: 'enabled' | 'disabled' | 'archived'): Promise<void> =>
-  change(daemons, (party) => terms.requestOf({ state }, party as never));
+  change(daemons, (party) => attributes.requestOf({ state }, party as never));
 
 const remove = (daemons: Daemons, days?: number): Promise<void> =>
   change(daemons, (party) => deletion.requestOf({ days }, party as never));
@@ -65,7 +65,7 @@ test('a disabled key signs nothing and has no presignatures, but can be refreshe
   await hasPresignatures(daemons.at('alice'), kind, 2);
   for (const state of ['disabled', 'archived'] as const) {
     await setState(daemons, state);
-    for (const self of PARTIES) assert.equal(termsAt(daemons, self, sharing)?.state, state);
+    for (const self of PARTIES) assert.equal(attributesAt(daemons, self, sharing)?.state, state);
     assert.deepEqual(pool.levels(), []);
     assert.equal(daemons.at('bob').context.pool.heldFor('alice'), 0);
     const { message } = await failure(ask(daemons, 'alice', sharing));
@@ -77,7 +77,7 @@ test('a disabled key signs nothing and has no presignatures, but can be refreshe
   }
   await daemons.at('alice').daemon.ask(refreshContent(sharing), nobody());
   await settled();
-  assert.equal(termsAt(daemons, 'bob', sharing)?.state, 'archived');
+  assert.equal(attributesAt(daemons, 'bob', sharing)?.state, 'archived');
   assert.deepEqual(pool.levels(), []);
   await setState(daemons, 'enabled');
   assertSigned(sharing, await ask(daemons, 'alice', sharing));
@@ -88,7 +88,7 @@ test('a party at which the key is disabled refuses the requests of peers, and cr
   const { daemons, sharing } = await shared.make();
   await daemons.startAll();
   const { keys } = daemons.at('bob').context;
-  keys.changeTerms(sharing.keyId, { ...termsAt(daemons, 'bob', sharing)!, state: 'disabled' });
+  keys.changeAttributes(sharing.keyId, { ...attributesAt(daemons, 'bob', sharing)!, state: 'disabled' });
   const { code, message } = await failure(ask(daemons, 'alice', sharing));
   assert.equal(code, 'REJECTED');
   assert.match(message, /is disabled at bob: to have it sign, run `ecdsa-mpc keys enable/);
@@ -113,7 +113,7 @@ test("one party's clock does not erase a deleted key, but the operator can erase
   assert.match((await failure(erase())).message, /is not to be deleted/);
   const started = clock.now().getTime();
   await remove(daemons);
-  const { state, deletedAt } = termsAt(daemons, 'alice', sharing)!;
+  const { state, deletedAt } = attributesAt(daemons, 'alice', sharing)!;
   assert.deepEqual([state, Date.parse(deletedAt!) - started], ['pending-deletion', 30 * 24 * HOUR]);
   assert.match((await failure(ask(daemons, 'alice', sharing))).message, /is to be deleted at alice: to have/);
   clock.pass(30 * 24 * HOUR - 1);
@@ -128,10 +128,10 @@ test("one party's clock does not erase a deleted key, but the operator can erase
   const using = context.locks.of(printId(sharing.keyId)).join();
   const erased = erase();
   await settled();
-  assert.ok(termsAt(daemons, 'alice', sharing));
+  assert.ok(attributesAt(daemons, 'alice', sharing));
   using[Symbol.dispose]();
   await erased;
-  assert.equal(termsAt(daemons, 'alice', sharing), undefined);
+  assert.equal(attributesAt(daemons, 'alice', sharing), undefined);
   assert.match(recordsOf(daemons, 'alice', 'erased').join(), /"why":"deleted","by":"operator"/);
   assert.ok(events.some(({ event }) => event === 'key-erased'));
   await assertAgreement(daemons);
@@ -142,7 +142,7 @@ test('only an attribute change that enables the key cancels a deletion', async (
   const clock = new TestClock();
   await daemons.startAll({ clock });
   await remove(daemons, 7);
-  assert.throws(() => terms.requestOf({ name: 'renamed' }, daemons.at('alice').context), {
+  assert.throws(() => attributes.requestOf({ name: 'renamed' }, daemons.at('alice').context), {
     message: /is to be deleted/,
     hint: /^cancel the deletion first: ecdsa-mpc keys enable /,
   });
@@ -150,7 +150,7 @@ test('only an attribute change that enables the key cancels a deletion', async (
   await setState(daemons, 'enabled');
   clock.pass(8 * 24 * HOUR);
   await settled();
-  const { state, deletedAt } = termsAt(daemons, 'alice', sharing)!;
+  const { state, deletedAt } = attributesAt(daemons, 'alice', sharing)!;
   assert.deepEqual([state, deletedAt], ['enabled', null]);
   const content = signContent(sharing, { nonce: newNonce({ clock, random: randomBytes }) });
   assert.equal((await daemons.at('alice').daemon.ask(content, nobody())).signatures?.length, 1);
@@ -159,7 +159,7 @@ test('only an attribute change that enables the key cancels a deletion', async (
 test('a resharing request cannot mark the key for deletion', () => {
   const { request } = operationOf('reshare');
   const { reshare } = REQUESTS;
-  const isSound = (change: Partial<KeyTerms>): boolean =>
+  const isSound = (change: Partial<KeyAttributes>): boolean =>
     safeEncode(request, { ...reshare, terms: { ...reshare.terms, ...change } } as Request).success;
   assert.ok(isSound({}));
   assert.ok(!isSound({ deletedAt: new Date().toISOString() }));

@@ -13,12 +13,12 @@ import { Recovery } from '#src/daemon/keys/recovery.js';
 import { reportFor } from '#src/daemon/keys/recovery-report.js';
 import type { Report } from '#src/daemon/keys/recovery-step.js';
 import { Losses, lossesOf } from '#src/party/backups/losses.js';
-import { checkNoPayment } from '#src/party/backups/recovered-terms.js';
+import { checkNoPayment } from '#src/party/backups/recovered-attributes.js';
 import { NO_LOG } from '#src/party/key-log.js';
 import { KeyRing } from '#src/party/key-ring.js';
 import { printId } from '#src/protocol/key-share.js';
+import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '#src/storage/keystore/attributes.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
-import { DEFAULT_TERMS, type KeyTerms } from '#src/storage/keystore/terms.js';
 import { testKey } from '../../support/storage/stored-keys.js';
 
 const THREE = ['alice', 'bob', 'charlie'];
@@ -27,8 +27,8 @@ const LOST_AT = new Date('2030-01-01');
 
 type Held = Report['held'];
 
-const heldWith = (terms: Partial<KeyTerms>): Held => ({
-  terms: { ...DEFAULT_TERMS, ...terms },
+const heldWith = (attributes: Partial<KeyAttributes>): Held => ({
+  terms: { ...DEFAULT_ATTRIBUTES, ...attributes },
   shid: new Uint8Array(32),
   since: LOST_AT.toISOString(),
 });
@@ -164,8 +164,8 @@ test('a key waits for a name that another key has, and two keys can swap their n
   const { store, keyId, keys, recovery, bothTell } = recovered();
   using other = testKey('P-256', POLICY).share(0);
   store.addSharing(other, 'backup');
-  keys.recoverTerms(keyId, { ...DEFAULT_TERMS, name: 'one' });
-  keys.recoverTerms(other.sharing.keyId, { ...DEFAULT_TERMS, name: 'two' });
+  keys.recoverAttributes(keyId, { ...DEFAULT_ATTRIBUTES, name: 'one' });
+  keys.recoverAttributes(other.sharing.keyId, { ...DEFAULT_ATTRIBUTES, name: 'two' });
   bothTell(heldWith({ name: 'two', number: 2 }));
   assert.match(recovery.problems().join(), /\(one\): another key has the name two/);
   bothTell(heldWith({ name: 'one', number: 2 }), other.sharing);
@@ -208,8 +208,13 @@ test('reads `losses` files of versions 1 and 2, refuses later versions, and neve
   };
   assert.throws(() => open({ version: 4 }), /of a newer version/);
   const sums = { bob: [{ rule: 'pay', amount: '1', until: 5 }] };
-  const terms = { a: 'held', b: 'usable', c: 'erased' };
-  const losses = open({ version: 1, terms, trusted: ['bob'], folder: { at: 7, isHeld: true, sums } });
+  const attributes = { a: 'held', b: 'usable', c: 'erased' };
+  const losses = open({
+    version: 1,
+    terms: attributes,
+    trusted: ['bob'],
+    folder: { at: 7, isHeld: true, sums },
+  });
   assert.deepEqual(
     losses.keys.map((key) => losses.stageOf(key)),
     ['unknown', 'usable', 'unknown'],
@@ -227,7 +232,7 @@ test('reads `losses` files of versions 1 and 2, refuses later versions, and neve
 
 test("a change of the key's state does not make the other attributes from an old manifest look current", () => {
   const { store, keyId, keys } = recovered();
-  keys.recoverTerms(keyId, { ...DEFAULT_TERMS, number: 1 });
+  keys.recoverAttributes(keyId, { ...DEFAULT_ATTRIBUTES, number: 1 });
   keys.changeState(keyId, { state: 'disabled', number: 5 });
-  assert.deepEqual(store.key(keyId)!.terms, { ...DEFAULT_TERMS, state: 'disabled', number: 1 });
+  assert.deepEqual(store.key(keyId)!.terms, { ...DEFAULT_ATTRIBUTES, state: 'disabled', number: 1 });
 });

@@ -5,12 +5,12 @@ import { systemClock as clock } from '#src/core/clock.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { nextStep, type Report, type Step } from '#src/daemon/keys/recovery-step.js';
 import type { Stage } from '#src/party/backups/losses.js';
+import { DEFAULT_ATTRIBUTES, highestNumber, type KeyAttributes } from '#src/storage/keystore/attributes.js';
 import type { SharingInfo } from '#src/storage/keystore/keystore.js';
-import { DEFAULT_TERMS, highestNumber, type KeyTerms } from '#src/storage/keystore/terms.js';
 import { testKey } from '../../support/storage/stored-keys.js';
 
 const ALL = ['alice', 'bob', 'charlie', 'dave', 'erin'];
-const OWN: KeyTerms = { ...DEFAULT_TERMS, name: 'treasury', kinds: ['text'], number: 3 };
+const OWN: KeyAttributes = { ...DEFAULT_ATTRIBUTES, name: 'treasury', kinds: ['text'], number: 3 };
 const NEWER = { name: 'vault', number: 4 };
 const key = testKey();
 
@@ -24,14 +24,14 @@ const unconfirmed = (epoch: number, threshold = 2, size = 3): SharingInfo =>
   stored(threshold, size, epoch, { confirmed: false });
 
 /** A report, described by how it differs from the report of a healthy holder. */
-type Says = Partial<KeyTerms> & Partial<Report>;
+type Says = Partial<KeyAttributes> & Partial<Report>;
 const NONE: Says = { held: 'none', sharings: [] };
 const holding = (...all: SharingInfo[]): Says => ({ sharings: all.map(({ sharing }) => sharing.shid) });
 
 function stepOf(
   all: SharingInfo | SharingInfo[],
   said: Record<string, Says>,
-  { stage = 'unverified' as Stage, trusted = [] as string[], terms = OWN } = {},
+  { stage = 'unverified' as Stage, trusted = [] as string[], terms: attributes = OWN } = {},
 ): Step {
   const sharings = [all].flat();
   const { keyId, curve, shid } = sharings.at(-1)!.sharing;
@@ -45,13 +45,13 @@ function stepOf(
       unverified,
     });
   }
-  const own = { keyId, curve, terms, sharings, successors: [], backups: [] };
+  const own = { keyId, curve, terms: attributes, sharings, successors: [], backups: [] };
   return nextStep({ self: 'alice', key: own, stage, reports, trusted, clock });
 }
 const released = (step: Step): void => assert.deepEqual(step, { do: 'release' });
 const waits = (step: Step, reason: RegExp): void =>
   assert.match(step.do === 'wait' ? step.reason : step.do, reason);
-const takes = (step: Step, changed: Partial<KeyTerms>, ...parties: string[]): void =>
+const takes = (step: Step, changed: Partial<KeyAttributes>, ...parties: string[]): void =>
   assert.deepEqual(step, { do: 'take', terms: { ...OWN, ...changed }, parties });
 const uses = (step: Step, { sharing }: SharingInfo): void =>
   assert.ok(step.do === 'use' && step.sharing === sharing, step.do);
@@ -79,7 +79,7 @@ test('accepts newer attributes only from holders that satisfy the signing policy
     /bob reports other attributes \(vault, signs text, enabled\)/,
   );
   waits(
-    stepOf(allThree, { bob: {}, charlie: { number: 9 } }, { stage: 'unknown', terms: DEFAULT_TERMS }),
+    stepOf(allThree, { bob: {}, charlie: { number: 9 } }, { stage: 'unknown', terms: DEFAULT_ATTRIBUTES }),
     /too few/,
   );
   waits(stepOf(twoOfThree, { bob: NEWER, charlie: {} }), /other attributes/);
@@ -102,10 +102,10 @@ test('ignores attributes that are not newer, and all attributes once this party 
   released(stepOf(twoOfThree, { bob: sameNumber, charlie: sameNumber }));
   released(stepOf(twoOfThree, { bob: { number: 9 }, charlie: {} }));
   released(stepOf(twoOfThree, { bob: NEWER, charlie: NEWER }, { stage: 'agreed' }));
-  const terms = { ...OWN, name: null };
-  takes(stepOf(twoOfThree, { bob: {}, charlie: {} }, { terms }), {}, 'bob', 'charlie');
-  released(stepOf(twoOfThree, { bob: { number: 2 }, charlie: { number: 2 } }, { terms }));
-  released(stepOf(twoOfThree, { bob: terms, charlie: terms }, { terms }));
+  const attributes = { ...OWN, name: null };
+  takes(stepOf(twoOfThree, { bob: {}, charlie: {} }, { terms: attributes }), {}, 'bob', 'charlie');
+  released(stepOf(twoOfThree, { bob: { number: 2 }, charlie: { number: 2 } }, { terms: attributes }));
+  released(stepOf(twoOfThree, { bob: attributes, charlie: attributes }, { terms: attributes }));
 });
 
 test('takes the lowest attribute number and the latest deletion date, and caps the number by the clock', () => {
@@ -136,7 +136,7 @@ for (const [what, dave, reason] of [
 
 test('without attributes, only a key from a single backup file can sign, and only if its holders allow that', () => {
   const after = (stage: Stage, says: Says): Step =>
-    stepOf(allThree, { bob: says, charlie: says }, { stage, terms: DEFAULT_TERMS });
+    stepOf(allThree, { bob: says, charlie: says }, { stage, terms: DEFAULT_ATTRIBUTES });
   for (const stage of ['unknown', 'usable'] as const)
     waits(after(stage, { held: 'lost' }), /keys terms KEY --name/);
   released(after('single', { held: 'lost' }));
@@ -175,10 +175,13 @@ test('distrusts the number of attributes signed with an old share, and needs a h
 });
 
 test('the attributes of an unconfirmed manifest do not override those of a healthy holder', () => {
-  const terms = { ...OWN, name: 'petty-cash', number: 99 };
-  waits(stepOf(unconfirmed(1), { bob: {}, charlie: {} }, { terms }), /bob reports other attributes/);
+  const attributes = { ...OWN, name: 'petty-cash', number: 99 };
+  waits(
+    stepOf(unconfirmed(1), { bob: {}, charlie: {} }, { terms: attributes }),
+    /bob reports other attributes/,
+  );
   const recovering = { unverified: true };
-  released(stepOf(unconfirmed(1), { bob: recovering, charlie: recovering }, { terms }));
+  released(stepOf(unconfirmed(1), { bob: recovering, charlie: recovering }, { terms: attributes }));
 });
 
 test('ignores the attributes of a trusted holder that has recovered an earlier sharing', () => {

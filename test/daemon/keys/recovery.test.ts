@@ -15,7 +15,7 @@ import { keyAt } from '#src/party/signing/scheme.js';
 import { makeSharing, printId } from '#src/protocol/key-share.js';
 import { runCommand } from '#src/service/commands.js';
 import type { ServiceParts } from '#src/service/parts.js';
-import { DEFAULT_TERMS, type KeyTerms } from '#src/storage/keystore/terms.js';
+import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '#src/storage/keystore/attributes.js';
 import { PAYEE } from '../../support/approvals/approvals.js';
 import { freezeAt, isFrozen } from '../../support/approvals/freezes.js';
 import { policyWith } from '../../support/approvals/people.js';
@@ -41,32 +41,32 @@ const PARTIES = ['alice', 'bob', 'charlie'];
 const shared = new DaemonsWithKey(PARTIES, 2, curveByName('secp256k1'));
 after(() => shared[Symbol.dispose]());
 
-const TREASURY: KeyTerms = { ...DEFAULT_TERMS, name: 'treasury', kinds: ['ethereum'], number: 3 };
+const TREASURY: KeyAttributes = { ...DEFAULT_ATTRIBUTES, name: 'treasury', kinds: ['ethereum'], number: 3 };
 
-async function start(terms: KeyTerms = TREASURY, settings: DaemonSettings = {}, from = shared) {
+async function start(attributes: KeyAttributes = TREASURY, settings: DaemonSettings = {}, from = shared) {
   const { daemons, sharing } = await from.make();
   const { keyId } = sharing;
   await daemons.startAll(settings);
-  for (const self of PARTIES) daemons.at(self).keystore.changeTerms(keyId, terms);
+  for (const self of PARTIES) daemons.at(self).keystore.changeAttributes(keyId, attributes);
   const replace = (self: PartyName, how: Replacement = {}): Promise<void> =>
     replaceMachine(daemons, self, { from: 'old folder', ...how });
   const order = <N extends OperationName>(self: PartyName, name: N, fields: OrderOf<N>) => {
     const { daemon, context } = daemons.at(self);
     return daemon.ask(operationOf(name).requestOf(fields, { ...context, client: undefined }), nobody());
   };
-  const termsAt = (self: PartyName): KeyTerms => daemons.at(self).keystore.key(keyId)!.terms;
+  const attributesAt = (self: PartyName): KeyAttributes => daemons.at(self).keystore.key(keyId)!.terms;
   const key = printId(keyId);
   const isBack = (self: PartyName): boolean => !lossesOf(daemons.at(self).keystore).isRecovering(key);
-  return { daemons, sharing, key, replace, termsAt, isBack, order };
+  return { daemons, sharing, key, replace, termsAt: attributesAt, isBack, order };
 }
 
 test('a recovered key gets its attributes and its age back, and the audit log names the peers that sent them', async () => {
-  const terms: KeyTerms = { ...TREASURY, state: 'disabled' };
-  const { daemons, replace, termsAt, isBack } = await start(terms);
+  const attributes: KeyAttributes = { ...TREASURY, state: 'disabled' };
+  const { daemons, replace, termsAt: attributesAt, isBack } = await start(attributes);
   await replace('alice');
   const { keystore, daemon } = await daemons.start('alice');
   await until(() => isBack('alice'), 'the terms');
-  assert.deepEqual(termsAt('alice'), terms);
+  assert.deepEqual(attributesAt('alice'), attributes);
   assert.match(
     recordsOf(daemons, 'alice', 'terms').join(),
     /"name":"treasury".*"parties":\["bob","charlie"\]/,
@@ -80,11 +80,11 @@ test('a recovered key gets its attributes and its age back, and the audit log na
 });
 
 test("one peer's report does not restore attributes, and meanwhile the key cannot sign or be reshared", async () => {
-  const { daemons, sharing, key, replace, termsAt, isBack } = await start();
+  const { daemons, sharing, key, replace, termsAt: attributesAt, isBack } = await start();
   await replace('alice');
   daemons.kill('charlie');
   const bob = daemons.at('bob');
-  bob.keystore.changeTerms(sharing.keyId, { ...TREASURY, kinds: ['bytes'] });
+  bob.keystore.changeAttributes(sharing.keyId, { ...TREASURY, kinds: ['bytes'] });
   const { daemon } = await daemons.start('alice');
   await settled();
   assert.match(daemon.recovery.problems()[0]!, /1 key is not fully recovered .*no answer from charlie/);
@@ -99,12 +99,12 @@ test("one peer's report does not restore attributes, and meanwhile the key canno
 
   await until(() => /too few holders confirm them/.test(daemon.recovery.problems().join()), 'the difference');
   await bob.daemon.ask(refreshContent(sharing), nobody());
-  assert.deepEqual([termsAt('alice'), isBack('alice')], [DEFAULT_TERMS, false]);
+  assert.deepEqual([attributesAt('alice'), isBack('alice')], [DEFAULT_ATTRIBUTES, false]);
   assert.match((await failure(ask(daemons, 'bob', sharing))).message, /waits until its other holders agree/);
 
-  bob.context.keys.changeTerms(sharing.keyId, TREASURY);
+  bob.context.keys.changeAttributes(sharing.keyId, TREASURY);
   await until(() => isBack('alice'), 'the agreement');
-  assert.deepEqual(termsAt('alice'), TREASURY);
+  assert.deepEqual(attributesAt('alice'), TREASURY);
 });
 
 test('the operator can trust one peer', async () => {
@@ -132,7 +132,8 @@ test('an Ed25519 key that all holders recovered from single backups signs bytes,
   await sign(Buffer.from('hello'));
   await assert.rejects(async () => await sign(paymentAt([])), /could be a payment on Solana/);
   await assert.rejects(async () => await sign(paymentAt([0, 5]), '0/5'), /could be a payment on Solana/);
-  for (const self of PARTIES) daemons.at(self).context.keys.changeTerms(sharing.keyId, DEFAULT_TERMS);
+  for (const self of PARTIES)
+    daemons.at(self).context.keys.changeAttributes(sharing.keyId, DEFAULT_ATTRIBUTES);
   await sign(paymentAt([]));
 });
 
@@ -193,7 +194,7 @@ test("the lost machine's suspensions and freezes stay in force, and approvers' f
 });
 
 test("a party that waits for a key's attributes never sends its defaults to the holders, even after a deletion", async () => {
-  const { daemons, key, replace, termsAt, isBack } = await start({ ...TREASURY, number: 0 });
+  const { daemons, key, replace, termsAt: attributesAt, isBack } = await start({ ...TREASURY, number: 0 });
   await replace('alice');
   for (const self of ['bob', 'charlie']) daemons.at(self).daemon.recovery.asked = () => {};
   const { context, daemon } = await daemons.start('alice');
@@ -203,11 +204,11 @@ test("a party that waits for a key's attributes never sends its defaults to the 
     assert.throws(() => change(order), /does not know its name and message types yet/);
 
   await daemon.ask(operationOf('delete').requestOf({ key, days: 7 }, requester), nobody());
-  assert.deepEqual([termsAt('alice').state, isBack('alice')], ['pending-deletion', false]);
+  assert.deepEqual([attributesAt('alice').state, isBack('alice')], ['pending-deletion', false]);
   assert.throws(() => change({ state: 'enabled' }), /does not know its name and message types yet/);
   await daemon.ask(change({ name: 'treasury', kinds: ['ethereum'], state: 'enabled' }), nobody());
   assert.deepEqual(
-    [termsAt('alice'), lossesOf(context.store).stageOf(key)],
+    [attributesAt('alice'), lossesOf(context.store).stageOf(key)],
     [{ ...TREASURY, number: 2 }, 'agreed'],
   );
 });
@@ -226,20 +227,20 @@ test('trust in a peer applies to one recovery, and not to the next', async () =>
   assert.match(daemon.recovery.problems().join(), /no answer from charlie/);
 });
 
-const BYTES: KeyTerms = { ...TREASURY, kinds: ['bytes'] };
+const BYTES: KeyAttributes = { ...TREASURY, kinds: ['bytes'] };
 
 test('with manifests, a quorum signs under the same attributes when all machines are lost', async () => {
-  const { daemons, sharing, replace, termsAt, isBack, order } = await start(BYTES);
+  const { daemons, sharing, replace, termsAt: attributesAt, isBack, order } = await start(BYTES);
   for (const self of PARTIES) await replace(self, { from: self === 'charlie' ? 'nothing' : 'manifest' });
   await daemons.startAll();
   await until(() => PARTIES.every(isBack), 'the release');
   await order('alice', 'reshare', { lost: ['charlie'] });
-  assert.deepEqual(PARTIES.map(termsAt), [BYTES, BYTES, BYTES]);
+  assert.deepEqual(PARTIES.map(attributesAt), [BYTES, BYTES, BYTES]);
   assertSigned(sharing, await ask(daemons, 'alice', sharing, { quorum: ['alice', 'charlie'] }));
 });
 
 test('without manifests, a quorum with mutual trust sets the attributes and reshares from its common sharing', async () => {
-  const { daemons, sharing, replace, termsAt, isBack, order } = await start(BYTES);
+  const { daemons, sharing, replace, termsAt: attributesAt, isBack, order } = await start(BYTES);
   const { keystore } = daemons.at('alice');
   using share = keystore.loadShare(sharing.keyId, sharing.shid);
   keystore.addSharing(
@@ -258,7 +259,7 @@ test('without manifests, a quorum with mutual trust sets the attributes and resh
   await order('alice', 'terms', { name: 'treasury', kinds: ['bytes'] });
   await until(() => PARTIES.every(isBack), 'the release');
   await order('alice', 'reshare', { lost: ['charlie'] });
-  assert.equal(termsAt('charlie').name, 'treasury');
+  assert.equal(attributesAt('charlie').name, 'treasury');
   assertSigned(sharing, await ask(daemons, 'alice', sharing, { quorum: ['alice', 'charlie'] }));
 });
 
@@ -357,7 +358,7 @@ test('a new machine without backups gets its suspensions, freezes and spend tota
 });
 
 test('peers without shares do not cause a recovered key to be deleted, but its operator can erase it', async () => {
-  const { daemons, sharing, key, replace, termsAt } = await start();
+  const { daemons, sharing, key, replace, termsAt: attributesAt } = await start();
   for (const self of PARTIES) await replace(self, { from: self === 'alice' ? 'manifest' : 'nothing' });
   const alice = await daemons.start('alice');
   const erase = () => runCommand(alice as unknown as ServiceParts, 'erase', { key }, nobody());
@@ -366,14 +367,14 @@ test('peers without shares do not cause a recovered key to be deleted, but its o
   await assert.rejects(erase(), /is not to be deleted/);
   await daemons.start('charlie');
   await until(() => /keys erase/.test(alice.daemon.recovery.problems().join()), 'the advice');
-  assert.deepEqual(termsAt('alice'), TREASURY);
+  assert.deepEqual(attributesAt('alice'), TREASURY);
   await erase();
   assert.deepEqual([alice.keystore.key(sharing.keyId), lossesOf(alice.keystore).keys], [undefined, []]);
 });
 
 test('a recovered deletion erases the share only if the holders that agree satisfy the signing policy', async () => {
   using allThree = new DaemonsWithKey(PARTIES, 3, curveByName('Ed25519'));
-  const due: KeyTerms = { ...BYTES, state: 'pending-deletion', deletedAt: '2021-01-01T00:00:00.000Z' };
+  const due: KeyAttributes = { ...BYTES, state: 'pending-deletion', deletedAt: '2021-01-01T00:00:00.000Z' };
   for (const keys of [shared, allThree]) {
     const { daemons, sharing, replace } = await start(due, {}, keys);
     await replace('alice', { from: 'manifest' });
@@ -390,7 +391,7 @@ test('a recovered deletion erases the share only if the holders that agree satis
 });
 
 test('a quorum with mutual trust can change attributes on its own only while the other holders have no share', async () => {
-  const { daemons, key, replace, termsAt, isBack, order } = await start(BYTES);
+  const { daemons, key, replace, termsAt: attributesAt, isBack, order } = await start(BYTES);
   for (const [self, peer] of [
     ['alice', 'bob'],
     ['bob', 'alice'],
@@ -400,7 +401,7 @@ test('a quorum with mutual trust can change attributes on its own only while the
     await until(() => isBack(self), 'the release');
   }
   await order('alice', 'terms', { name: 'first' });
-  assert.equal(termsAt('charlie').name, 'first');
+  assert.equal(attributesAt('charlie').name, 'first');
   await replace('charlie', { from: 'nothing' });
   await daemons.start('charlie');
   await until(
@@ -408,5 +409,5 @@ test('a quorum with mutual trust can change attributes on its own only while the
     'the report',
   );
   await order('alice', 'terms', { name: 'second' });
-  assert.equal(termsAt('bob').name, 'second');
+  assert.equal(attributesAt('bob').name, 'second');
 });

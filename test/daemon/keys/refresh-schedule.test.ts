@@ -104,7 +104,7 @@ test("three parties with the setting refresh once per period, and a share's age 
   assert.equal(state.asked, 0);
   for (const self of PARTIES) {
     const { context, keystore } = daemons.at(self);
-    context.keys.changeTerms(sharing.keyId, { ...keystore.key(sharing.keyId)!.terms, name: 'other' });
+    context.keys.changeAttributes(sharing.keyId, { ...keystore.key(sharing.keyId)!.terms, name: 'other' });
     daemons.kill(self);
     await begin(self);
   }

@@ -8,7 +8,7 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import { MAX_CUT_OFF } from '#src/party/operations/refresh.js';
 import { operationOf, type Request } from '#src/party/operations/table.js';
 import { makeSharing } from '#src/protocol/key-share.js';
-import { highestNumber } from '#src/storage/keystore/terms.js';
+import { highestNumber } from '#src/storage/keystore/attributes.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import { assertAgreement, failure, refreshContent } from '../../support/daemons/daemons.js';
 import { HOLDERS, HONEST, type Holders, HoldersOfKey, WITHOUT_BOB } from '../../support/daemons/holders.js';
@@ -165,17 +165,19 @@ test('a party that was offline and becomes a holder again takes the attributes o
 
 test('a name conflict with another key at one holder does not prevent the removal of bob', async (context) => {
   const holders = await key.start();
-  const { keyId, terms, ...stored } = holders.key('alice')!;
-  holders.at('alice').keystore.changeTerms(keyId, { ...terms, name: 'taken' });
-  const namesake = { ...stored, keyId: randomBytes(16), terms: { ...terms, name: 'taken' } };
+  const { keyId, terms: attributes, ...stored } = holders.key('alice')!;
+  holders.at('alice').keystore.changeAttributes(keyId, { ...attributes, name: 'taken' });
+  const namesake = { ...stored, keyId: randomBytes(16), terms: { ...attributes, name: 'taken' } };
   context.mock.method(holders.at('charlie').keystore, 'find', () => [namesake]);
   await removeBob(holders);
 });
 
 test('an attribute number that was accepted under a wrong clock does not block later changes', async () => {
   const holders = await key.start();
-  const { keyId, terms } = holders.key('alice')!;
-  holders.at('alice').keystore.changeTerms(keyId, { ...terms, state: 'disabled', number: 0xffffffff });
+  const { keyId, terms: attributes } = holders.key('alice')!;
+  holders
+    .at('alice')
+    .keystore.changeAttributes(keyId, { ...attributes, state: 'disabled', number: 0xffffffff });
   await holders.order('alice', 'terms', { state: 'enabled' });
   await holders.assertSigns();
 });

@@ -40,7 +40,7 @@ const keys = folderOf({ a: publicPemOf(A), b: publicPemOf(B) });
 
 async function start(): Promise<Holders> {
   const holders = await shared.start();
-  for (const self of HOLDERS) holders.at(self).keystore.changeTerms(holders.sharing.keyId, REAL);
+  for (const self of HOLDERS) holders.at(self).keystore.changeAttributes(holders.sharing.keyId, REAL);
   return holders;
 }
 

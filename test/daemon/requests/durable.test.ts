@@ -150,7 +150,7 @@ test('a request that is not valid any more after a restart fails with the reason
   const id = await pair.detach(orderOf('pay'));
   const { keystore } = pair.alice;
   const keyId = fromHex(pair.key)!;
-  keystore.changeTerms(keyId, { ...keystore.key(keyId)!.terms, kinds: ['text'] });
+  keystore.changeAttributes(keyId, { ...keystore.key(keyId)!.terms, kinds: ['text'] });
   await pair.restart();
   const { state, error } = await pair.endOf(id);
   assert.equal(state, 'failed');

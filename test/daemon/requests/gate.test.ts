@@ -46,7 +46,7 @@ function contentOf(name: keyof typeof ORDERS, { context }: TestDaemon): Request 
 }
 
 const stateOf = ({ keystore }: TestDaemon): unknown =>
-  keystore.list().map(({ terms, sharings }) => [terms, sharings.length]);
+  keystore.list().map(({ terms: attributes, sharings }) => [attributes, sharings.length]);
 
 /** Calls `act` just after the gate has written its audit record. */
 const afterGate = (daemon: TestDaemon, act: () => void): void =>

@@ -118,7 +118,7 @@ describe('requests', () => {
     const { daemons, sharing } = await shared.make();
     const bob = await daemons.start('bob');
     const { store } = bob.context;
-    store.changeTerms(sharing.keyId, { ...store.key(sharing.keyId)!.terms, kinds: ['text'] });
+    store.changeAttributes(sharing.keyId, { ...store.key(sharing.keyId)!.terms, kinds: ['text'] });
     const message = Buffer.of(0xff);
     for (const kind of ['text', 'bytes'] as const)
       receive(bob, 'alice', 'request', {

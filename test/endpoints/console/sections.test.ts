@@ -16,7 +16,7 @@ import { type ConsoleState, Snapshot } from '#src/endpoints/console/state.js';
 import { printId } from '#src/protocol/key-share.js';
 import { Service } from '#src/service/service.js';
 import type { Entry } from '#src/storage/history/entry.js';
-import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
+import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import {
   Authenticator,
   CONSOLES,
@@ -266,7 +266,7 @@ test('with more than a hundred keys, each key appears on a page, can be found an
   const { alice, call } = await start();
   for (let index = 0; index < 105; index += 1) {
     using share = testKey().share(0);
-    alice.keystore.addSharing(share, 'keygen', undefined, { ...DEFAULT_TERMS, name: `key-${index}` });
+    alice.keystore.addSharing(share, 'keygen', undefined, { ...DEFAULT_ATTRIBUTES, name: `key-${index}` });
     alice.keystore.confirmSharing(share.sharing.keyId, share.sharing.shid);
   }
   const list = (order: object) => call<KeysView>('GET /keys', undefined, order);

@@ -140,9 +140,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a change of terms succeeds before all have stored it',
-    file: 'party/operations/terms',
+    file: 'party/operations/attributes',
     edits: [['await run.confirm(storedRound, run.sid);', '']],
-    test: 'party/terms',
+    test: 'party/attributes',
     named: 'a change succeeds only when every party',
   },
   {

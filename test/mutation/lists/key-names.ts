@@ -67,7 +67,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a change of terms changes names unseen',
-    file: 'party/operations/terms',
+    file: 'party/operations/attributes',
     edits: [['nameAfter: ({ name }) => name', 'nameAfter: () => undefined']],
     test: 'daemon/approvals/renaming',
     named: 'one person cannot rename a key',

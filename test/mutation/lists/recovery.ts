@@ -34,14 +34,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a recovered party proposes the default terms',
-    file: 'party/operations/terms',
+    file: 'party/operations/attributes',
     edits: [["stage !== 'unknown'", 'true']],
     test,
     named: 'no default terms',
   },
   {
     name: 'a deletion passes for the terms of a recovered key',
-    file: 'party/operations/terms',
+    file: 'party/operations/attributes',
     edits: [['if (changed.kinds === undefined)', 'if (false)']],
     test,
     named: 'no default terms',

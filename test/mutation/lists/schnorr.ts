@@ -153,7 +153,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a recovered key on Ed25519 signs payments as bytes',
     ...recovered,
-    file: 'party/backups/recovered-terms',
+    file: 'party/backups/recovered-attributes',
     edits: [['items.some(namesKey)', 'false']],
   },
   {

@@ -220,16 +220,16 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'an initiator names any number of the terms',
-    file: 'party/operations/terms',
+    file: 'party/operations/attributes',
     edits: [['proposed > limit', 'false']],
     test: 'daemon/keys/removal',
     named: 'the number of the terms, pushed',
   },
   {
     name: 'a peer proposes any number of the terms',
-    file: 'party/operations/terms',
+    file: 'party/operations/attributes',
     edits: [['answers.get(peer).number <= limit', 'true']],
-    test: 'party/terms',
+    test: 'party/attributes',
     named: 'a peer cannot use up the numbers',
   },
   {
@@ -262,7 +262,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a number of the terms from a wrong clock binds for ever',
-    file: 'storage/keystore/terms',
+    file: 'storage/keystore/attributes',
     edits: [['clock !== undefined &&', 'false &&']],
     test: 'daemon/keys/removal',
     named: 'a number of the terms that a wrong clock',

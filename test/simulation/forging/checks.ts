@@ -11,7 +11,7 @@ import { isEcdsa } from '#src/crypto/curve/names.js';
 import { targetOf } from '#src/crypto/schnorr/target.js';
 import { inForce } from '#src/party/sharings.js';
 import { printId } from '#src/protocol/key-share.js';
-import type { KeyTerms } from '#src/storage/keystore/terms.js';
+import type { KeyAttributes } from '#src/storage/keystore/attributes.js';
 import type { Machine } from '../machine.js';
 import type { Result } from '../simulate.js';
 import { isSchnorrSignature } from '../stand-ins.js';
@@ -43,7 +43,7 @@ function* bugs({ honest }: History): Iterable<string> {
       if (event.event === 'failed' && event.code === 'BUG') yield `${self} records a bug: ${event.reason}`;
 }
 
-const signsBytes = ({ state, kinds }: Pick<KeyTerms, 'state' | 'kinds'>): boolean =>
+const signsBytes = ({ state, kinds }: Pick<KeyAttributes, 'state' | 'kinds'>): boolean =>
   state === 'enabled' && kinds.includes('bytes');
 
 const whyNot = ({ error }: Asked): string => error?.message ?? 'the request never ends';
@@ -78,8 +78,8 @@ async function* faultsOfKey(history: History): AsyncGenerator<string, undefined>
 
   // The key is theirs. A party whose terms are behind is told to ask at another.
   const owners = honest.filter(({ self }) => othersAt(holders[0]!).includes(self));
-  const terms = () => ({ name: 'ours', state: 'enabled', kinds: ['bytes'] });
-  yield* isDone(history, owners, 'the terms cannot be changed', 'terms', terms);
+  const attributes = () => ({ name: 'ours', state: 'enabled', kinds: ['bytes'] });
+  yield* isDone(history, owners, 'the terms cannot be changed', 'terms', attributes);
   yield* isDone(history, [world.dice.pick(owners)], 'the key cannot be refreshed', 'refresh', () => ({}));
   if (owners.length < honest.length) {
     const all = () => ({ policy: { threshold: 2, of: honest.map(({ self }) => self) } });

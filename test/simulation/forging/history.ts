@@ -314,7 +314,7 @@ export class History extends Cluster {
   }
 
   #orderOf(operation: OperationName, dice: Dice): object {
-    const terms: OrderOf<'terms'>[] = [
+    const attributes: OrderOf<'terms'>[] = [
       { state: 'disabled' },
       { state: 'enabled' },
       { name: `name-${dice.below(3)}` },
@@ -322,7 +322,7 @@ export class History extends Cluster {
     return {
       refresh: {},
       reshare: { policy: dice.oneIn(4) ? undefined : this.widerPolicy },
-      terms: dice.pick(terms),
+      terms: dice.pick(attributes),
       delete: {},
       sign: { items: [{ message: dice.bytes(8) }] },
       keygen: NEW_KEY,

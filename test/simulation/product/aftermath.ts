@@ -68,7 +68,7 @@ async function noteStatus(cluster: Cluster): Promise<void> {
     const { people } = await site.command('approval-policy');
     const flagged = [
       ...[...staleShares, ...differentAttributes].map(({ key }) => key),
-      ...keys.flatMap(({ keyId, awaitsTerms }) => (awaitsTerms ? [keyId] : [])),
+      ...keys.flatMap(({ keyId, awaitsTerms: awaitsAttributes }) => (awaitsAttributes ? [keyId] : [])),
     ];
     cluster.note({
       type: 'status',
@@ -77,8 +77,8 @@ async function noteStatus(cluster: Cluster): Promise<void> {
         ...people.filter(({ suspended }) => !suspended).map(({ name }) => name),
         ...keys
           .filter(
-            ({ share, awaitsTerms, frozen }) =>
-              share !== 'pending' && !awaitsTerms && !frozen?.at.includes(site.name),
+            ({ share, awaitsTerms: awaitsAttributes, frozen }) =>
+              share !== 'pending' && !awaitsAttributes && !frozen?.at.includes(site.name),
           )
           .map(({ keyId }) => cluster.nameOf(keyId))
           .filter((key) => holdersOf(sharingOf(cluster.trace, key)?.policy ?? '').includes(site.name)),

@@ -42,7 +42,9 @@ export async function ask(cluster: Cluster, asked: Call): Promise<Answer> {
   const client = asked.byClient ? site.running.client() : undefined;
   const isDurable = asked.isDurable || fields.idempotencyKey !== undefined;
   const call = trace.facts.length;
-  const held = site.running.context.store.list().filter(({ terms }) => terms.deletedAt === null);
+  const held = site.running.context.store
+    .list()
+    .filter(({ terms: attributes }) => attributes.deletedAt === null);
   cluster.note({
     type: 'called',
     party,

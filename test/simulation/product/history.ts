@@ -109,13 +109,16 @@ async function createKeys(cluster: Cluster): Promise<Snapshot | undefined> {
     await world.sleep(SECOND);
   }
   const keys = sites[0]!.running!.context.store.keys();
-  const { publicKey } = keys.find(({ terms }) => terms.name === 'treasury')!.sharings[0]!.sharing;
+  const { publicKey } = keys.find(({ terms: attributes }) => attributes.name === 'treasury')!.sharings[0]!
+    .sharing;
   if (!secp256k1.utils.isValidPublicKey(publicKey.toBytes())) return undefined;
   for (const site of sites) {
     await site.command('add-client', { name: 'shop', keys: ['treasury'], may: ['sign'] });
   }
   return {
-    keyIds: new Map(keys.map(({ keyId, terms }) => [terms.name!, Buffer.from(keyId).toString('hex')])),
+    keyIds: new Map(
+      keys.map(({ keyId, terms: attributes }) => [attributes.name!, Buffer.from(keyId).toString('hex')]),
+    ),
     disks: new Map(
       sites.map(({ name, machine }) => [name, { files: machine.disk.files, log: [], journal: new Map() }]),
     ),

@@ -117,19 +117,19 @@ export class Observer {
       name,
       kinds,
       state,
-      awaitsTerms,
+      awaitsTerms: awaitsAttributes,
       policy,
       epoch,
       unfinished = epoch,
       share,
       backedUp,
     } of keys) {
-      const id = this.#isNew(`attributes ${keyId}`, [name, kinds, state, awaitsTerms])
+      const id = this.#isNew(`attributes ${keyId}`, [name, kinds, state, awaitsAttributes])
         ? this.#causes.get(keyId)
         : undefined;
       // A request can change the attributes of a manifest before they are verified.
-      const isRequested = id !== undefined && !lossesOf(life.context.store).lacksTerms(keyId);
-      const attributes = awaitsTerms && !isRequested ? undefined : { name, kinds, state };
+      const isRequested = id !== undefined && !lossesOf(life.context.store).lacksAttributes(keyId);
+      const attributes = awaitsAttributes && !isRequested ? undefined : { name, kinds, state };
       this.#causes.delete(keyId);
       this.#effect(id);
       if (!this.#causes.has(`${keyId} ${unfinished}`))

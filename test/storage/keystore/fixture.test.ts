@@ -35,8 +35,8 @@ test('a state folder of format 1 can be read and changed', async () => {
   {
     using keystore = await Keystore.open({ folder, party: 'alice', passphrase, create: false });
     assert.deepEqual(JSON.parse(JSON.stringify(contents(keystore))), expected);
-    for (const { terms } of keystore.keys())
-      assert.deepEqual([terms.name, terms.kinds, terms.state], [null, ['bytes'], 'enabled']);
+    for (const { terms: attributes } of keystore.keys())
+      assert.deepEqual([attributes.name, attributes.kinds, attributes.state], [null, ['bytes'], 'enabled']);
     const [{ keyId, sharings }] = expected;
     keystore.confirmSharing(fromHex(keyId)!, fromHex(sharings[0].shid)!);
   }

@@ -6,9 +6,9 @@ import { basename, join } from 'node:path';
 import { after, afterEach, beforeEach, test } from 'node:test';
 import { equalBytes, randomBytes, Secret, toHex } from '#src/core/bytes.js';
 import { allOf } from '#src/crypto/access/policy.js';
+import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '#src/storage/keystore/attributes.js';
 import { KeyFiles } from '#src/storage/keystore/key-files.js';
 import { isStateFolder } from '#src/storage/keystore/keystore.js';
-import { DEFAULT_TERMS, type KeyTerms } from '#src/storage/keystore/terms.js';
 import {
   contents,
   openKeystore,
@@ -195,7 +195,7 @@ test('refuses to store a sharing or a pairwise setup twice', async () => {
 
 test('finds a key by its name, its id, or the first digits of its id', async (context) => {
   const folder = freshFolder();
-  const terms: KeyTerms = {
+  const attributes: KeyAttributes = {
     name: 'treasury',
     kinds: ['ethereum', 'text'],
     state: 'enabled',
@@ -207,16 +207,16 @@ test('finds a key by its name, its id, or the first digits of its id', async (co
   const [id, otherId] = [named, other].map(({ sharing }) => toHex(sharing.keyId)) as [string, string];
   {
     using keystore = await openKeystore(folder);
-    keystore.addSharing(named, 'keygen', undefined, terms);
+    keystore.addSharing(named, 'keygen', undefined, attributes);
     keystore.addSharing(other, 'keygen');
-    assert.throws(() => keystore.changeTerms(other.sharing.keyId, terms), {
+    assert.throws(() => keystore.changeAttributes(other.sharing.keyId, attributes), {
       code: 'FILE',
       message: `the key ${id} has the name treasury already`,
     });
-    keystore.changeTerms(other.sharing.keyId, { ...terms, name: 'payroll', number: 1 });
-    keystore.changeTerms(named.sharing.keyId, { ...terms, state: 'disabled', number: 1 });
+    keystore.changeAttributes(other.sharing.keyId, { ...attributes, name: 'payroll', number: 1 });
+    keystore.changeAttributes(named.sharing.keyId, { ...attributes, state: 'disabled', number: 1 });
     for (const name of ['cafe', 'Treasury', '1st', 'a b', 'x'.repeat(41)])
-      assert.throws(() => keystore.changeTerms(other.sharing.keyId, { ...terms, name }), name);
+      assert.throws(() => keystore.changeAttributes(other.sharing.keyId, { ...attributes, name }), name);
   }
   using keystore = await openKeystore(folder);
   const found = (text: string): string[] => keystore.find(text).map(({ keyId }) => toHex(keyId));
@@ -229,7 +229,7 @@ test('finds a key by its name, its id, or the first digits of its id', async (co
   for (const text of [id, id.slice(0, 12)]) assert.deepEqual(found(text), [id]);
   for (const text of ['treasur', 'nothing', `${id}0`]) assert.deepEqual(found(text), []);
   assert.equal(found('').length, 2);
-  assert.deepEqual(keystore.key(named.sharing.keyId)?.terms, { ...terms, state: 'disabled', number: 1 });
+  assert.deepEqual(keystore.key(named.sharing.keyId)?.terms, { ...attributes, state: 'disabled', number: 1 });
 });
 
 /**
@@ -263,7 +263,7 @@ test('changing or using a key neither touches the files of other keys nor lists 
   {
     using keystore = await openKeystore(folder);
     for (const [index, share] of others.entries()) {
-      keystore.addSharing(share, 'keygen', undefined, { ...DEFAULT_TERMS, name: `key-${index}` });
+      keystore.addSharing(share, 'keygen', undefined, { ...DEFAULT_ATTRIBUTES, name: `key-${index}` });
       share[Symbol.dispose]();
     }
   }
@@ -272,9 +272,9 @@ test('changing or using a key neither touches the files of other keys nor lists 
   using setup = testSetup();
   const { keyId, shid } = share.sharing;
   const touched = touchedBy(() => {
-    keystore.addSharing(share, 'keygen', setup, { ...DEFAULT_TERMS, name: 'new' });
+    keystore.addSharing(share, 'keygen', setup, { ...DEFAULT_ATTRIBUTES, name: 'new' });
     keystore.confirmSharing(keyId, shid);
-    keystore.changeTerms(keyId, { ...DEFAULT_TERMS, name: 'newer', number: 1 });
+    keystore.changeAttributes(keyId, { ...DEFAULT_ATTRIBUTES, name: 'newer', number: 1 });
     keystore.loadShare(keyId, shid)[Symbol.dispose]();
     const [found] = keystore.find('key-3');
     keystore.loadShare(found!.keyId, found!.sharings[0]!.sharing.shid)[Symbol.dispose]();
@@ -427,13 +427,13 @@ test('an erased key leaves no file, and its name is free', async () => {
   const folder = freshFolder();
   using keystore = await openKeystore(folder);
   const files = () => readdirSync(folder).filter((file) => /\.(key|share|setup)$/.test(file));
-  const terms = { ...DEFAULT_TERMS, name: 'treasury' };
+  const attributes = { ...DEFAULT_ATTRIBUTES, name: 'treasury' };
   for (const key of [testKey(), testKey()]) {
     using share = key.share(0);
     using next = key.share(1);
     using setup = testSetup();
     const { keyId } = share.sharing;
-    keystore.addSharing(share, 'keygen', setup, terms);
+    keystore.addSharing(share, 'keygen', setup, attributes);
     keystore.addSharing(next, 'refresh');
     assert.equal(files().length, 4);
     keystore.eraseKey(keyId);
@@ -443,7 +443,7 @@ test('an erased key leaves no file, and its name is free', async () => {
 });
 
 test('finds a key that reuses the name of a key that the party has left, in either reading order', async () => {
-  const terms = { ...DEFAULT_TERMS, name: 'treasury' };
+  const attributes = { ...DEFAULT_ATTRIBUTES, name: 'treasury' };
   const keys = [testKey(), testKey()];
   for (const [left, held] of [keys, keys.toReversed()]) {
     const folder = freshFolder();
@@ -452,10 +452,10 @@ test('finds a key that reuses the name of a key that the party has left, in eith
     using share = held!.share(0);
     {
       using keystore = await openKeystore(folder);
-      keystore.addSharing(old, 'keygen', undefined, terms);
+      keystore.addSharing(old, 'keygen', undefined, attributes);
       keystore.addSuccessor(next.sharing);
       keystore.confirmSharing(next.sharing.keyId, next.sharing.shid, { sid: randomBytes(32), proofs: [] });
-      keystore.addSharing(share, 'keygen', undefined, terms);
+      keystore.addSharing(share, 'keygen', undefined, attributes);
     }
     using keystore = await openKeystore(folder);
     assert.deepEqual(
@@ -475,7 +475,7 @@ test('a party that leaves a key erases its share, but keeps the confirmation tha
   const confirmation = { sid: randomBytes(32), proofs: [] };
   {
     using keystore = await openKeystore(folder);
-    keystore.addSharing(own, 'keygen', undefined, { ...DEFAULT_TERMS, name: 'treasury' });
+    keystore.addSharing(own, 'keygen', undefined, { ...DEFAULT_ATTRIBUTES, name: 'treasury' });
     keystore.addSuccessor(next.sharing);
     assert.equal(keystore.lastConfirmed(keyId), undefined);
     keystore.confirmSharing(keyId, shid, confirmation);
@@ -491,7 +491,7 @@ test('a party that leaves a key erases its share, but keeps the confirmation tha
 
   // The party rejoins the key. Meanwhile another key has taken its name.
   using other = testKey().share(0);
-  keystore.addSharing(other, 'keygen', undefined, { ...DEFAULT_TERMS, name: 'treasury' });
+  keystore.addSharing(other, 'keygen', undefined, { ...DEFAULT_ATTRIBUTES, name: 'treasury' });
   keystore.addSharing(back, 'reshare');
   assert.deepEqual(keystore.lastConfirmed(keyId)?.sharing.shid, shid);
   keystore.confirmSharing(keyId, back.sharing.shid, confirmation);

@@ -111,8 +111,8 @@ test('truncates an overlong date stored by version 0.3.0 to milliseconds', () =>
   const date = '2999-01-01T00:00:00.999Z';
   const long = date.replace('Z', `${'9'.repeat(2 ** 20)}Z`);
   const plain = decode(encodeManifest(manifest), 100_000) as { sharings: Record<string, Plain>[] };
-  const terms = { ...manifest.terms, deletedAt: long };
-  const bytes = encode({ ...plain, terms, sharings: [{ ...plain.sharings[0], madeAt: long }] });
+  const attributes = { ...manifest.terms, deletedAt: long };
+  const bytes = encode({ ...plain, terms: attributes, sharings: [{ ...plain.sharings[0], madeAt: long }] });
   for (const read of [decodeManifest(bytes, 3, keyId, 'alice'), listManifest(bytes, 3, keyId)])
     assert.deepEqual([read.terms.deletedAt, read.sharings[0]!.madeAt], [date, date]);
 });

@@ -27,15 +27,20 @@ import {
   type Sharing,
   type SharingHistory,
 } from '#src/protocol/key-share.js';
+import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '#src/storage/keystore/attributes.js';
 import type { Keystore } from '#src/storage/keystore/keystore.js';
-import { DEFAULT_TERMS, type KeyTerms } from '#src/storage/keystore/terms.js';
 import { withoutBackupProofs } from '../../simulation/stand-ins.js';
 import type { RecoveryKey } from '../protocol/backups.js';
 import { temporaryFolder, testHistory } from '../storage/stored-keys.js';
 
 export const PARTIES = ['alice', 'bob', 'charlie'];
-export const REAL: KeyTerms = { ...DEFAULT_TERMS, name: 'treasury', kinds: ['bytes', 'text'], number: 1 };
-export const FORGED: KeyTerms = { ...DEFAULT_TERMS, name: 'petty-cash', number: 99 };
+export const REAL: KeyAttributes = {
+  ...DEFAULT_ATTRIBUTES,
+  name: 'treasury',
+  kinds: ['bytes', 'text'],
+  number: 1,
+};
+export const FORGED: KeyAttributes = { ...DEFAULT_ATTRIBUTES, name: 'petty-cash', number: 99 };
 
 const curve = curveByName('P-256');
 /** The forgeries keep bob and charlie in their places. */

@@ -11,7 +11,7 @@ import { messageDigest } from '#src/crypto/curve/digest.js';
 import type { Signature } from '#src/crypto/curve/ecdsa.js';
 import type { CurveOf } from '#src/crypto/curve/names.js';
 import { suiteOf } from '#src/crypto/schnorr/suites.js';
-import { agreeOnNumber, numberRound, storedRound } from '#src/party/operations/terms.js';
+import { agreeOnNumber, numberRound, storedRound } from '#src/party/operations/attributes.js';
 import { type AgreedSharing, agreeOnSharing, agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
 import { dkg, dkgRounds } from '#src/protocol/dkg.js';
 import { importKey, importRounds } from '#src/protocol/import.js';
@@ -235,8 +235,8 @@ function agreement(): Scenario<Uint8Array> {
   };
 }
 
-/** A change of a key's terms (src/party/operations/terms.ts). */
-function changingTerms(): Scenario<number> {
+/** A change of a key's terms (src/party/operations/attributes.ts). */
+function changingAttributes(): Scenario<number> {
   const rounds = [numberRound, storedRound];
   return {
     name: 'changing the terms of a key',
@@ -444,7 +444,7 @@ export async function allScenarios(): Promise<readonly Scenario[]> {
   );
   return [
     agreement(),
-    changingTerms(),
+    changingAttributes(),
     settling(shares),
     completing(shares),
     keygen(),

@@ -55,7 +55,9 @@ export async function openBatchOperation(
 
 /** The epochs of a party's keys, by their names. */
 export const epochsAt = ({ keystore }: TestDaemon): Record<string, number> =>
-  Object.fromEntries(keystore.list().map(({ terms, sharings }) => [terms.name, sharings[0]!.sharing.epoch]));
+  Object.fromEntries(
+    keystore.list().map(({ terms: attributes, sharings }) => [attributes.name, sharings[0]!.sharing.epoch]),
+  );
 
 /** What `audit verify` finds wrong with the logs of these parties. */
 export async function faultsOf(daemons: Daemons, parties: readonly string[]): Promise<readonly string[]> {

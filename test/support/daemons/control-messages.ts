@@ -7,7 +7,7 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
 import type { Statement, StatementOf } from '#src/daemon/statements/statement.js';
 import type { OperationName, Request } from '#src/party/operations/table.js';
-import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
+import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import { testKey } from '../storage/stored-keys.js';
 import { gateRecordsOf } from './identity.js';
 
@@ -57,7 +57,7 @@ export const REQUESTS: { readonly [N in OperationName]: Extract<Request, { reado
     nonce: common.nonce,
     client: null,
     sharing,
-    terms: { ...DEFAULT_TERMS, state: 'enabled', deletedAt: null },
+    terms: { ...DEFAULT_ATTRIBUTES, state: 'enabled', deletedAt: null },
     policy: parsePolicy({ threshold: 2, of: PARTIES }, PARTIES),
     holders: ['alice', 'bob'],
     lost: [],
@@ -81,7 +81,7 @@ export const REQUESTS: { readonly [N in OperationName]: Extract<Request, { reado
       {
         ...entry,
         resharing: {
-          terms: { ...DEFAULT_TERMS, state: 'enabled', deletedAt: null },
+          terms: { ...DEFAULT_ATTRIBUTES, state: 'enabled', deletedAt: null },
           policy: parsePolicy({ threshold: 2, of: PARTIES }, PARTIES),
           lost: [],
           newcomers: [{ party: 'charlie', fingerprint: 'ab'.repeat(32) }],
@@ -173,7 +173,9 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   epochs: { isAnswer: false, keys: [{ key: common.key, held: { oldest: 0, newest: 1 } }] },
   recovering: { keys: [common.key], folder: true },
   'terms-held': {
-    keys: [{ key: common.key, held: { terms: DEFAULT_TERMS, shid: id, since: '2030-01-01T00:00:00.000Z' } }],
+    keys: [
+      { key: common.key, held: { terms: DEFAULT_ATTRIBUTES, shid: id, since: '2030-01-01T00:00:00.000Z' } },
+    ],
   },
   remembered: {
     sums: [{ rule: 'small', until: 1, amount: '0.5' }],

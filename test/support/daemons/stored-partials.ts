@@ -255,7 +255,7 @@ export class PaymentsWithKey implements Disposable {
     )[0]!;
     for (const self of this.#homes.parties) {
       using store = await this.#homes.open(self);
-      store.changeTerms(sharing.keyId, {
+      store.changeAttributes(sharing.keyId, {
         ...store.key(sharing.keyId)!.terms,
         kinds: [COINS[this.curve].kind],
       });

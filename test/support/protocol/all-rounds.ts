@@ -3,7 +3,7 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { round as lotRound } from '#src/party/batch-operations/one-shot.js';
 import { round as freezesRound } from '#src/party/freezes/carry.js';
-import { numberRound, storedRound } from '#src/party/operations/terms.js';
+import { numberRound, storedRound } from '#src/party/operations/attributes.js';
 import { agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
 import { dkgRounds } from '#src/protocol/dkg.js';
 import { importRounds } from '#src/protocol/import.js';

@@ -118,8 +118,8 @@ export async function recordRelease(daemons: DaemonProcesses, folder: string): P
   await daemons.request('alice', 'import', { privateKey, curve: 'P-256', name: 'wallet' });
   await daemons.request('alice', 'sign', { key: 'wallet', items: [{ message: Buffer.from('hello') }] });
 
-  for (const [name, { kinds, ...terms }] of Object.entries(FURTHER_KEYS))
-    await daemons.request('alice', 'keygen', { name, kinds: [...kinds], ...terms });
+  for (const [name, { kinds, ...attributes }] of Object.entries(FURTHER_KEYS))
+    await daemons.request('alice', 'keygen', { name, kinds: [...kinds], ...attributes });
   await daemons.atRest();
   for (const key of ['wallet', ...Object.keys(FURTHER_KEYS)]) await backUp('bob', key, `${key}.backup`);
 

@@ -155,14 +155,14 @@ const badges = ({
   share,
   network = 'mainnet',
   onceWhole,
-  awaitsTerms,
+  awaitsTerms: awaitsAttributes,
 }: ShownKey): Part => [
   frozen && badge('frozen', 'bad'),
   state === 'enabled' ? undefined : badge(deletedAt === undefined ? state : 'deletion scheduled', 'caution'),
   share === 'complete' ? undefined : badge(share, 'caution'),
   network === 'mainnet' ? undefined : badge(`Bitcoin ${network}`),
   onceWhole ? badge('imported') : undefined,
-  awaitsTerms && badge('recovery incomplete', 'caution'),
+  awaitsAttributes && badge('recovery incomplete', 'caution'),
 ];
 
 /**

@@ -9,7 +9,7 @@ import type { CurveName } from '../../../crypto/curve/curve.js';
 import type { Client } from '../../../service/clients/clients.js';
 import { checkRight } from '../../../service/clients/rights.js';
 import type { ClientSession } from '../../../service/clients/session.js';
-import { isKeyName } from '../../../storage/keystore/terms.js';
+import { isKeyName } from '../../../storage/keystore/attributes.js';
 import { KmsError, waitsForApproval } from './errors.js';
 import { membersOf } from './input.js';
 import { checkKept, KEY_SPECS, KEY_USAGE, keyIdMember, keyNamed, metadataOf, uuidOf } from './keys.js';

@@ -76,8 +76,8 @@ export function keyNamed(session: ClientSession, KeyId: string): StoredKey {
 }
 
 /** Throws the same error as AWS KMS if the key is scheduled for deletion. */
-export function checkKept({ terms }: StoredKey): void {
-  if (terms.state === 'pending-deletion')
+export function checkKept({ terms: attributes }: StoredKey): void {
+  if (attributes.state === 'pending-deletion')
     throw new KmsError('KMSInvalidStateException', 'the key is to be deleted');
 }
 

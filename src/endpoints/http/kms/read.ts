@@ -37,8 +37,8 @@ export function ListKeys({ keys }: ClientSession, input: unknown): object {
 export async function ListAliases(session: ClientSession, input: unknown): Promise<object> {
   const { KeyId } = membersOf({ KeyId: keyIdMember.optional() }, input);
   const keys = KeyId === undefined ? session.keys.filter(hasSpec) : [keyNamed(session, KeyId)];
-  const named = keys.filter(({ terms }) => terms.name !== null);
-  const { entries, more } = pageOf('aliases', named, ({ terms }) => terms.name!, input);
+  const named = keys.filter(({ terms: attributes }) => attributes.name !== null);
+  const { entries, more } = pageOf('aliases', named, ({ terms: attributes }) => attributes.name!, input);
   const dates = (await session.datesOf(entries)).map(secondsOf);
   const Aliases = entries.map((key, index) => {
     const AliasName = `alias/${key.terms.name}`;

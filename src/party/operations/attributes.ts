@@ -10,8 +10,8 @@ import { asMpcError, invariant, MpcError, type PartyName } from '../../core/erro
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { broadcastRound, confirmRound, type Run } from '../../protocol/session/run.js';
+import { highestNumber, type KeyAttributes, nameOf, numberOf } from '../../storage/keystore/attributes.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
-import { highestNumber, type KeyTerms, nameOf, numberOf } from '../../storage/keystore/terms.js';
 import { lossesOf } from '../backups/losses.js';
 import { checkParties, chooseKey } from '../choose-key.js';
 import { openSession } from '../session.js';
@@ -28,7 +28,7 @@ import {
   refused,
 } from './fields.js';
 import { gated } from './gate.js';
-import { termsText } from './keygen.js';
+import { attributesText } from './keygen.js';
 import type { KeyContext, KeyHolder, KeyOutcome, OrderedOperation, Participants } from './operation.js';
 import { keyResult } from './results.js';
 
@@ -62,7 +62,7 @@ const request = z.strictObject({
   kinds: kindsField,
   state: stateField,
 });
-type TermsRequest = z.output<typeof request>;
+type AttributesRequest = z.output<typeof request>;
 
 /**
  * The round in which each party proposes a revision number. Without daemons each party computes its own
@@ -97,13 +97,13 @@ export async function agreeOnNumber(run: Run, proposed: number, limit: number): 
   return Math.max(proposed, ...Array.from(answers.values(), (answer) => answer.number));
 }
 
-export const textOf = (terms: Pick<KeyTerms, 'name' | 'kinds' | 'state'>): string =>
-  `${termsText(terms)}, ${terms.state}`;
+export const textOf = (attributes: Pick<KeyAttributes, 'name' | 'kinds' | 'state'>): string =>
+  `${attributesText(attributes)}, ${attributes.state}`;
 
 export const BEFORE_STORING =
   'before this party agrees on the number of the change, with which all parties store it';
 
-export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeof keyResult> = {
+export const attributes: OrderedOperation<z.output<typeof order>, AttributesRequest, typeof keyResult> = {
   name: 'terms',
   words: 'change what a key may be used for',
   autoMayApprove: true,
@@ -119,7 +119,7 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeo
     // initiator must know them. Without daemons, each party fills in its own values, and the parties compare
     // them.
     if (fingerprintOf !== undefined && (name === undefined || kinds === undefined))
-      checkTermsKnown(store, stored);
+      checkAttributesKnown(store, stored);
     const { sharing } = newestOf(stored);
     checkParties(cluster, sharing);
     const wanted = kinds ?? kindsField.parse(stored.terms.kinds);
@@ -153,7 +153,12 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeo
   },
 
   run: gated(BEFORE_STORING, (context, { name, kinds, state, ...change }) =>
-    changeTerms(context, change, textOf({ name, kinds, state }), { name, kinds, state, deletedAt: null }),
+    changeAttributes(context, change, textOf({ name, kinds, state }), {
+      name,
+      kinds,
+      state,
+      deletedAt: null,
+    }),
   ),
 };
 
@@ -161,7 +166,7 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeo
  * Throws `USAGE` for a recovered key that is still waiting for its attributes. Otherwise its default
  * attributes would replace the real ones at all holders.
  */
-function checkTermsKnown(store: KeyHolder['store'], { keyId }: StoredKey): void {
+function checkAttributesKnown(store: KeyHolder['store'], { keyId }: StoredKey): void {
   const stage = lossesOf(store).stageOf(printId(keyId));
   if (stage !== 'unknown' && stage !== 'outdated') return;
   throw new MpcError(
@@ -185,14 +190,14 @@ function settersOf(store: KeyHolder['store'], { keyId, parties, policy }: Sharin
   const isAlone =
     newestOf(store.key(keyId)!).origin === 'backup' &&
     parties.every((name) => quorum.includes(name) || losses.lacksShare(name, id));
-  return (losses.lacksTerms(id) || isAlone) && isSatisfied(policy, new Set(quorum)) ? quorum : parties;
+  return (losses.lacksAttributes(id) || isAlone) && isSatisfied(policy, new Set(quorum)) ? quorum : parties;
 }
 
 /**
  * Returns the key's current state, for a change that leaves the state as it is. Throws `USAGE` if the key is
  * pending deletion.
  */
-export function keptState(key: StoredKey): TermsRequest['state'] {
+export function keptState(key: StoredKey): AttributesRequest['state'] {
   const { state } = key.terms;
   if (state !== 'pending-deletion') return state;
   const name = nameOf(key);
@@ -211,7 +216,7 @@ export function keptState(key: StoredKey): TermsRequest['state'] {
 export function holdersOf(
   { key, number }: Pick<Change, 'key' | 'number'>,
   { cluster, store, clock }: KeyHolder,
-  isMade: (terms: KeyTerms) => boolean,
+  isMade: (attributes: KeyAttributes) => boolean,
 ): Participants {
   const stored = store.key(key);
   if (stored === undefined) throw new NotHolderError(`${store.party} has no key ${printId(key)}`);
@@ -228,11 +233,11 @@ export function holdersOf(
  * Agrees with all participants on the change that `text` describes, and then stores the attributes in
  * `changed`. Succeeds only once all participants have stored them.
  */
-export async function changeTerms(
+export async function changeAttributes(
   { keys, session, name: id, clock, gate }: Pick<KeyContext, 'gate' | 'keys' | 'session' | 'name' | 'clock'>,
   { key, number }: Pick<Change, 'key' | 'number'>,
   text: string,
-  changed: Partial<KeyTerms>,
+  changed: Partial<KeyAttributes>,
 ): Promise<KeyOutcome> {
   const stored = keys.stored(key);
   const sharings = stored.sharings.map(({ sharing }) => sharing);
@@ -259,7 +264,7 @@ export async function changeTerms(
       await gate();
       const highest = await agreeOnNumber(run, number, highestNumber(clock.now()));
       if (changed.kinds === undefined) keys.changeState(key, { ...changed, number: highest });
-      else keys.changeTerms(key, { ...stored.terms, ...changed, number: highest });
+      else keys.changeAttributes(key, { ...stored.terms, ...changed, number: highest });
       isStored = true;
       await run.confirm(storedRound, run.sid);
       return { sharing };

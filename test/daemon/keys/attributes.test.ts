@@ -11,8 +11,8 @@ import { newNonce } from '#src/party/operations/fields.js';
 import { keygen } from '#src/party/operations/keygen.js';
 import type { Request } from '#src/party/operations/table.js';
 import type { Sharing } from '#src/protocol/key-share.js';
+import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
-import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
 import {
   ask,
   assertAgreement,
@@ -31,7 +31,7 @@ import { until } from '../../support/until.js';
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
 
-const termsContent = ({ keyId }: Sharing, number: number, ...kinds: ('bytes' | 'text')[]): Request => ({
+const attributesContent = ({ keyId }: Sharing, number: number, ...kinds: ('bytes' | 'text')[]): Request => ({
   operation: 'terms',
   nonce: newNonce({ clock: systemClock, random: randomBytes }),
   client: null,
@@ -62,7 +62,7 @@ test("all holders change a key's attributes together, and enforce the new ones",
   const { daemons, sharing } = await shared.make();
   await daemons.startAll();
   assertSigned(sharing, await ask(daemons, 'alice', sharing));
-  await daemons.at('bob').daemon.ask(termsContent(sharing, 1, 'text'), nobody());
+  await daemons.at('bob').daemon.ask(attributesContent(sharing, 1, 'text'), nobody());
   await settled();
   for (const self of daemons.homes.parties) {
     const { name, kinds, number } = daemons.at(self).keystore.key(sharing.keyId)!.terms;
@@ -78,7 +78,7 @@ test('a request that was approved under earlier attributes does not begin if the
   await daemons.startAll();
   const bob = daemons.at('bob');
   const begin = await approvedAt(bob, signContent(sharing));
-  await daemons.at('charlie').daemon.ask(termsContent(sharing, 1, 'text'), nobody());
+  await daemons.at('charlie').daemon.ask(attributesContent(sharing, 1, 'text'), nobody());
   await settled();
   const { length } = recordsOf(daemons, 'bob', 'signing');
   const { mock: posted } = context.mock.method(bob.context, 'post');
@@ -93,8 +93,8 @@ test('a change that was approved earlier does not undo a later one', async (cont
   const { daemons, sharing } = await shared.make();
   await daemons.startAll();
   const bob = daemons.at('bob');
-  const begin = await approvedAt(bob, termsContent(sharing, 1, 'bytes'));
-  await daemons.at('charlie').daemon.ask(termsContent(sharing, 1, 'text'), nobody());
+  const begin = await approvedAt(bob, attributesContent(sharing, 1, 'bytes'));
+  await daemons.at('charlie').daemon.ask(attributesContent(sharing, 1, 'text'), nobody());
   await settled();
   const { mock: posted } = context.mock.method(bob.context, 'post');
   begin();
@@ -108,7 +108,7 @@ test('only a completed key reserves its name, so `keygen` can finish a pending k
   const { keystore, context } = await daemons.start('alice');
   using store = Keystore.inMemory('alice');
   using share = keystore.loadShare(sharing.keyId, sharing.shid);
-  store.addSharing(share, 'keygen', undefined, { ...DEFAULT_TERMS, name: 'treasury' });
+  store.addSharing(share, 'keygen', undefined, { ...DEFAULT_ATTRIBUTES, name: 'treasury' });
   const party = { cluster: context.cluster, store };
   const request = { ...keygenContent(context.cluster), name: 'treasury' };
   assert.deepEqual(keygen.participants(request, party).parties, ['alice', 'bob', 'charlie']);

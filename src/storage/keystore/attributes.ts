@@ -20,7 +20,7 @@ export const isKeyName = (name: string): boolean =>
  */
 export const KEY_STATES = ['enabled', 'disabled', 'archived', 'pending-deletion'] as const;
 
-export const termsSchema = z.strictObject({
+export const attributesSchema = z.strictObject({
   /** The name of the key, or null if it has only an id. */
   name: z.string().refine(isKeyName, 'not a name for a key').nullable(),
   /** The message types that the key signs. */
@@ -32,10 +32,10 @@ export const termsSchema = z.strictObject({
   number: z.int().min(0).max(0xffffffff),
 });
 
-export type KeyTerms = Readonly<z.output<typeof termsSchema>>;
+export type KeyAttributes = Readonly<z.output<typeof attributesSchema>>;
 
 /** The attributes of keys that version 0.1.0 created, and of recovered keys. */
-export const DEFAULT_TERMS: KeyTerms = {
+export const DEFAULT_ATTRIBUTES: KeyAttributes = {
   name: null,
   kinds: ['bytes'],
   state: 'enabled',
@@ -46,14 +46,14 @@ export const DEFAULT_TERMS: KeyTerms = {
 /** Returns the display name of a key: its name, or its id if it has none. */
 export const nameOf = ({
   keyId,
-  terms,
+  terms: attributes,
 }: {
   readonly keyId: Uint8Array;
-  readonly terms: Pick<KeyTerms, 'name'>;
-}): string => terms.name ?? toHex(keyId);
+  readonly terms: Pick<KeyAttributes, 'name'>;
+}): string => attributes.name ?? toHex(keyId);
 
 /** Whether the waiting period of a deleted key is over, so that its share can be erased. */
-export const isDue = ({ deletedAt }: KeyTerms, now: Date): boolean =>
+export const isDue = ({ deletedAt }: KeyAttributes, now: Date): boolean =>
   deletedAt !== null && Date.parse(deletedAt) <= now.getTime();
 
 /**
@@ -70,5 +70,5 @@ export const highestNumber = (now: Date): number => Math.floor((now.getTime() - 
  * {@link highestNumber} counts as 0, because otherwise no change could follow it. Such a number results from
  * a wrong clock, or an earlier version accepted it from a peer.
  */
-export const numberOf = ({ number }: KeyTerms, clock: Pick<Clock, 'now'> | undefined): number =>
+export const numberOf = ({ number }: KeyAttributes, clock: Pick<Clock, 'now'> | undefined): number =>
   clock !== undefined && number > highestNumber(clock.now()) + 24 * 3_600 ? 0 : number;

@@ -7,13 +7,13 @@ import { MpcError } from '../../core/errors.js';
 import { deriveKey, type Path } from '../../crypto/curve/derivation.js';
 import type { CurveName } from '../../crypto/curve/names.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
+import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '../../storage/keystore/attributes.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
-import { DEFAULT_TERMS, type KeyTerms } from '../../storage/keystore/terms.js';
 import { rootKeyOf } from '../root-key.js';
 import { lossesOf } from './losses.js';
 
-export const recoveredTerms = (curve: CurveName): KeyTerms => ({
-  ...DEFAULT_TERMS,
+export const recoveredAttributes = (curve: CurveName): KeyAttributes => ({
+  ...DEFAULT_ATTRIBUTES,
   kinds: defaultKindsOn(curve),
 });
 
@@ -33,7 +33,7 @@ interface Item {
  */
 export function checkNoPayment(store: Keystore, sharing: Sharing, items: readonly Item[]): void {
   const key = printId(sharing.keyId);
-  if (sharing.curve.name !== 'Ed25519' || !lossesOf(store).lacksTerms(key)) return;
+  if (sharing.curve.name !== 'Ed25519' || !lossesOf(store).lacksAttributes(key)) return;
   const namesKey = ({ kind, message, path }: Item): boolean =>
     kind === 'bytes' &&
     Buffer.from(message).includes(

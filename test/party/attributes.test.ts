@@ -6,9 +6,9 @@ import { randomBytes } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { terms } from '#src/party/operations/terms.js';
+import { attributes } from '#src/party/operations/attributes.js';
 import { decodeFrame, encodeFrame } from '#src/protocol/session/frames.js';
-import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
+import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import { errorAt, type Intercept, valuesOf } from '../support/protocol/memory-network.js';
 import { failing } from '../support/storage/failing-store.js';
 import { type Home, Homes } from '../support/storage/stores.js';
@@ -33,7 +33,7 @@ async function change(
   changes: number,
   clock = systemClock,
 ): Promise<number> {
-  keystore.changeTerms(key, { ...DEFAULT_TERMS, number: changes });
+  keystore.changeAttributes(key, { ...DEFAULT_ATTRIBUTES, number: changes });
   const request = {
     operation: 'terms',
     nonce: randomBytes(16),
@@ -45,7 +45,7 @@ async function change(
     state: 'enabled',
   } as const;
   const context = { ...work, name: 'terms', keys: keys.ring, clock };
-  await terms.run(context, { ...request, kinds: [...request.kinds] });
+  await attributes.run(context, { ...request, kinds: [...request.kinds] });
   const { kinds, number } = keystore.key(key)!.terms;
   assert.deepEqual(kinds, ['text'], self);
   return number;
@@ -59,13 +59,13 @@ test('parties with different revision numbers agree on the highest one', async (
 test('a change succeeds only when every party has stored it', async () => {
   const outcomes = await homes.command(
     ({ keys, work }) => {
-      const content = terms.requestOf(
+      const content = attributes.requestOf(
         { state: 'disabled' },
         { ...work.session, store: keys.ring.store, clock: systemClock },
       );
-      return terms.run({ ...work, name: 'terms', keys: keys.ring, clock: systemClock }, content);
+      return attributes.run({ ...work, name: 'terms', keys: keys.ring, clock: systemClock }, content);
     },
-    { store: failing('charlie', 'changeTerms', 'before') },
+    { store: failing('charlie', 'changeAttributes', 'before') },
   );
   for (const self of ['alice', 'bob'])
     assert.equal(
