@@ -68,7 +68,7 @@ const SUBJECT: ReadonlySet<Failure['field']> = new Set([
  * The fields that set limits. Their failures are not reported if the rule is for another asset or chain,
  * because they would be meaningless.
  */
-const SUMS: ReadonlySet<Failure['field']> = new Set([
+const LIMIT_FIELDS: ReadonlySet<Failure['field']> = new Set([
   'amount',
   'perDay',
   'fee',
@@ -106,7 +106,7 @@ export function explain({ contract }: Rule, refusals: Iterable<Failure>): Explan
   const fields = new Set<Failure['field']>();
   for (const failure of refusals) {
     const { field, reason } = failure;
-    if (SUMS.has(field) && (fields.has('asset') || fields.has('chain'))) continue;
+    if (LIMIT_FIELDS.has(field) && (fields.has('asset') || fields.has('chain'))) continue;
     fields.add(field);
     if (!failures.has(reason) && failures.set(reason, failure).size === MAX_REASONS) break;
   }

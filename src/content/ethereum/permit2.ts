@@ -102,11 +102,11 @@ function read({ grants, spender, deadline, unlimited }: Permission, scene: Typed
       'Permit2 accepts this type as a permission to take tokens, and the domain names neither Permit2 nor a listed copy of it',
       scene,
     );
-  const sums = sumsOf(grants).map((sum) => portionOf(sum, unlimited, scene));
+  const totals = totalsByToken(grants).map((sum) => portionOf(sum, unlimited, scene));
   // The summary names unlimited allowances first, and names every listed token. Several further unlisted
   // tokens are only counted.
   const sizeOf = ({ facts }: Portion): bigint => unitsOf(facts.amount ?? '0');
-  const [first, ...others] = sums.toSorted(
+  const [first, ...others] = totals.toSorted(
     (a, b) => Number(b.isAll) - Number(a.isAll) || Number(sizeOf(b) - sizeOf(a)),
   );
   if (first === undefined) return undefined;
@@ -128,7 +128,7 @@ function read({ grants, spender, deadline, unlimited }: Permission, scene: Typed
       deadlineField(deadline),
     ],
     facts: second === undefined ? factsOf(first) : {},
-    calls: second && sums.map((sum) => ({ facts: { ...scene.facts, ...factsOf(sum) }, riskFlags: [] })),
+    calls: second && totals.map((sum) => ({ facts: { ...scene.facts, ...factsOf(sum) }, riskFlags: [] })),
   };
 }
 
@@ -136,10 +136,10 @@ function read({ grants, spender, deadline, unlimited }: Permission, scene: Typed
  * Adds up the grants for each token, because a rule's amount limit must apply to the total of all entries for
  * that token.
  */
-function sumsOf(grants: readonly Grant[]): readonly Grant[] {
-  const sums = new Map<string, bigint>();
-  for (const { token, amount } of grants) sums.set(token, (sums.get(token) ?? 0n) + amount);
-  return [...sums].map(([token, amount]) => ({ token, amount }));
+function totalsByToken(grants: readonly Grant[]): readonly Grant[] {
+  const totals = new Map<string, bigint>();
+  for (const { token, amount } of grants) totals.set(token, (totals.get(token) ?? 0n) + amount);
+  return [...totals].map(([token, amount]) => ({ token, amount }));
 }
 
 interface Portion {

@@ -169,14 +169,14 @@ export function headline(steps: readonly Step[], scene: Scene): Phrase {
   const by = ({ payer = scene.signer }: Step): string =>
     payer === scene.signer ? '' : `, by ${addressInSummary(payer, scene)}`;
   const { isWarning } = first;
-  const sumsOf = (step: Step): string[] =>
+  const totalTextsOf = (step: Step): string[] =>
     largest
       .filter(
         ({ parts }, at) => paying[at] === step && (step.fault || parts.some((part) => part.step !== step)),
       )
       .map((total) => ` (${total.parts.length > 1 ? 'with other calls ' : ''}${outflowText(total)})`);
   const textOf = (step: Step): string =>
-    (step === first ? step.what : phraseText(step)) + sumsOf(step).join('');
+    (step === first ? step.what : phraseText(step)) + totalTextsOf(step).join('');
   const text = isOnePayer
     ? `${named.map(textOf).join(' and ')}${by(first)}`
     : named.map((step) => `${textOf(step)}${by(step)}`).join(', and ');
@@ -190,8 +190,8 @@ export function headline(steps: readonly Step[], scene: Scene): Phrase {
     ...(unlisted === 0 ? [] : [`${unlisted} ${unlisted === 1 ? 'address' : 'addresses'} in no list`]),
   ];
   const more = counts.length === 0 ? '' : `, with ${counts.join(' and ')}`;
-  const sums = totals(steps, [...warnings, ...dangers, ...others], scene);
-  return { what: `${text} (in all ${steps.length} calls${sums}${more})`, isWarning };
+  const totalsOfAssets = totals(steps, [...warnings, ...dangers, ...others], scene);
+  return { what: `${text} (in all ${steps.length} calls${totalsOfAssets}${more})`, isWarning };
 }
 
 /**
@@ -202,16 +202,16 @@ export function headline(steps: readonly Step[], scene: Scene): Phrase {
 function totals(steps: readonly Step[], chief: readonly Step[], scene: Scene): string {
   const outflows = outflowsOf(steps, scene).filter(({ qualifier }) => qualifier === undefined);
   if (outflows.every(({ step }) => chief.includes(step))) return '';
-  const sums = new Map([[coinName(scene.chain, scene.context), 0n]]);
+  const totalsOfAssets = new Map([[coinName(scene.chain, scene.context), 0n]]);
   const paidIn = new Map<string, bigint>();
   for (const { asset, amount, payer, to, step } of outflows) {
     const [source, target, units] = [`${asset} ${payer}`, `${asset} ${to.address}`, unitsOf(amount)];
     const left = (paidIn.get(source) ?? 0n) - units;
     paidIn.set(source, larger(left, 0n));
     if (step.facts.function === 'transfer') paidIn.set(target, (paidIn.get(target) ?? 0n) + units);
-    sums.set(asset, (sums.get(asset) ?? 0n) + larger(-left, 0n));
+    totalsOfAssets.set(asset, (totalsOfAssets.get(asset) ?? 0n) + larger(-left, 0n));
   }
-  const texts = [...sums].flatMap(([asset, sum]) =>
+  const texts = [...totalsOfAssets].flatMap(([asset, sum]) =>
     sum ? [`${marked('amount', decimal(sum, DIGITS))} ${asset}`] : [],
   );
   return `, which pay ${texts.join(' and ')}`;

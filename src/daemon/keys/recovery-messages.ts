@@ -17,7 +17,7 @@ export const MAX_ASKED = 200;
 export const MAX_REPORTED = 512;
 
 /** The maximum number of spend entries in an answer. */
-export const MAX_SUMS = 1_000;
+export const MAX_SPEND_ENTRIES = 1_000;
 
 const toldEntry = entrySchema.extend({
   rule: z.string().max(200),
@@ -61,5 +61,5 @@ export const RECOVERY_SCHEMAS = {
       .max(MAX_ASKED),
   }),
   /** The sender's spend totals, for a receiver with a new state folder. */
-  remembered: z.strictObject({ sums: z.array(toldEntry).max(MAX_SUMS) }),
+  remembered: z.strictObject({ sums: z.array(toldEntry).max(MAX_SPEND_ENTRIES) }),
 } as const;

@@ -18,8 +18,8 @@ import { printId } from '../../protocol/key-share.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
-import { lostSumsOf, SUMS_MILLIS } from './lost-sums.js';
-import { MAX_ASKED, MAX_SUMS } from './recovery-messages.js';
+import { lostSpendTotalsOf, SPEND_TOTALS_MILLIS } from './lost-spend-totals.js';
+import { MAX_ASKED, MAX_SPEND_ENTRIES } from './recovery-messages.js';
 import { reportFor } from './recovery-report.js';
 import { type Evidence, isAbandoned, nextStep, type Report, type Step } from './recovery-step.js';
 
@@ -52,14 +52,14 @@ export class Recovery {
   readonly #awaitingName = new Map<string, Uint8Array>();
   /** The signing policies for which the spend totals were computed. */
   #policies: ReadonlySet<string> = new Set();
-  #awaitedSums: readonly PartyName[] = [];
+  #awaitedSpendTotals: readonly PartyName[] = [];
 
   /** Throws `FILE` if the file `losses` cannot be used. */
   constructor(context: RecoveryContext) {
     this.#context = context;
     this.#losses = lossesOf(context.store);
     this.#losses.noteIfEmpty(context.clock.now());
-    this.#useSums();
+    this.#useSpendTotals();
   }
 
   linkUp(peer: PartyName): void {
@@ -83,7 +83,7 @@ export class Recovery {
     const { latest, settled } = boundsOf(this.#context.clock);
     if (settled === 0 || (this.#losses.folder?.at ?? 0) <= latest) return;
     this.#losses.correctTime(latest);
-    this.#useSums();
+    this.#useSpendTotals();
   }
 
   /** Answers a peer that has recovered shares or has a new state folder. */
@@ -93,7 +93,7 @@ export class Recovery {
       const isKnown = store.list().some((key) => isSharedWith(key, peer));
       post(peer, 'remembered', {
         sums: isKnown
-          ? [...policyApprovals.spending.recent(clock.now(), MAX_SUMS, boundsOf(clock).agreed)]
+          ? [...policyApprovals.spending.recent(clock.now(), MAX_SPEND_ENTRIES, boundsOf(clock).agreed)]
           : [],
       });
     }
@@ -116,7 +116,7 @@ export class Recovery {
     const stored = this.#stored(keyId);
     if (stored === undefined) return;
     const { shid, parties, policy } = inForce(stored).sharing;
-    if (this.#countsLostSums() && !this.#policies.has(formatPolicy(policy))) this.#useSums();
+    if (this.#countsLostSpendTotals() && !this.#policies.has(formatPolicy(policy))) this.#useSpendTotals();
     if (!this.#losses.isRecovering(key) || this.#askedUnder.get(key) === printId(shid)) return;
     this.#askedUnder.set(key, printId(shid));
     for (const peer of parties)
@@ -141,14 +141,14 @@ export class Recovery {
   }
 
   /** Handles the spend totals that `peer` has sent. Only one answer per peer is accepted. */
-  remembered(peer: PartyName, { sums }: ControlBody<'remembered'>): void {
+  remembered(peer: PartyName, { sums: spendTotals }: ControlBody<'remembered'>): void {
     if (!this.#asked.delete(peer)) return;
     // Cap the time of each entry, so that a peer cannot make an amount count for more than a day after the
     // recovery.
-    const latest = this.#losses.folder!.at + SUMS_MILLIS - 86_400_000;
-    const entries = sums.map((entry) => ({ ...entry, until: Math.min(entry.until, latest) }));
+    const latest = this.#losses.folder!.at + SPEND_TOTALS_MILLIS - 86_400_000;
+    const entries = spendTotals.map((entry) => ({ ...entry, until: Math.min(entry.until, latest) }));
     this.#losses.heard(peer, entries);
-    this.#useSums();
+    this.#useSpendTotals();
   }
 
   /** Whether the key was recovered, and all of its other holders deny that they share it with this party. */
@@ -171,9 +171,12 @@ export class Recovery {
       const named = `${names.slice(0, 10).join(', ')}${names.length > 10 ? `, and ${names.length - 10} more` : ''}`;
       return `${names.length === 1 ? '1 key is' : `${names.length} keys are`} not fully recovered (${named}): ${reason}`;
     }).slice(0, MAX_PROBLEMS);
-    if (this.#countsLostSums(this.#context.clock.now().getTime()) && this.#awaitedSums.length > 0)
+    if (
+      this.#countsLostSpendTotals(this.#context.clock.now().getTime()) &&
+      this.#awaitedSpendTotals.length > 0
+    )
       problems.push(
-        `daily limits count as used up for a day, or until more of ${this.#awaitedSums.join(', ')} have sent their spend totals`,
+        `daily limits count as used up for a day, or until more of ${this.#awaitedSpendTotals.join(', ')} have sent their spend totals`,
       );
     return problems;
   }
@@ -284,19 +287,19 @@ export class Recovery {
       post(peer, 'terms-held', { keys: keys.slice(at, at + REPORTS_PER_MESSAGE) });
   }
 
-  #countsLostSums(time = boundsOf(this.#context.clock).settled): boolean {
-    return time < (this.#losses.folder?.at ?? 0) + SUMS_MILLIS;
+  #countsLostSpendTotals(time = boundsOf(this.#context.clock).settled): boolean {
+    return time < (this.#losses.folder?.at ?? 0) + SPEND_TOTALS_MILLIS;
   }
 
-  #useSums(): void {
+  #useSpendTotals(): void {
     const { store, policyApprovals } = this.#context;
     const { folder } = this.#losses;
-    if (folder === null || !this.#countsLostSums()) return;
+    if (folder === null || !this.#countsLostSpendTotals()) return;
     const keys = store.list().flatMap(({ keyId }) => this.#stored(keyId) ?? []);
-    const { entries, awaited } = lostSumsOf(store, keys);
+    const { entries, awaited } = lostSpendTotalsOf(store, keys);
     this.#policies = new Set(keys.map((key) => formatPolicy(inForce(key).sharing.policy)));
-    this.#awaitedSums = awaited;
-    policyApprovals.spending.inherit(entries, awaited.length > 0 ? folder.at + SUMS_MILLIS : 0);
+    this.#awaitedSpendTotals = awaited;
+    policyApprovals.spending.inherit(entries, awaited.length > 0 ? folder.at + SPEND_TOTALS_MILLIS : 0);
   }
 }
 

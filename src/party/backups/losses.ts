@@ -228,8 +228,8 @@ export class Losses {
     const { folder } = this.#file;
     if (folder === null) return;
     if (Buffer.byteLength(JSON.stringify([folder, entries])) > MAX_FOLDER_BYTES) return;
-    const sums = { ...folder.sums, [peer]: [...entries] };
-    this.#change({ folder: { ...folder, sums } });
+    const spendTotals = { ...folder.sums, [peer]: [...entries] };
+    this.#change({ folder: { ...folder, sums: spendTotals } });
   }
 
   #change(fields: Partial<LossesFile>): void {

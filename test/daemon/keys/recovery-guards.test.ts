@@ -8,7 +8,7 @@ import { MpcError } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import type { CurveName } from '#src/crypto/curve/names.js';
 import type { DaemonContext } from '#src/daemon/context.js';
-import { lostSumsOf, SUMS_MILLIS } from '#src/daemon/keys/lost-sums.js';
+import { lostSpendTotalsOf, SPEND_TOTALS_MILLIS } from '#src/daemon/keys/lost-spend-totals.js';
 import { Recovery } from '#src/daemon/keys/recovery.js';
 import { reportFor } from '#src/daemon/keys/recovery-report.js';
 import type { Report } from '#src/daemon/keys/recovery-step.js';
@@ -85,10 +85,10 @@ test('sends spend totals only to a peer that shares a key', () => {
 test("accepts a peer's spend totals once, only on request, and for at most a day", () => {
   const { store, recovery } = recovered();
   const entry = { rule: 'pay', amount: '1', until: LOST_AT.getTime() };
-  const tell = (...sums: (typeof entry)[]): void => recovery.remembered('bob', { sums });
+  const tell = (...spendTotals: (typeof entry)[]): void => recovery.remembered('bob', { sums: spendTotals });
   tell();
   recovery.linkUp('bob');
-  tell(entry, { ...entry, until: entry.until + SUMS_MILLIS + 1 });
+  tell(entry, { ...entry, until: entry.until + SPEND_TOTALS_MILLIS + 1 });
   tell();
   assert.deepEqual(lossesOf(store).folder?.sums, {
     bob: [entry, { ...entry, until: entry.until + 600_000 }],
@@ -97,18 +97,21 @@ test("accepts a peer's spend totals once, only on request, and for at most a day
 
 test('spend totals are inherited only for a day after a loss', () => {
   const inherited = (millis: number): number => recovered('P-256', millis).spending.inherit.mock.callCount();
-  assert.deepEqual([SUMS_MILLIS - 1, SUMS_MILLIS].map(inherited), [1, 0]);
-  assert.deepEqual(lostSumsOf(Keystore.inMemory('alice'), []), { entries: [], awaited: [] });
+  assert.deepEqual([SPEND_TOTALS_MILLIS - 1, SPEND_TOTALS_MILLIS].map(inherited), [1, 0]);
+  assert.deepEqual(lostSpendTotalsOf(Keystore.inMemory('alice'), []), { entries: [], awaited: [] });
 });
 
 test('a clock that was ahead neither drops the inherited spend totals nor blocks the limits for weeks', () => {
   const inDoubt = () => ({ agreed: 0, earliest: 0, latest: 0, settled: 0 });
-  const early = recovered('P-256', 2 * SUMS_MILLIS, inDoubt);
+  const early = recovered('P-256', 2 * SPEND_TOTALS_MILLIS, inDoubt);
   early.recovery.followClock();
   assert.equal(early.spending.inherit.mock.callCount(), 1);
-  const { recovery, spending } = recovered('P-256', -30 * SUMS_MILLIS);
+  const { recovery, spending } = recovered('P-256', -30 * SPEND_TOTALS_MILLIS);
   recovery.followClock();
-  assert.equal(spending.inherit.mock.calls.at(-1)!.arguments[1], LOST_AT.getTime() - 29 * SUMS_MILLIS);
+  assert.equal(
+    spending.inherit.mock.calls.at(-1)!.arguments[1],
+    LOST_AT.getTime() - 29 * SPEND_TOTALS_MILLIS,
+  );
 });
 
 test('treats only a `bytes` message that contains the Ed25519 public key as a possible payment', () => {
@@ -131,9 +134,9 @@ test('does not ask again a peer that has sent its spend totals', () => {
 test('trusting a peer unblocks the daily limits only after that peer has sent its spend totals', () => {
   const { store } = recovered();
   lossesOf(store).trust(['bob']);
-  assert.deepEqual(lostSumsOf(store, store.keys()).awaited, ['bob', 'charlie']);
+  assert.deepEqual(lostSpendTotalsOf(store, store.keys()).awaited, ['bob', 'charlie']);
   lossesOf(store).heard('bob', []);
-  assert.deepEqual(lostSumsOf(store, store.keys()).awaited, []);
+  assert.deepEqual(lostSpendTotalsOf(store, store.keys()).awaited, []);
 });
 
 test('answers a question about an unknown key with "no share"', () => {
@@ -207,13 +210,13 @@ test('reads `losses` files of versions 1 and 2, refuses later versions, and neve
     return new Losses(store);
   };
   assert.throws(() => open({ version: 4 }), /of a newer version/);
-  const sums = { bob: [{ rule: 'pay', amount: '1', until: 5 }] };
+  const spendTotals = { bob: [{ rule: 'pay', amount: '1', until: 5 }] };
   const attributes = { a: 'held', b: 'usable', c: 'erased' };
   const losses = open({
     version: 1,
     terms: attributes,
     trusted: ['bob'],
-    folder: { at: 7, isHeld: true, sums },
+    folder: { at: 7, isHeld: true, sums: spendTotals },
   });
   assert.deepEqual(
     losses.keys.map((key) => losses.stageOf(key)),
@@ -222,7 +225,7 @@ test('reads `losses` files of versions 1 and 2, refuses later versions, and neve
   assert.throws(() => losses.heard('charlie', [{ rule: 'pay', amount: '1', until: Number.NaN }]));
   losses.heard('charlie', [{ rule: 'x'.repeat(2 ** 24), amount: '1', until: 5 }]);
   const again = new Losses(store);
-  assert.deepEqual([again.trusted, again.folder], [['bob'], { at: 7, isHeld: true, sums }]);
+  assert.deepEqual([again.trusted, again.folder], [['bob'], { at: 7, isHeld: true, sums: spendTotals }]);
   const second = open({ version: 2, keys: { a: 'unverified' }, trusted: ['bob'], folder: again.folder });
   assert.deepEqual(
     [second.stageOf('a'), second.trusted, second.folder, second.recoveryKeys],

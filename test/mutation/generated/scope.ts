@@ -7,7 +7,7 @@ import { type Generated, generate } from './generate.js';
 const SOURCES = [
   'protocol/',
   'party/backups/',
-  'daemon/keys/lost-sums',
+  'daemon/keys/lost-spend-totals',
   'daemon/keys/recovery',
   'cli/actions/backup-files',
   'cli/actions/backup-open',

@@ -41,7 +41,7 @@ export const mutants: readonly Mutant[] = [
     name: 'spend expires by an unconfirmed clock',
     file: 'daemon/approvals/policy-approvals',
     edits: [['|| agreed < now.getTime()', '']],
-    test: 'daemon/approvals/sums',
+    test: 'daemon/approvals/spend-totals',
     named: 'unconfirmed clock',
   },
 ];

@@ -34,7 +34,7 @@ export const mutants: readonly Mutant[] = [
     name: 'no amount is reserved',
     file: 'approvals/spending',
     edits: [['this.#reserved.add(entries);', ';']],
-    test: 'daemon/approvals/sums',
+    test: 'daemon/approvals/spend-totals',
     named: 'judged by their sum',
   },
   {

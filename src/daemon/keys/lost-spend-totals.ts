@@ -15,7 +15,7 @@ import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
  * How long after a recovery the amounts of the lost machine still count: one day, plus the ten minutes that
  * one spend entry spans.
  */
-export const SUMS_MILLIS = (24 * 60 + 10) * 60_000;
+export const SPEND_TOTALS_MILLIS = (24 * 60 + 10) * 60_000;
 
 /** Returns the size of the smallest quorum. */
 function fewestOf(node: PolicyNode): number {
@@ -24,7 +24,7 @@ function fewestOf(node: PolicyNode): number {
   return sizes.slice(0, node.threshold).reduce((sum, size) => sum + size, 0);
 }
 
-export interface LostSums {
+export interface LostSpendTotals {
   readonly entries: readonly Entry[];
   /**
    * The peers that have not sent their spend totals yet, if they could have formed a quorum with this party
@@ -34,7 +34,7 @@ export interface LostSums {
 }
 
 /** Computes this party's spend totals from the totals that its peers have sent. */
-export function lostSumsOf(store: Keystore, keys: readonly StoredKey[]): LostSums {
+export function lostSpendTotalsOf(store: Keystore, keys: readonly StoredKey[]): LostSpendTotals {
   const { folder, trusted } = lossesOf(store);
   if (folder === null) return { entries: [], awaited: [] };
   const sharings = keys.map((key) => inForce(key).sharing);
