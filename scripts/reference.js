@@ -184,13 +184,13 @@ function fieldNames(schema, io) {
 }
 
 function orders() {
-  const operations = OPERATION_NAMES.map((name) => [name, operationOf(name).order, resultSchemaOf(name)]);
-  const commands = Object.entries(COMMANDS).map(([name, { order, result }]) => [name, order, result]);
+  const operations = OPERATION_NAMES.map((name) => [name, operationOf(name).params, resultSchemaOf(name)]);
+  const commands = Object.entries(COMMANDS).map(([name, { params, result }]) => [name, params, result]);
   return table(
     ['command', 'fields', 'fields of the result'],
-    [...operations, ...commands].map(([name, order, result]) => [
+    [...operations, ...commands].map(([name, params, result]) => [
       `\`${name}\``,
-      fieldNames(order, 'input'),
+      fieldNames(params, 'input'),
       fieldNames(result, 'output'),
     ]),
   );

@@ -77,7 +77,7 @@ interface Pool {
 type Answer = Readonly<Record<string, unknown>>;
 
 /** The last event of the answer to an order. Throws when the daemon refuses it. */
-function ask(path: string, order: object): Promise<Answer> {
+function ask(path: string, params: object): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const socket = connect({ path }).setEncoding('utf8').on('error', reject);
     let text = '';
@@ -93,7 +93,7 @@ function ask(path: string, order: object): Promise<Answer> {
       else reject(new Error(`${refusal.code}: ${refusal.message}`));
     });
     socket.on('close', () => reject(new Error('the daemon disconnected')));
-    socket.write(`${JSON.stringify(order)}\n`);
+    socket.write(`${JSON.stringify(params)}\n`);
   });
 }
 
@@ -172,8 +172,8 @@ export class Daemons implements AsyncDisposable {
   }
 
   /** The last event of the answer of `party` to an order. */
-  ask(order: object, party = 'alice'): Promise<Answer> {
-    return ask(join(this.#cwd, 'state', party, 'control.sock'), order);
+  ask(params: object, party = 'alice'): Promise<Answer> {
+    return ask(join(this.#cwd, 'state', party, 'control.sock'), params);
   }
 
   /** Makes a key with its set-up. The newest key signs. */

@@ -35,10 +35,10 @@ export async function prepare(daemons: Daemons): Promise<void> {
 export async function fillTo(daemons: Daemons, count: number): Promise<void> {
   const waiting = async (): Promise<number> =>
     Number((await daemons.ask({ do: 'status' }, 'bob')).waitingHere);
-  const order = { do: 'sign', key: 'treasury', items: [{ message: PAYMENT }], detach: true };
+  const params = { do: 'sign', key: 'treasury', items: [{ message: PAYMENT }], detach: true };
   let made = await waiting();
   const client = async (): Promise<void> => {
-    while (made < count) await daemons.ask({ ...order, note: `invoice ${++made}` });
+    while (made < count) await daemons.ask({ ...params, note: `invoice ${++made}` });
   };
   await Promise.all(Array.from({ length: 32 }, client));
   while ((await waiting()) !== count) await pause(200);

@@ -2,7 +2,7 @@
 import { MpcError } from '../core/errors.js';
 import { terminalSafe } from '../core/untrusted.js';
 import type { OperationName } from '../party/operations/table.js';
-import type { CommandOrder, CommandResult, Status } from '../service/schemas.js';
+import type { CommandParams, CommandResult, Status } from '../service/schemas.js';
 import { withSelf } from './with-self.js';
 
 type Backups = Status['backups'];
@@ -44,7 +44,7 @@ export function backupStatusLines(backups: Backups, most?: number): string[] {
 export async function warnOfMissingBackups(
   operation: string,
   result: { readonly party: string; readonly keyId?: string | undefined },
-  ask: (order: CommandOrder<'backup-status'>) => Promise<CommandResult<'backup-status'>>,
+  ask: (params: CommandParams<'backup-status'>) => Promise<CommandResult<'backup-status'>>,
 ): Promise<void> {
   if (!CREATE_SHARES.has(operation)) return;
   try {

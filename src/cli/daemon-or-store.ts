@@ -9,7 +9,7 @@ import { type ClientOptions, runCommand } from '../endpoints/control/client.js';
 import { requestOperation, schemasOf } from '../endpoints/control/operations.js';
 import type { EventSink } from '../party/events.js';
 import { noteField } from '../party/operations/fields.js';
-import type { OperationName, OrderOf } from '../party/operations/table.js';
+import type { OperationName, ParamsOf } from '../party/operations/table.js';
 import { idempotencyKeyField } from '../service/durable-schemas.js';
 import type { OperationResult } from '../service/schemas.js';
 import { askingFlagOf } from './asking.js';
@@ -53,17 +53,17 @@ function keysAt(socket: string, access: PartyAccess): PartyKeys {
   const { timeout, connectTimeout, note, idempotencyKey, detach: isDetached } = access.options;
   const asking = { timeout, connectTimeout, note: note || undefined, idempotencyKey };
   return {
-    run: (name, order) => runCommand(client, name, order),
-    async operate(name, order) {
-      if (isDetached) return void (await detach({ client, name, order, asking }, access));
+    run: (name, params) => runCommand(client, name, params),
+    async operate(name, params) {
+      if (isDetached) return void (await detach({ client, name, params, asking }, access));
       using waiting = new WaitingTeller(socket, access);
       const emit: EventSink = (event) => {
         if (event.event === 'request' || event.event === 'lasting') waiting.follow(event.id);
         access.emit?.(event);
       };
       return idempotencyKey === undefined
-        ? await requestOperation({ ...client, emit }, name, order, asking)
-        : await requestDurable({ client: { ...client, emit }, name, order, asking }, access);
+        ? await requestOperation({ ...client, emit }, name, params, asking)
+        : await requestDurable({ client: { ...client, emit }, name, params, asking }, access);
     },
     findKey: findKeyAt(client),
   };
@@ -77,13 +77,13 @@ export const findKeyAt =
     return { keyId, curve, publicKey, kinds: keys.find((each) => each.keyId === keyId)?.kinds ?? [] };
   };
 
-export interface OperationOptions<Order> extends PartyAccess {
+export interface OperationOptions<Params> extends PartyAccess {
   readonly emit: EventSink;
   /**
    * Builds the final parameters of the operation, if they depend on the key. If this function throws, nothing
    * is requested.
    */
-  readonly complete?: ((findKey: FindKey) => Promise<Order>) | undefined;
+  readonly complete?: ((findKey: FindKey) => Promise<Params>) | undefined;
 }
 
 /**
@@ -92,13 +92,13 @@ export interface OperationOptions<Order> extends PartyAccess {
  */
 export async function runOperation<N extends OperationName>(
   name: N,
-  order: OrderOf<N>,
-  how: OperationOptions<OrderOf<N>>,
+  params: ParamsOf<N>,
+  how: OperationOptions<ParamsOf<N>>,
 ): Promise<OperationResult<N> | undefined> {
-  await checkOrder(name, order);
+  await checkParams(name, params);
   checkAsking(how.options);
   return await withDaemonOrStore(how, async (party) => {
-    const result = await party.operate(name, (await how.complete?.(party.findKey)) ?? order);
+    const result = await party.operate(name, (await how.complete?.(party.findKey)) ?? params);
     if (result !== undefined && !how.options.json)
       await warnOfMissingBackups(name, result, (asked) => party.run('backup-status', asked));
     return result;
@@ -117,8 +117,8 @@ function checkAsking({ note, idempotencyKey }: SharedOptions): void {
 }
 
 /** Throws `USAGE` when the operation does not accept the value of an option. */
-async function checkOrder<N extends OperationName>(name: N, order: OrderOf<N>): Promise<void> {
-  const [issue] = safeEncode((await schemasOf(name)).order, order).error?.issues ?? [];
+async function checkParams<N extends OperationName>(name: N, params: ParamsOf<N>): Promise<void> {
+  const [issue] = safeEncode((await schemasOf(name)).params, params).error?.issues ?? [];
   if (issue === undefined) return;
   const field = issue.path.findLast((key) => typeof key === 'string');
   throw new MpcError('USAGE', `the ${field} ${issue.message}`);

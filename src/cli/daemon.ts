@@ -4,7 +4,7 @@ import { loadSetting, type SettingsSource } from '../config/settings.js';
 import { MpcError, type PartyName, throwIfAborted } from '../core/errors.js';
 import { isDaemonUp, runCommand } from '../endpoints/control/client.js';
 import { socketsOf } from '../endpoints/control/location.js';
-import type { CommandName, CommandOrder, CommandResult } from '../service/schemas.js';
+import type { CommandName, CommandParams, CommandResult } from '../service/schemas.js';
 import type { CommandContext, SharedOptions } from './options.js';
 import { requireSelf } from './party-command.js';
 import { settingsSource } from './party-files.js';
@@ -82,13 +82,13 @@ export async function wholeId(
 /** Sends an API call to the daemon of `--self`. Throws `UNREACHABLE` if no daemon is running. */
 export async function askDaemon<N extends CommandName>(
   name: N,
-  order: CommandOrder<N>,
+  params: CommandParams<N>,
   options: SharedOptions,
   { signal }: CommandContext,
 ): Promise<CommandResult<N>> {
   return await runCommand(
     { socket: await requireDaemon(options, requireSelf(options)), signal },
     name,
-    order,
+    params,
   );
 }

@@ -10,17 +10,17 @@ import { type RequestFacts, resultOfEnded, waitForEnd } from '../endpoints/contr
 import { type Asking, detachOperation, requestOperation } from '../endpoints/control/operations.js';
 import { AWAY_MILLIS } from '../endpoints/keep-asking.js';
 import type { EventSink } from '../party/events.js';
-import type { OperationName, OrderOf } from '../party/operations/table.js';
+import type { OperationName, ParamsOf } from '../party/operations/table.js';
 import type { OperationResult } from '../service/schemas.js';
 import type { SharedOptions } from './options.js';
 import type { PartyAccess } from './party-keys.js';
 import { printJson, printLine, tellResult, voidBackups } from './ui.js';
 
 /** An API call that starts an operation, and the connection to the daemon that receives it. */
-export interface Ordered<N extends OperationName> {
+export interface OperationSubmission<N extends OperationName> {
   readonly client: ClientOptions;
   readonly name: N;
-  readonly order: OrderOf<N>;
+  readonly params: ParamsOf<N>;
   readonly asking: Asking;
 }
 
@@ -43,13 +43,13 @@ function interrupted(id: string | undefined, { self, context: { signal } }: Part
 
 /** Submits a durable request and prints its id. Nothing else is written to standard output. */
 export async function detach<N extends OperationName>(
-  { client, name, order, asking }: Ordered<N>,
+  { client, name, params, asking }: OperationSubmission<N>,
   access: PartyAccess,
 ): Promise<void> {
   const { self, options, context } = access;
   const emit: EventSink = (event) =>
     options.json || event.event === 'lasting' ? undefined : client.emit?.(event);
-  const detached = await detachOperation({ ...client, emit }, name, order, asking).catch((error) => {
+  const detached = await detachOperation({ ...client, emit }, name, params, asking).catch((error) => {
     throw context.signal.aborted ? interrupted(undefined, access) : error;
   });
   if (options.json) return printJson(detached);
@@ -63,7 +63,7 @@ export async function detach<N extends OperationName>(
  * Submits an operation with an idempotency key, and waits for its result, even across restarts of the daemon.
  */
 export async function requestDurable<N extends OperationName>(
-  { client, name, order, asking }: Ordered<N>,
+  { client, name, params, asking }: OperationSubmission<N>,
   access: PartyAccess,
 ): Promise<OperationResult<N>> {
   const began = performance.now();
@@ -77,7 +77,7 @@ export async function requestDurable<N extends OperationName>(
   };
   let result: OperationResult<N>;
   try {
-    result = await requestOperation({ ...client, emit }, name, order, asking);
+    result = await requestOperation({ ...client, emit }, name, params, asking);
   } catch (error) {
     if (access.context.signal.aborted) throw interrupted(id, access);
     if (id === undefined || !(error instanceof MpcError && error.code === 'UNREACHABLE')) throw error;

@@ -1,8 +1,8 @@
 /** The interface through which commands use a party's keys, with or without a daemon. */
 import type { PartyName } from '../core/errors.js';
 import type { EventSink } from '../party/events.js';
-import type { OperationName, OrderOf } from '../party/operations/table.js';
-import type { CommandOrder, CommandResult, OperationResult } from '../service/schemas.js';
+import type { OperationName, ParamsOf } from '../party/operations/table.js';
+import type { CommandParams, CommandResult, OperationResult } from '../service/schemas.js';
 import type { CommandContext, SharedOptions } from './options.js';
 
 /** The properties of a key that the parameters of an operation may depend on. */
@@ -25,12 +25,12 @@ export type KeyCommand = 'keys' | 'public-key' | 'backup' | 'backup-status' | 'e
 
 /** The keys of a party, whether its daemon holds them or this process has opened its state folder. */
 export interface PartyKeys {
-  run<N extends KeyCommand>(name: N, order: CommandOrder<N>): Promise<CommandResult<N>>;
+  run<N extends KeyCommand>(name: N, params: CommandParams<N>): Promise<CommandResult<N>>;
   /**
    * Runs an operation with the peers. Without a daemon, the peers must run the same command. Returns
    * undefined with `--detach`.
    */
-  operate<N extends OperationName>(name: N, order: OrderOf<N>): Promise<OperationResult<N> | undefined>;
+  operate<N extends OperationName>(name: N, params: ParamsOf<N>): Promise<OperationResult<N> | undefined>;
   readonly findKey: FindKey;
 }
 

@@ -9,7 +9,7 @@ import { isEcdsa } from '../crypto/curve/names.js';
 import { compressed } from '../crypto/curve/public-key.js';
 import { noSuchForm } from '../crypto/schnorr/no-such-form.js';
 import { usualHex } from '../crypto/signatures/fields.js';
-import type { OrderOf } from '../party/operations/table.js';
+import type { ParamsOf } from '../party/operations/table.js';
 import type { DescribedSignature } from '../service/schemas.js';
 import { type MessageOptions, messagesOf } from './messages.js';
 import type { FindKey } from './party-keys.js';
@@ -82,18 +82,18 @@ export async function signedWriter(
   };
 }
 
-type Order = OrderOf<'sign'>;
+type SignParams = ParamsOf<'sign'>;
 
 export class Signing {
   readonly #options: SigningOptions;
   readonly #messages: readonly Uint8Array[];
   #writer: Writer | undefined;
-  readonly order: Order;
+  readonly params: SignParams;
 
-  private constructor(options: SigningOptions, messages: readonly Uint8Array[], order: Order) {
+  private constructor(options: SigningOptions, messages: readonly Uint8Array[], params: SignParams) {
     this.#options = options;
     this.#messages = messages;
-    this.order = order;
+    this.params = params;
   }
 
   /** Reads the messages. Throws `USAGE` or `FILE`. */
@@ -104,29 +104,29 @@ export class Signing {
   ): Promise<Signing> {
     const messages = await messagesOf(options, signal, isForDaemon);
     const kind = options.digest === undefined ? options.kind : 'digest';
-    return new Signing(options, messages, await orderOf(options, messages, options.key, kind));
+    return new Signing(options, messages, await paramsOf(options, messages, options.key, kind));
   }
 
   /**
    * Returns the final parameters of the request, and chooses the writer for its signatures. Throws `USAGE` if
    * the output format does not apply to the key or the messages.
    */
-  readonly complete = async (findKey: FindKey): Promise<Order> => {
+  readonly complete = async (findKey: FindKey): Promise<SignParams> => {
     const { format } = this.#options;
     if (format !== 'signed') {
       const needsEcdsa = format === 'der' || format === 'ethereum';
       if (needsEcdsa && !isEcdsa((await findKey(this.#options.key, undefined)).curve))
         throw onlyForEcdsa(format);
       this.#writer = signatureWriter(format);
-      return this.order;
+      return this.params;
     }
     const { keyId, kinds, curve, publicKey } = await findKey(this.#options.key, this.#options.derive);
     const { kindOf } = await import('../party/operations/sign.js');
-    const kind = kindOf(this.order.items[0]!, kinds, curve);
-    const order = await orderOf(this.#options, this.#messages, keyId, kind);
-    const messages = order.items.map(({ message }) => message);
+    const kind = kindOf(this.params.items[0]!, kinds, curve);
+    const params = await paramsOf(this.#options, this.#messages, keyId, kind);
+    const messages = params.items.map(({ message }) => message);
     this.#writer = await signedWriter(kind, messages, publicKey);
-    return order;
+    return params;
   };
 
   readonly write: Writer = (signatures) => {
@@ -139,12 +139,12 @@ export class Signing {
  * Builds the parameters of the `sign` call. If the message type is known, a message is converted from text to
  * raw bytes here, because its text form may be too long for the daemon's socket.
  */
-async function orderOf(
+async function paramsOf(
   { derive: path, quorum, receiver }: SigningOptions,
   messages: readonly Uint8Array[],
   key: string | undefined,
   kind: MessageTypeName | undefined,
-): Promise<Order> {
+): Promise<SignParams> {
   // The types `text` and `bytes` need no conversion, so the command does not load the decoders for them.
   const isPlain = kind === undefined || kind === 'text' || kind === 'bytes';
   const plain = isPlain

@@ -22,7 +22,7 @@ import { ownBackupStatus } from '../service/backup-status.js';
 import { createBackup } from '../service/create-backup.js';
 import { describeKeys, describeOutcome, describePublicKey } from '../service/describe.js';
 import { freezeByOperator } from '../service/freezes.js';
-import type { CommandOrder, CommandResult } from '../service/schemas.js';
+import type { CommandParams, CommandResult } from '../service/schemas.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import { CREATE_SHARES } from './backup-warnings.js';
 import { partyOptions } from './party-command.js';
@@ -35,7 +35,7 @@ import { programVersion } from './version.js';
 type Handlers = {
   readonly [N in KeyCommand]: (
     store: Keystore,
-    order: CommandOrder<N>,
+    params: CommandParams<N>,
     access: PartyAccess,
   ) => Promise<CommandResult<N>>;
 };
@@ -47,8 +47,8 @@ type BackupFields = Partial<Record<'backup' | 'backups', { readonly to: string }
  * Throws `CONFIG` if the call uses the recovery key from the settings, and the recovered backups suggest that
  * this key was replaced.
  */
-function checkRecipient(store: Keystore, order: BackupFields, { options, self }: PartyAccess): void {
-  const to = (order.backup ?? order.backups)?.to;
+function checkRecipient(store: Keystore, params: BackupFields, { options, self }: PartyAccess): void {
+  const to = (params.backup ?? params.backups)?.to;
   if (to === undefined) return;
   const replaced = replacedKeyOfSettings(store, options, self);
   if (replaced?.recipient === fingerprint(recipientFromText(to))) throw replaced.error;
@@ -61,28 +61,28 @@ const HANDLERS: Handlers = {
     ...describeKeys(store, store.list(), after),
   }),
   'public-key': async (store, { key, path }) => describePublicKey(store.party, chooseKey(store, key), path),
-  async backup(store, order, access) {
+  async backup(store, params, access) {
     const {
       context: { signal },
       emit = () => {},
     } = access;
-    checkRecipient(store, order, access);
+    checkRecipient(store, params, access);
     const pool = new WorkerPool();
     try {
-      return await createBackup(order, { store, compute: pool.compute, signal, emit, clock: systemClock });
+      return await createBackup(params, { store, compute: pool.compute, signal, emit, clock: systemClock });
     } finally {
       await pool.close();
     }
   },
-  'backup-status': async (store, order, { options, self }) =>
+  'backup-status': async (store, params, { options, self }) =>
     ownBackupStatus(
       store,
-      order,
+      params,
       loadSetting({ ...settingsSource(options, self), replacesRecoveryKey: true }, 'backup') !== undefined,
     ),
-  async freeze(store, order) {
+  async freeze(store, params) {
     using log = new CommandLog(store, programVersion(), () => {});
-    return freezeByOperator(new KeyRing(store, log), order, new Date());
+    return freezeByOperator(new KeyRing(store, log), params, new Date());
   },
   async erase(store, { key }) {
     const stored = chooseKey(store, key);
@@ -106,9 +106,9 @@ export async function withStoredKeys<T>(
   if (!access.isEmergency) clusterParty(loadCluster(options.config), self);
   return await withKeystore(source.stateFolder, options, { self, create, tellsDue, ...context }, (store) =>
     body({
-      run: (name, order) => HANDLERS[name](store, order, access),
-      async operate(name, order) {
-        checkRecipient(store, order as BackupFields, access);
+      run: (name, params) => HANDLERS[name](store, params, access),
+      async operate(name, params) {
+        checkRecipient(store, params as BackupFields, access);
         const cluster = loadCluster(options.config, options);
         const approval = loadSetting(source, 'approval');
         const backup = CREATE_SHARES.has(name) ? loadSetting(source, 'backup') : undefined;
@@ -128,10 +128,10 @@ export async function withStoredKeys<T>(
         const outcome =
           name === 'refresh-all'
             ? await (await import('../party/batch-operations/one-shot.js')).refreshAllOnce(
-                order as BatchOperationParams,
+                params as BatchOperationParams,
                 party,
               )
-            : await (await import('../party/one-shot.js')).runOneShot(name, order, party);
+            : await (await import('../party/one-shot.js')).runOneShot(name, params, party);
         for (const { message } of autoBackup?.failures.values() ?? [])
           process.stderr.write(`warning: a backup failed: ${terminalSafe(message)}\n`);
         return describeOutcome(self, name, outcome);

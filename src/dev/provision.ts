@@ -8,7 +8,7 @@ import { loadSettings } from '../config/settings.js';
 import { runCommand } from '../endpoints/control/client.js';
 import { requestOperation } from '../endpoints/control/operations.js';
 import { freePorts } from '../network/free-ports.js';
-import type { OrderOf } from '../party/operations/table.js';
+import type { ParamsOf } from '../party/operations/table.js';
 import { Keystore } from '../storage/keystore/keystore.js';
 import { readPassphrase } from '../storage/keystore/passphrase.js';
 import { PARTIES, settingsIn, socketIn, stateIn } from './folder.js';
@@ -21,7 +21,7 @@ const HOST = '127.0.0.1';
  */
 const SCRYPT = { N: 2 ** 14, r: 8, p: 1 };
 
-type NewKey = OrderOf<'keygen'> & Pick<ClusterKey, 'name' | 'curve' | 'kinds'>;
+type NewKey = ParamsOf<'keygen'> & Pick<ClusterKey, 'name' | 'curve' | 'kinds'>;
 
 const ETHEREUM = ['ethereum', 'ethereum-message', 'ethereum-typed-data', 'ethereum-authorization'] as const;
 const X509 = ['certificate', 'certificate-request', 'crl', 'ocsp'] as const;

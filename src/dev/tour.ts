@@ -70,13 +70,13 @@ async function pay(
   const message = Buffer.from(`02f0010${nonce}843b9aca008506fc23ac0082520894${to}88${wei}80c0`, 'hex');
   // Include charlie in the quorum, because the tour ends at charlie's console, and a console shows only what
   // its own party has signed.
-  const order = {
+  const params = {
     key: 'treasury',
     quorum: ['bob', 'charlie'],
     items: [{ kind: 'ethereum' as const, message }],
   };
   try {
-    const { signatures } = await requestOperation({ socket }, 'sign', order, { note });
+    const { signatures } = await requestOperation({ socket }, 'sign', params, { note });
     return `Signature: ${toHex(signatureOf(signatures![0]!).ethereum)}`;
   } catch (error) {
     if (error instanceof MpcError && error.code !== 'BUG') return `Not signed: ${error.message}`;

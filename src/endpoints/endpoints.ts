@@ -19,8 +19,8 @@ import { Announcements, ClientRequests } from '../service/clients/requests.js';
 import type { Status } from '../service/schemas.js';
 import type { Service } from '../service/service.js';
 import type { Sessions } from './console/sessions.js';
+import { handleCall, isEmergency, mayWait } from './control/calls.js';
 import { recordSocket } from './control/location.js';
-import { handleOrder, isEmergency, mayWait } from './control/orders.js';
 import { ControlServer, type Notice } from './control/server.js';
 import { type Expiries, endsIn } from './expiries.js';
 import type { TlsIdentity } from './http/http-server.js';
@@ -72,7 +72,7 @@ const LISTEN: {
       path,
       party: service.context.self,
       notice: noticeTo(logger),
-      handle: (line, connection) => handleOrder(service, line, connection),
+      handle: (line, connection) => handleCall(service, line, connection),
       mayWait,
       isEmergency,
     }),

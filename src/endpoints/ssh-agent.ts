@@ -224,7 +224,7 @@ export class SshAgent {
     const items = [{ kind, message: Buffer.from(data).toString('base64') }];
     // No permission check is needed. Anyone who can open the socket may request these message types, and the
     // agent builds the call's parameters itself.
-    const requester: Requester = { emit: () => {}, signal, client: SSH_AGENT, authorise: (order) => order };
+    const requester: Requester = { emit: () => {}, signal, client: SSH_AGENT, authorise: (params) => params };
     const { outcome } = await this.#service.ask('sign', { key: printId(key.keyId), items }, requester);
     const { signatures = [] } = await outcome;
     const { r, s } = signatures[0]!;

@@ -38,7 +38,7 @@ import type {
   LastingRequest,
   RequestFilter,
   Signed,
-  SignOrder,
+  SignParams,
 } from './endpoint.js';
 import { HttpsEndpoint } from './https.js';
 import { ENDPOINTS } from './key-kinds.js';
@@ -368,12 +368,12 @@ export class Key {
     checkText(idempotencyKey, 'the idempotency key');
     checkArgument(typeof detach === 'boolean', 'detach is neither true nor false', 'give { detach: true }');
     const items = Array.from(messages, (message) => itemOf(message, this.path));
-    const order = { key: this.id, items, note: note || undefined, idempotencyKey };
+    const params = { key: this.id, items, note: note || undefined, idempotencyKey };
     if (!detach && idempotencyKey === undefined)
-      return signaturesOf(await this.#endpoint.sign(order, signal));
+      return signaturesOf(await this.#endpoint.sign(params, signal));
     // Get the request id first, even if the caller wants to wait. With the id, the wait can survive a restart
     // of the daemon at any point.
-    const { id, state } = await this.#endpoint.detach(order, signal);
+    const { id, state } = await this.#endpoint.detach(params, signal);
     return detach ? { id, state } : signaturesOf(await this.#endpoint.wait(id, signal));
   }
 }
@@ -394,7 +394,7 @@ function durableOf(request: LastingRequest): LastingRequest {
 }
 
 /** Converts a message to an item of the API call. `path` is the derivation path of the signing key. */
-function itemOf(given: Message, path: string | undefined): SignOrder['items'][number] {
+function itemOf(given: Message, path: string | undefined): SignParams['items'][number] {
   // Copy the bytes, because the caller may reuse its buffer before the request is sent.
   const message = new Uint8Array(bytesOf(given?.message));
   const kind = given.kind;

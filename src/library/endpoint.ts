@@ -10,9 +10,9 @@ export interface Endpoint {
   publicKey(key: string | undefined, path: string | undefined): Promise<KeyFacts>;
   /** Returns one page of the keys whose ids sort after `after`. */
   keys(after: string): Promise<{ readonly keys: readonly { keyId: string; kinds: readonly string[] }[] }>;
-  sign(order: SignOrder, signal: AbortSignal | undefined): Promise<Signed>;
+  sign(params: SignParams, signal: AbortSignal | undefined): Promise<Signed>;
   /** Creates a durable request, and returns without waiting for its result. */
-  detach(order: SignOrder, signal: AbortSignal | undefined): Promise<DetachedRequest>;
+  detach(params: SignParams, signal: AbortSignal | undefined): Promise<DetachedRequest>;
   /** Waits for the result of a durable request, even across a restart of the daemon. */
   wait(id: string, signal: AbortSignal | undefined): Promise<Signed>;
   request(id: string, signal?: AbortSignal): Promise<LastingRequest>;
@@ -121,7 +121,7 @@ export interface Descriptors {
   readonly address: string;
 }
 
-export interface SignOrder {
+export interface SignParams {
   readonly key: string;
   readonly items: {
     readonly kind: string | undefined;

@@ -24,7 +24,7 @@ import {
   type LastingRequest,
   type RequestFilter,
   type Signed,
-  type SignOrder,
+  type SignParams,
   WAIT_AGAIN,
 } from './endpoint.js';
 
@@ -166,19 +166,19 @@ export class HttpsEndpoint implements Endpoint {
     return this.#ask(keyList, { method: 'POST', path: '/v1/keys', body: { after } });
   }
 
-  async sign(order: SignOrder, signal: AbortSignal | undefined): Promise<Signed> {
+  async sign(params: SignParams, signal: AbortSignal | undefined): Promise<Signed> {
     const answer = await this.#ask(progress, {
       method: 'POST',
       path: '/v1/sign',
-      body: bodyOf(order),
+      body: bodyOf(params),
       signal,
     });
     if (!('request' in answer)) return answer;
     return await this.#waitFor(answer.request, signal, answer.state !== undefined);
   }
 
-  async detach(order: SignOrder, signal: AbortSignal | undefined): Promise<DetachedRequest> {
-    const body = { ...bodyOf(order), detach: true };
+  async detach(params: SignParams, signal: AbortSignal | undefined): Promise<DetachedRequest> {
+    const body = { ...bodyOf(params), detach: true };
     const { request: id, state } = await this.#ask(detached, {
       method: 'POST',
       path: '/v1/sign',
@@ -280,8 +280,8 @@ function tokenOf(address: HttpsAddress | ApiAddress): string {
   return `${accessKeyId.trim()}.${secretAccessKey.trim()}`;
 }
 
-const bodyOf = ({ items, ...order }: SignOrder): object => ({
-  ...order,
+const bodyOf = ({ items, ...params }: SignParams): object => ({
+  ...params,
   items: items.map((item) => ({ ...item, message: Buffer.from(item.message).toString('base64') })),
 });
 

@@ -19,7 +19,7 @@ import { CommandLog } from './key-log.js';
 import { KeyRing } from './key-ring.js';
 import { hashFields } from './one-message.js';
 import type { Outcome, Participants, RequestFacts } from './operations/operation.js';
-import { type OperationName, type OrderOf, operationOf } from './operations/table.js';
+import { type OperationName, operationOf, type ParamsOf } from './operations/table.js';
 import { type PartyOptions, withParty } from './party.js';
 import { withOtherQuorum } from './quorum.js';
 
@@ -44,12 +44,12 @@ export const ONE_SHOT = 'command';
  */
 export async function runOneShot<N extends OperationName>(
   name: N,
-  order: OrderOf<N>,
+  params: ParamsOf<N>,
   options: OneShotOptions,
 ): Promise<Outcome> {
   const operation = operationOf(name);
   const { cluster, self, store, emit } = options;
-  const request = operation.requestOf(order, {
+  const request = operation.requestOf(params, {
     cluster,
     store,
     clock: systemClock,
@@ -73,7 +73,7 @@ export async function runOneShot<N extends OperationName>(
     emit({ event: 'not-in-quorum', party: self, epoch: sharing.epoch, quorum: parties });
     return { sharing };
   }
-  const backupTarget = operation.backupTarget?.(order);
+  const backupTarget = operation.backupTarget?.(params);
   using log = new CommandLog(store, options.version, emit);
   const ended = withParty(options, async (party) => {
     party.prepareSetups(hasSetup ? 0 : 1);

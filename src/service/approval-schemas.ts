@@ -37,7 +37,7 @@ const unreached = parties.optional();
 export const APPROVAL_COMMANDS = {
   /** Returns this party's approval policy, and the policy hash that each peer has reported. */
   'approval-policy': {
-    order: z.strictObject({}),
+    params: z.strictObject({}),
     result: z.strictObject({
       event: z.literal('approval-policy'),
       party,
@@ -98,7 +98,7 @@ export const APPROVAL_COMMANDS = {
   },
   /** Explains how the approval policy evaluates an open request. */
   explain: {
-    order: z.strictObject({ id }),
+    params: z.strictObject({ id }),
     result: z.strictObject({
       event: z.literal('explanation'),
       party,
@@ -140,7 +140,7 @@ export const APPROVAL_COMMANDS = {
   },
   /** Submits an approval or rejection that an approver has signed with a passkey. */
   'give-approval': {
-    order: z.strictObject({ id, approval: receivedDecisionSchema }),
+    params: z.strictObject({ id, approval: receivedDecisionSchema }),
     result: z.strictObject({
       event: z.literal('approval-given'),
       party,
@@ -154,7 +154,7 @@ export const APPROVAL_COMMANDS = {
    * to report a passkey offers it, and the second party confirms it.
    */
   enrol: {
-    order: firstUse,
+    params: firstUse,
     result: z.strictObject({
       event: z.literal('enrolled'),
       party,
@@ -168,7 +168,7 @@ export const APPROVAL_COMMANDS = {
    * case that no approver can approve any more.
    */
   'install-approvals': {
-    order: z.strictObject({ text: z.string().max(128 * 1024) }),
+    params: z.strictObject({ text: z.string().max(128 * 1024) }),
     result: z.strictObject({
       event: z.literal('approvals-installed'),
       party,
@@ -184,7 +184,7 @@ export const APPROVAL_COMMANDS = {
    * issued is lifted at all parties. A suspension that a peer issued is lifted only at this party.
    */
   suspend: {
-    order: z.strictObject({
+    params: z.strictObject({
       person: personField,
       on: z.boolean(),
       /**

@@ -11,7 +11,7 @@ import type { Daemon } from '../daemon/daemon.js';
 import { approvalRequest } from '../daemon/requests/validate-request.js';
 import { clampedDate } from '../storage/audit/fields.js';
 import { findRequest, notOpen } from './open-requests.js';
-import type { CommandOrder, CommandResult } from './schemas.js';
+import type { CommandParams, CommandResult } from './schemas.js';
 
 interface Target {
   readonly context: PublicContext;
@@ -88,7 +88,7 @@ function openRequest(daemon: Daemon, self: PartyName, id: string): ApprovalReque
 
 export function explain(
   { context: { self, policyApprovals, statements, earlierRejections }, daemon }: Target,
-  { id }: CommandOrder<'explain'>,
+  { id }: CommandParams<'explain'>,
 ): CommandResult<'explain'> {
   const { decision, verdicts, people } = policyApprovals.judge(openRequest(daemon, self, id));
   const rejection = statements.decisions.rejectionOf(id);
@@ -120,7 +120,7 @@ export function explain(
 
 export function giveApproval(
   { context: { self, policyApprovals, statements }, daemon }: Target,
-  { id, approval }: CommandOrder<'give-approval'>,
+  { id, approval }: CommandParams<'give-approval'>,
 ): CommandResult<'give-approval'> {
   // A rejection needs no open request. An approver can also reject a request that this party has not decoded
   // yet, or has replaced with a request to another quorum.
@@ -144,15 +144,15 @@ export function giveApproval(
  */
 export function enrol(
   { context: { self }, daemon }: Target,
-  order: CommandOrder<'enrol'>,
+  params: CommandParams<'enrol'>,
 ): CommandResult<'enrol'> {
-  const fingerprint = daemon.exchange.enrol({ ...order, invited: true });
-  return { event: 'enrolled', party: self, person: order.person, fingerprint };
+  const fingerprint = daemon.exchange.enrol({ ...params, invited: true });
+  return { event: 'enrolled', party: self, person: params.person, fingerprint };
 }
 
 export function installApprovals(
   { context: { self, policyApprovals, statements } }: Target,
-  { text }: CommandOrder<'install-approvals'>,
+  { text }: CommandParams<'install-approvals'>,
 ): CommandResult<'install-approvals'> {
   const previous = policyApprovals.file.policy?.hash;
   const { hash } = policyApprovals.install(text);
@@ -162,7 +162,7 @@ export function installApprovals(
 
 export function suspend(
   { context: { self, cluster, statements } }: Target,
-  { person, on, ignore = [] }: CommandOrder<'suspend'>,
+  { person, on, ignore = [] }: CommandParams<'suspend'>,
 ): CommandResult<'suspend'> {
   if (on && ignore.length > 0)
     throw new MpcError('USAGE', 'parties are ignored only when a suspension is lifted', {

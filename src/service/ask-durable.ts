@@ -9,16 +9,16 @@ import { MpcError } from '../core/errors.js';
 import { mayLast } from '../daemon/requests/durable/durable-requests.js';
 import type { EventSink } from '../party/events.js';
 import type { OperationName } from '../party/operations/table.js';
-import { splitOrder } from './asking.js';
+import { splitParams } from './asking.js';
 import { resultOfDurable, undecided } from './durable.js';
 import { recognise } from './idempotency.js';
 import type { Asked, Requester, ServiceParts } from './parts.js';
 import type { OperationResult } from './schemas.js';
 
 /** Whether the call asks for a durable request. The two fields are validated later. */
-export const isToLast = (order: object): boolean =>
-  ('idempotencyKey' in order && order.idempotencyKey !== undefined) ||
-  ('detach' in order && order.detach === true);
+export const isToLast = (params: object): boolean =>
+  ('idempotencyKey' in params && params.idempotencyKey !== undefined) ||
+  ('detach' in params && params.detach === true);
 
 /**
  * Returns the durable request for a call. For a repeated call this is the existing request, which is found
@@ -36,7 +36,7 @@ export async function askDurable<N extends OperationName>(
 ): Promise<Asked<N>> {
   const { context, daemon } = parts;
   const { owner, signal } = requester;
-  const { asking, fields } = splitOrder(sent);
+  const { asking, fields } = splitParams(sent);
   if (!mayLast(name)) throw neverDurableError();
   if (isBatchOperation(name)) throw durableBatchOperationError();
   const key = asking.idempotencyKey;

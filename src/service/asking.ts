@@ -7,10 +7,10 @@ import { compiled } from '../core/codec.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { DurableOptions } from '../daemon/requests/durable/durable-requests.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
-import { type Order, orderSchema } from './clients/clients.js';
+import { type CallParams, paramsSchema } from './clients/clients.js';
 import { askingSchema } from './durable-schemas.js';
 import { parse } from './parse.js';
-import type { OpenOrder, Requester } from './parts.js';
+import type { OpenCall, Requester } from './parts.js';
 
 type Asking = z.output<typeof askingSchema>;
 
@@ -18,9 +18,9 @@ type Asking = z.output<typeof askingSchema>;
  * Splits a call into the common fields (`asking`) and the fields of its operation (`fields`). Throws `USAGE`
  * if the call is invalid.
  */
-export function splitOrder(sent: object): { readonly asking: Asking; readonly fields: Order } {
+export function splitParams(sent: object): { readonly asking: Asking; readonly fields: CallParams } {
   const { timeout, connectTimeout, note, idempotencyKey, detach, ...fields } = parse(
-    compiled(orderSchema),
+    compiled(paramsSchema),
     sent,
   );
   const asking = parse(compiled(askingSchema), { timeout, connectTimeout, note, idempotencyKey, detach });
@@ -28,26 +28,22 @@ export function splitOrder(sent: object): { readonly asking: Asking; readonly fi
 }
 
 /**
- * Returns the options that are stored with a durable request. `order` is the call after the operation's
+ * Returns the options that are stored with a durable request. `params` is the call after the operation's
  * schema has parsed it.
  */
 export const durableOptionsOf = (
   { owner, repetition, durable }: Requester,
   { timeout }: Asking,
-  order: object,
+  params: object,
 ): DurableOptions => ({
   owner,
   repetition,
   orders: durable?.orders,
   timeout,
-  backup: (order as Pick<DurableOptions, 'backup'>).backup,
+  backup: (params as Pick<DurableOptions, 'backup'>).backup,
 });
 
-export const openOrder = (
-  { durable }: Daemon,
-  own: OwnRequest,
-  durableOptions: DurableOptions,
-): OpenOrder => ({
+export const openCall = ({ durable }: Daemon, own: OwnRequest, durableOptions: DurableOptions): OpenCall => ({
   progress: own,
   makeDurable: () => durable.makeDurable(own, durableOptions),
 });

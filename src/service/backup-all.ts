@@ -13,7 +13,7 @@ import type { EventSink } from '../party/events.js';
 import { inForce } from '../party/sharings.js';
 import { printId } from '../protocol/key-share.js';
 import type { ServiceParts, User } from './parts.js';
-import type { CommandOrder, CommandResult } from './schemas.js';
+import type { CommandParams, CommandResult } from './schemas.js';
 
 type Result = CommandResult<'backup-all'>;
 
@@ -23,7 +23,7 @@ type Result = CommandResult<'backup-all'>;
  */
 export async function backUpAllAtDaemon(
   { context, daemon }: ServiceParts,
-  { recipient, folder }: CommandOrder<'backup-all'>,
+  { recipient, folder }: CommandParams<'backup-all'>,
   { signal, emit }: User,
 ): Promise<Result> {
   const { auto, before: beforeBackup } = context.backups;

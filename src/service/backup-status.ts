@@ -9,9 +9,9 @@ import type { Keystore, ListedKey } from '../storage/keystore/keystore.js';
 import { backupHints } from './backup-hints.js';
 import { describeBackupStatus, describeBackups, stateOfKey } from './describe.js';
 import type { ServiceParts, User } from './parts.js';
-import type { CommandOrder, CommandResult } from './schemas.js';
+import type { CommandParams, CommandResult } from './schemas.js';
 
-type Order = CommandOrder<'backup-status'>;
+type BackupStatusParams = CommandParams<'backup-status'>;
 type Result = CommandResult<'backup-status'>;
 
 /**
@@ -20,13 +20,17 @@ type Result = CommandResult<'backup-status'>;
  */
 const REPORT_MILLIS = { pause: 50, most: 3_000 } as const;
 
-const keysOf = (store: Keystore, { key }: Order): readonly ListedKey[] =>
+const keysOf = (store: Keystore, { key }: BackupStatusParams): readonly ListedKey[] =>
   store.list(key === undefined ? undefined : [chooseKey(store, key).keyId]);
 
-export async function backupStatus(parts: ServiceParts, order: Order, { signal }: User): Promise<Result> {
+export async function backupStatus(
+  parts: ServiceParts,
+  params: BackupStatusParams,
+  { signal }: User,
+): Promise<Result> {
   const { self, store, clock, isUp } = parts.context;
   const { coverage, backups } = parts.daemon;
-  const keys = keysOf(store, order);
+  const keys = keysOf(store, params);
   const isExpected = (party: PartyName): boolean =>
     party !== self && isUp(party) && coverage.folderOf(party) === 'ready';
   await backups.checkFolder();
@@ -41,9 +45,9 @@ export async function backupStatus(parts: ServiceParts, order: Order, { signal }
  * The result of `backup-status` without a daemon. It covers only this party's backups, because no peer
  * reports are available.
  */
-export function ownBackupStatus(store: Keystore, order: Order, isConfigured: boolean): Result {
+export function ownBackupStatus(store: Keystore, params: BackupStatusParams, isConfigured: boolean): Result {
   const { party } = store;
-  const keys = keysOf(store, order);
+  const keys = keysOf(store, params);
   const missing = keys
     .filter((key) => stateOfKey(key).backedUp === undefined)
     .map((key) => ({ key, parties: [party] }));

@@ -34,13 +34,13 @@ import { keptRequest, searchHistory } from './history.js';
 import { findRequest, idBeginningWith, idsBeginningWith, listRequests } from './open-requests.js';
 import { parse } from './parse.js';
 import type { ServiceParts, User } from './parts.js';
-import { COMMANDS, type CommandName, type CommandOrder, type CommandResult } from './schemas.js';
+import { COMMANDS, type CommandName, type CommandParams, type CommandResult } from './schemas.js';
 import { MAX_IDS } from './waiting-schemas.js';
 import { waitsFor } from './waits-for.js';
 
 type Handler<N extends CommandName> = (
   parts: ServiceParts,
-  order: CommandOrder<N>,
+  params: CommandParams<N>,
   user: User,
 ) => CommandResult<N> | Promise<CommandResult<N>>;
 
@@ -57,9 +57,9 @@ const NEEDS_DECODED_REQUEST: ReadonlySet<CommandName> = new Set([
 ] as const);
 
 const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
-  async backup({ context, daemon }, order, { emit, signal }) {
-    const key = chooseKey(context.store, order.key);
-    const result = await createBackup(order, {
+  async backup({ context, daemon }, params, { emit, signal }) {
+    const key = chooseKey(context.store, params.key);
+    const result = await createBackup(params, {
       ...context,
       emit,
       signal,
@@ -127,8 +127,8 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
     party: self,
     clients: clients.describe(),
   }),
-  'add-client'({ context: { self, record }, clients }, order) {
-    const client = clients.add(order);
+  'add-client'({ context: { self, record }, clients }, params) {
+    const client = clients.add(params);
     const { name, accessKeyId, webhook, keys, kinds, may, path } = client;
     record({
       event: 'client-added',
@@ -164,7 +164,7 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   history: searchHistory,
   'kept-request': keptRequest,
   'give-approval': giveApproval,
-  freeze: ({ context: { keys, clock } }, order) => freezeByOperator(keys, order, clock.now()),
+  freeze: ({ context: { keys, clock } }, params) => freezeByOperator(keys, params, clock.now()),
   'give-freeze': giveFreeze,
   enrol,
   'install-approvals': installApprovals,
@@ -183,15 +183,15 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
     return { event: 'files-read', party: self, warnings: await reload() };
   },
   suspend,
-  reject({ context: { self }, daemon, approvals }, order, { client }) {
+  reject({ context: { self }, daemon, approvals }, params, { client }) {
     const ids =
-      'id' in order
-        ? [order.id]
+      'id' in params
+        ? [params.id]
         : daemon.participant
             .list()
-            .filter(({ request: { id, from } }) => from === order.from && approvals.isWaiting(id))
+            .filter(({ request: { id, from } }) => from === params.from && approvals.isWaiting(id))
             .map(({ request }) => request.id);
-    const { reason } = order;
+    const { reason } = params;
     // If this party has already approved the request, the rejection withdraws that approval. The audit log
     // records this as a failure with only a reason, so the reason must name the client.
     const why =
@@ -210,11 +210,11 @@ export const isCommand = (name: string): name is CommandName => Object.hasOwn(CO
 export async function runCommand<N extends CommandName>(
   parts: ServiceParts,
   name: N,
-  order: object,
+  params: object,
   user: User,
 ): Promise<CommandResult<N>> {
-  const { order: schema }: { readonly order: z.ZodType } = COMMANDS[name];
-  const parsed = parse(schema as z.ZodType<CommandOrder<N>>, order);
+  const { params: schema }: { readonly params: z.ZodType } = COMMANDS[name];
+  const parsed = parse(schema as z.ZodType<CommandParams<N>>, params);
   const pendingDecodes = NEEDS_DECODED_REQUEST.has(name)
     ? parts.daemon.participant.pendingDecodes
     : undefined;

@@ -3,10 +3,10 @@
 import { type BackupContext, backUpStored, confirmedOf, newTarget } from '../party/backups/stored-backup.js';
 import { chooseKey } from '../party/choose-key.js';
 import { describeBackup } from './describe.js';
-import type { CommandOrder, CommandResult } from './schemas.js';
+import type { CommandParams, CommandResult } from './schemas.js';
 
 export async function createBackup(
-  { key, backup }: CommandOrder<'backup'>,
+  { key, backup }: CommandParams<'backup'>,
   context: BackupContext,
 ): Promise<CommandResult<'backup'>> {
   const { store } = context;

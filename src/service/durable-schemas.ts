@@ -81,7 +81,7 @@ export const DURABLE_COMMANDS = {
    * request has failed.
    */
   'request-state': {
-    order: z.strictObject({
+    params: z.strictObject({
       id,
       /** How long to wait for the request to end, in milliseconds. */
       wait: millisField.or(z.literal(0)).optional(),
@@ -116,17 +116,17 @@ export const DURABLE_COMMANDS = {
   },
   /** Returns the full id of the only open or durable request whose id begins with `digits`. */
   'request-id': {
-    order: z.strictObject({ digits: z.string().regex(/^[0-9a-f]{4,64}$/, 'is not 4 to 64 hex digits') }),
+    params: z.strictObject({ digits: z.string().regex(/^[0-9a-f]{4,64}$/, 'is not 4 to 64 hex digits') }),
     result: z.strictObject({ event: z.literal('request-id'), party, id }),
   },
   /** Withdraws an open request that this party has made. */
   cancel: {
-    order: z.strictObject({ id, reason: z.string().max(200).optional() }),
+    params: z.strictObject({ id, reason: z.string().max(200).optional() }),
     result: z.strictObject({ event: z.literal('cancelled'), party, id, state: z.literal('cancelled') }),
   },
   /** Lists durable requests, oldest first. `after` is the id of the last request on the previous page. */
   'lasting-requests': {
-    order: z.strictObject({
+    params: z.strictObject({
       state: state.optional(),
       key: z.string().max(80).optional(),
       after: id.optional(),

@@ -20,7 +20,7 @@ import { REMEMBERED_MILLIS } from './clients/requests.js';
 import { type DurableDescription, MAX_LISTED } from './durable-schemas.js';
 import { transactionsOf } from './ethereum/transaction-store.js';
 import type { PublicParts, User } from './parts.js';
-import type { CommandOrder, CommandResult, OperationResult } from './schemas.js';
+import type { CommandParams, CommandResult, OperationResult } from './schemas.js';
 import { withoutOtherKeys } from './stored-texts.js';
 import { cancelWithSuccessors } from './successors.js';
 
@@ -180,7 +180,7 @@ export const notKept = (): MpcError =>
 
 export async function requestState(
   { context, daemon }: Parts,
-  { id, wait = 0, messages }: CommandOrder<'request-state'>,
+  { id, wait = 0, messages }: CommandParams<'request-state'>,
   { client, signal }: User,
 ): Promise<CommandResult<'request-state'>> {
   const request = await daemon.durable.wait(id, { signal, millis: wait });
@@ -191,7 +191,7 @@ export async function requestState(
 
 export async function cancel(
   parts: Parts,
-  { id, reason }: CommandOrder<'cancel'>,
+  { id, reason }: CommandParams<'cancel'>,
   { client }: User,
 ): Promise<CommandResult<'cancel'>> {
   const why =
@@ -245,11 +245,11 @@ export function listDurable(
  */
 export function listAllDurable(
   parts: Parts,
-  { key, ...order }: CommandOrder<'lasting-requests'>,
+  { key, ...params }: CommandParams<'lasting-requests'>,
 ): CommandResult<'lasting-requests'> {
   const isId = key === undefined || /^[0-9a-f]{32}$/.test(key);
   return listDurable(parts, {
-    ...order,
+    ...params,
     key: isId ? key : printId(chooseKey(parts.context.store, key).keyId),
   });
 }

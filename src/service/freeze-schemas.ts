@@ -45,10 +45,10 @@ export const FREEZE_COMMANDS = {
    * this party's operator has set.
    */
   freeze: {
-    order: z.strictObject({ key: keyField, on: z.boolean().optional() }),
+    params: z.strictObject({ key: keyField, on: z.boolean().optional() }),
     /** With `on: false`, `lifted` says whether the operator had frozen the key. */
     result: result('frozen').extend({ lifted: z.boolean().optional() }),
   },
   /** Submits a freeze that an approver has signed with a passkey. */
-  'give-freeze': { order: z.strictObject({ freeze: personalFreezeSchema }), result: result('freeze-given') },
+  'give-freeze': { params: z.strictObject({ freeze: personalFreezeSchema }), result: result('freeze-given') },
 } as const;

@@ -7,7 +7,7 @@ import { printId } from '../protocol/key-share.js';
 import type { Keystore, StoredKey } from '../storage/keystore/keystore.js';
 import { describeFrozen } from './describe-frozen.js';
 import type { ServiceParts } from './parts.js';
-import type { CommandOrder, CommandResult } from './schemas.js';
+import type { CommandParams, CommandResult } from './schemas.js';
 
 const describe = (store: Keystore, stored: StoredKey): Omit<CommandResult<'give-freeze'>, 'event'> => ({
   party: store.party,
@@ -19,7 +19,7 @@ const describe = (store: Keystore, stored: StoredKey): Omit<CommandResult<'give-
 /** Freezes a key on behalf of the operator, or lifts the operator's own freeze. */
 export function freezeByOperator(
   { store, freezer }: KeyRing,
-  { key, on = true }: CommandOrder<'freeze'>,
+  { key, on = true }: CommandParams<'freeze'>,
   now: Date,
 ): CommandResult<'freeze'> {
   const stored = chooseKey(store, key);
@@ -30,7 +30,7 @@ export function freezeByOperator(
 
 export function giveFreeze(
   { context: { self, store, statements } }: Pick<ServiceParts, 'context'>,
-  { freeze }: CommandOrder<'give-freeze'>,
+  { freeze }: CommandParams<'give-freeze'>,
 ): CommandResult<'give-freeze'> {
   const stored = store.key(fromHex(freeze.key)!);
   if (stored === undefined)

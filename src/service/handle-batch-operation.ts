@@ -12,7 +12,7 @@ import { Tally } from '../party/batch-operations/tally.js';
 import type { BatchOperationName, BatchOperationParams } from '../party/operations/batch-operation.js';
 import { askedBy } from '../party/operations/fields.js';
 import { operationOf } from '../party/operations/table.js';
-import { splitOrder } from './asking.js';
+import { splitParams } from './asking.js';
 import { describeOutcome } from './describe.js';
 import { parse } from './parse.js';
 import type { Requester, ServiceParts } from './parts.js';
@@ -33,15 +33,15 @@ export async function handleBatchOperation(
 ): Promise<OperationResult<BatchOperationName>> {
   const { context, daemon } = parts;
   const { emit } = requester;
-  const { asking, fields } = splitOrder(sent);
+  const { asking, fields } = splitParams(sent);
   using limits = new TimeLimits({ timeout: asking.timeout }, requester.signal, parts);
   const { signal } = limits;
-  const order = parse<BatchOperationParams>(operationOf(name).order, requester.authorise(fields));
-  const backups = backupsOf(order, context.self);
+  const params = parse<BatchOperationParams>(operationOf(name).params, requester.authorise(fields));
+  const backups = backupsOf(params, context.self);
   if (backups !== undefined) context.backups.check(backups);
   const tally = new Tally(context.self, emit);
   const planning: Planning = {
-    ...{ context, daemon, name, order, tally, signal },
+    ...{ context, daemon, name, params, tally, signal },
     requester: requesterContextOf(parts, requester.client, asking.note),
     connectMillis: asking.connectTimeout,
   };
@@ -49,7 +49,7 @@ export async function handleBatchOperation(
   // requests for single keys, and so expires before them.
   const head = askedBy(planning.requester);
   const { planned, unfinished, removal, omitted } = await planBatchOperation(planning);
-  if (order.keys === undefined) leaveUnheld(planning, removal);
+  if (params.keys === undefined) leaveUnheld(planning, removal);
   if (planned.length > 0)
     try {
       const request = await daemon.read({
@@ -75,7 +75,7 @@ export async function handleBatchOperation(
       tally.giveUp(error);
       throw error;
     }
-  if (order.keys === undefined) {
+  if (params.keys === undefined) {
     // Fetch the holders again, because the batch operation may have waited hours for approvers.
     const latest = planned.length === 0 ? removal : await daemon.holdings.removalOf(removal.parties, signal);
     leaveStillHeld(planning, latest, omitted);

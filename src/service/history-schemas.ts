@@ -18,7 +18,7 @@ export const historyCommands = <M extends z.ZodType>(id: z.ZodString, message: M
   ({
     /** Returns one page of the ended requests that match a filter, newest first. */
     history: {
-      order: z.strictObject({
+      params: z.strictObject({
         ...filterSchema.shape,
         limit: z.int().min(1).max(200).optional(),
         /** The id of the last request on the previous page. */
@@ -38,7 +38,7 @@ export const historyCommands = <M extends z.ZodType>(id: z.ZodString, message: M
      * Returns a stored request that approvers have decided on, with the messages as the approvers saw them.
      */
     'kept-request': {
-      order: z.strictObject({ id }),
+      params: z.strictObject({ id }),
       result: z.strictObject({
         event: z.literal('kept-request'),
         party: z.string(),

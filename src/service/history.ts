@@ -4,13 +4,13 @@ import type { Entry } from '../storage/history/entry.js';
 import { filterOf } from '../storage/history/filter.js';
 import { search } from '../storage/history/search.js';
 import type { ServiceParts, User } from './parts.js';
-import type { CommandOrder, CommandResult } from './schemas.js';
+import type { CommandParams, CommandResult } from './schemas.js';
 
 const PAGE = 50;
 
 export async function searchHistory(
   { context }: ServiceParts,
-  { limit = PAGE, after, ...written }: CommandOrder<'history'>,
+  { limit = PAGE, after, ...written }: CommandParams<'history'>,
   { signal }: User,
 ): Promise<CommandResult<'history'>> {
   const filter = filterOf(written, context.clock.now());
@@ -34,7 +34,7 @@ export async function searchHistory(
 
 export function keptRequest(
   { context }: ServiceParts,
-  { id }: CommandOrder<'kept-request'>,
+  { id }: CommandParams<'kept-request'>,
 ): CommandResult<'kept-request'> {
   const { self } = context;
   const kept = context.kept.get(id);

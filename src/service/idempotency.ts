@@ -6,11 +6,11 @@ import { plainMessage } from '../content/content.js';
 import { MpcError } from '../core/errors.js';
 import { afterStorageFailure } from '../daemon/requests/request-errors.js';
 import { chooseKey } from '../party/choose-key.js';
-import { defaultKind, itemOrder } from '../party/operations/sign.js';
+import { defaultKind, itemParams } from '../party/operations/sign.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
 import { printId } from '../protocol/key-share.js';
 import type { PublicStore } from '../storage/keystore/keystore.js';
-import type { Order } from './clients/clients.js';
+import type { CallParams } from './clients/clients.js';
 import type { PublicParts, Requester } from './parts.js';
 
 /**
@@ -33,7 +33,7 @@ export function recognise(
   { context, daemon }: PublicParts,
   name: OperationName,
   idempotencyKey: string,
-  content: Order,
+  content: CallParams,
   { owner, authorise }: Requester,
 ): Recognised {
   const first = daemon.durable.repeated(owner, { idempotencyKey });
@@ -57,27 +57,27 @@ export function recognise(
  * Returns the call in canonical form: with the full id of its key, and with the type and the plain bytes of
  * each message.
  */
-function spelledOut(name: OperationName, order: Order, store: PublicStore): Order {
-  const schema = operationOf(name).order;
-  if (!(schema instanceof z.ZodObject && 'key' in schema.shape)) return order;
-  const { keyId, terms: attributes } = chooseKey(store, order.key);
-  const items = order.items?.map((item) => {
+function spelledOut(name: OperationName, params: CallParams, store: PublicStore): CallParams {
+  const schema = operationOf(name).params;
+  if (!(schema instanceof z.ZodObject && 'key' in schema.shape)) return params;
+  const { keyId, terms: attributes } = chooseKey(store, params.key);
+  const items = params.items?.map((item) => {
     // Leave an invalid item as it is. A later step rejects it.
-    const { data } = itemOrder.safeParse(item);
+    const { data } = itemParams.safeParse(item);
     if (data === undefined) return item;
     const kind = data.kind ?? defaultKind(attributes.kinds);
     return { ...item, kind, message: Buffer.from(plainMessage(kind, data.message)).toString('base64') };
   });
-  return { ...order, key: printId(keyId), items };
+  return { ...params, key: printId(keyId), items };
 }
 
 /** The limit on nesting. No valid call of an operation comes close to it. */
 const MAX_DEPTH = 64;
 
 /** Hashes a call. The hash does not depend on the order of the fields. */
-const hashOf = (name: OperationName, order: Order): string =>
+const hashOf = (name: OperationName, params: CallParams): string =>
   createHash('sha256')
-    .update(JSON.stringify([name, sorted(order, 0)]))
+    .update(JSON.stringify([name, sorted(params, 0)]))
     .digest('hex');
 
 /** Returns a copy of `value` in which the fields of every object are in alphabetical order. */

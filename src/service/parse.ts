@@ -3,9 +3,9 @@ import type { z } from 'zod';
 import { MpcError } from '../core/errors.js';
 import { printable, quoted } from '../core/untrusted.js';
 
-/** Parses `order` with `schema`. Throws a `USAGE` error that names the first invalid field. */
-export function parse<T>(schema: z.ZodType<T>, order: unknown): T {
-  const parsed = safeParse(schema, order);
+/** Parses `params` with `schema`. Throws a `USAGE` error that names the first invalid field. */
+export function parse<T>(schema: z.ZodType<T>, params: unknown): T {
+  const parsed = safeParse(schema, params);
   if (parsed.success) return parsed.data;
   const issue = parsed.error.issues[0]!;
   const field = printable(issue.path.join('.'));
@@ -49,9 +49,9 @@ function faultOf(issue: z.core.$ZodIssue): string {
  * Calls zod's `safeParse`, and converts its exceptions to `USAGE`. Zod throws if a value has a `length` that
  * cannot be compared with a number, such as `{"length": {"toString": 1}}` in place of a string.
  */
-function safeParse<T>(schema: z.ZodType<T>, order: unknown): z.ZodSafeParseResult<T> {
+function safeParse<T>(schema: z.ZodType<T>, params: unknown): z.ZodSafeParseResult<T> {
   try {
-    return schema.safeParse(order);
+    return schema.safeParse(params);
   } catch {
     throw faulty('a field', 'has a wrong type');
   }

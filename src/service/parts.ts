@@ -8,7 +8,7 @@ import type { Repetition } from '../daemon/requests/durable/store.js';
 import type { Caller, OwnRequest } from '../daemon/requests/own-request.js';
 import type { DecodedItem } from '../party/operations/operation.js';
 import type { OperationName } from '../party/operations/table.js';
-import type { Clients, Order } from './clients/clients.js';
+import type { CallParams, Clients } from './clients/clients.js';
 import type { OperationResult, Status } from './schemas.js';
 
 export interface ServiceParts {
@@ -48,7 +48,7 @@ export interface Requester extends User, Pick<Caller, 'maker'> {
    * Checks the caller's permissions, and returns the call as it will be executed. Throws `FORBIDDEN` if a
    * permission is missing.
    */
-  readonly authorise: (order: Order) => Order;
+  readonly authorise: (params: CallParams) => CallParams;
   /**
    * Checks the caller's permissions against the decoded messages. Throws `FORBIDDEN` if a permission is
    * missing.
@@ -81,13 +81,13 @@ export interface Asked<N extends OperationName> {
    * The handle of the open request. Missing if the request is durable from the start, because
    * `daemon.lasting` tracks such requests.
    */
-  readonly open?: OpenOrder | undefined;
+  readonly open?: OpenCall | undefined;
 }
 
 /**
  * The handle through which an endpoint follows a request that it has made, and can make the request durable.
  */
-export interface OpenOrder {
+export interface OpenCall {
   readonly progress: Pick<OwnRequest, 'state' | 'isRefusedByRules' | 'isCommitted'>;
   /** Makes the request durable. Returns whether the request is still open. */
   makeDurable(): boolean;

@@ -30,7 +30,7 @@ export function scheduleOf(service: Service, warn: (reason: string) => void): Re
       const emit: EventSink = (event) => {
         if (event.event === 'lot-key' && event.state === 'left') failed(event.keyId!, event.reason!);
       };
-      const requester = { emit, signal: context.signal, authorise: <T>(order: T): T => order };
+      const requester = { emit, signal: context.signal, authorise: <T>(params: T): T => params };
       const asked =
         keys.length === 1
           ? await service.ask('refresh', { key: keys[0], note: NOTE }, requester)

@@ -123,12 +123,12 @@ export const COMMANDS = {
   ...SETUP_COMMANDS,
   /** Backs up the current share of a key. */
   backup: {
-    order: z.strictObject({ key, backup: backupField }),
+    params: z.strictObject({ key, backup: backupField }),
     result: z.strictObject({ ...resultHead, ...sharingFields, backup: madeBackupField }),
   },
   /** Creates all missing backups and manifests. Fails unless the settings name this recovery key (its SHA-256) and folder. */
   'backup-all': {
-    order: z.strictObject({ recipient: z.string(), folder: z.string() }),
+    params: z.strictObject({ recipient: z.string(), folder: z.string() }),
     result: z.strictObject({
       event: z.literal('backup-all'),
       party,
@@ -144,17 +144,17 @@ export const COMMANDS = {
    * peers.
    */
   'backup-status': {
-    order: z.strictObject({ key }),
+    params: z.strictObject({ key }),
     result: z.strictObject({ event: z.literal('backup-status'), party, backups: status.shape.backups }),
   },
   keys: {
     /** `after` is the id of the last key on the previous page. */
-    order: z.strictObject({ after: z.string().max(32).optional() }),
+    params: z.strictObject({ after: z.string().max(32).optional() }),
     result: z.strictObject({ event: z.literal('keys'), party, ...keyList }),
   },
   'public-key': {
     /** `path` selects a derived key, for example `0/5`. */
-    order: z.strictObject({ key, path: z.string().max(120).optional() }),
+    params: z.strictObject({ key, path: z.string().max(120).optional() }),
     result: z.strictObject({
       event: z.literal('public-key'),
       party,
@@ -182,15 +182,15 @@ export const COMMANDS = {
       outputKey: z.string().optional(),
     }),
   },
-  status: { order: nothing, result: status },
+  status: { params: nothing, result: status },
   /** Lists the open requests, optionally only those of the requester `from`. */
   requests: {
-    order: z.strictObject({ from: party.optional() }),
+    params: z.strictObject({ from: party.optional() }),
     result: z.strictObject({ event: z.literal('requests'), party, requests: z.array(requestDescription) }),
   },
   /** Returns one open request with the full content of its messages. */
   request: {
-    order: z.strictObject({ id }),
+    params: z.strictObject({ id }),
     result: z.strictObject({
       event: z.literal('request-details'),
       party,
@@ -203,12 +203,12 @@ export const COMMANDS = {
   ...historyCommands(id, messageDescription),
   /** Creates a single-use sign-in link for the console, or an invitation for `person` to enrol a passkey. */
   console: {
-    order: z.strictObject({ person: personField.optional() }),
+    params: z.strictObject({ person: personField.optional() }),
     result: z.strictObject({ event: z.literal('console'), party, link: z.string() }),
   },
   /** Lists the applications that may use the daemon over the network. */
   clients: {
-    order: nothing,
+    params: nothing,
     result: z.strictObject({
       event: z.literal('clients'),
       party,
@@ -234,7 +234,7 @@ export const COMMANDS = {
     }),
   },
   'add-client': {
-    order: newClient,
+    params: newClient,
     result: z.strictObject({
       event: z.literal('client-added'),
       party,
@@ -247,11 +247,11 @@ export const COMMANDS = {
     }),
   },
   'remove-client': {
-    order: z.strictObject({ name: z.string() }),
+    params: z.strictObject({ name: z.string() }),
     result: z.strictObject({ event: z.literal('client-removed'), party, name: z.string() }),
   },
   approve: {
-    order: z.strictObject({ id }),
+    params: z.strictObject({ id }),
     result: z.strictObject({
       event: z.literal('approved'),
       party,
@@ -262,7 +262,7 @@ export const COMMANDS = {
   },
   /** Rejects one request, or all requests of the requester `from` that wait for this party's decision. */
   reject: {
-    order: z.union([
+    params: z.union([
       z.strictObject({ id, reason: z.string().max(300).optional() }),
       z.strictObject({ from: party, reason: z.string().max(300).optional() }),
     ]),
@@ -279,16 +279,16 @@ export const COMMANDS = {
    * clock.
    */
   erase: {
-    order: z.strictObject({ key: keyField }),
+    params: z.strictObject({ key: keyField }),
     result: z.strictObject({ event: z.literal('erased'), party, keyId: z.string() }),
   },
   /** Erases this party's share of a key that now has other holders. */
   forget: {
-    order: z.strictObject({ key: keyField }),
+    params: z.strictObject({ key: keyField }),
     result: z.strictObject({ event: z.literal('forgotten'), party, keyId: z.string() }),
   },
 } as const;
 
 export type CommandName = keyof typeof COMMANDS;
-export type CommandOrder<N extends CommandName> = z.output<(typeof COMMANDS)[N]['order']>;
+export type CommandParams<N extends CommandName> = z.output<(typeof COMMANDS)[N]['params']>;
 export type CommandResult<N extends CommandName> = z.output<(typeof COMMANDS)[N]['result']>;

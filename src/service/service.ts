@@ -25,7 +25,7 @@ import { notKept, undecided } from './durable.js';
 import type { Detached } from './durable-schemas.js';
 import { handleBatchOperation } from './handle-batch-operation.js';
 import { parse } from './parse.js';
-import type { Asked, OpenOrder, PublicParts, Requester, ServiceParts, User } from './parts.js';
+import type { Asked, OpenCall, PublicParts, Requester, ServiceParts, User } from './parts.js';
 import type { CommandName, CommandResult } from './schemas.js';
 import { requesterContextOf, wayOfRequest } from './way-of-request.js';
 
@@ -58,26 +58,26 @@ export class Service implements PublicParts {
    * Runs a command that needs no other party. Throws `USAGE` if the input is invalid, and passes on the
    * command's errors.
    */
-  run<N extends CommandName>(name: N, order: object, user: User): Promise<CommandResult<N>> {
+  run<N extends CommandName>(name: N, params: object, user: User): Promise<CommandResult<N>> {
     const result = this.#onRecord(
-      runCommand(this.#parts, name, order, { ...user, emit: this.#afterSync(user.emit) }),
+      runCommand(this.#parts, name, params, { ...user, emit: this.#afterSync(user.emit) }),
     );
     // A caller would mistake an error of these two commands for the end of the request. So a storage failure
     // is reported as `UNDECIDED`.
-    const isOfRequest = (name === 'request-state' || name === 'cancel') && 'id' in order;
-    return isOfRequest ? result.catch(undecided(this.daemon.durable.entry(String(order.id))?.id)) : result;
+    const isOfRequest = (name === 'request-state' || name === 'cancel') && 'id' in params;
+    return isOfRequest ? result.catch(undecided(this.daemon.durable.entry(String(params.id))?.id)) : result;
   }
 
   /**
    * Requests an operation on keys from the parties. Rejects only with errors that occur before the request is
    * submitted. Later errors are reported through `outcome`.
    */
-  ask<N extends OperationName>(name: N, order: object, requester: Requester): Promise<Asked<N>> {
-    if (!isToLast(order)) return this.#ask(name, order, requester);
-    return askDurable(this.#parts, name, order, requester, (durable) =>
-      this.#ask(name, order, durable),
+  ask<N extends OperationName>(name: N, params: object, requester: Requester): Promise<Asked<N>> {
+    if (!isToLast(params)) return this.#ask(name, params, requester);
+    return askDurable(this.#parts, name, params, requester, (durable) =>
+      this.#ask(name, params, durable),
     ).catch((cause: unknown) => {
-      const key = 'idempotencyKey' in order ? order.idempotencyKey : undefined;
+      const key = 'idempotencyKey' in params ? params.idempotencyKey : undefined;
       throw afterStorageFailure(
         cause,
         typeof key === 'string'
@@ -96,10 +96,10 @@ export class Service implements PublicParts {
     return { event: 'detached', party: this.context.self, id, state };
   }
 
-  /** Decodes the signing request that `order` would create, without opening it. */
-  decode(order: object, client: string): Promise<ValidRequest> {
+  /** Decodes the signing request that `params` would create, without opening it. */
+  decode(params: object, client: string): Promise<ValidRequest> {
     return this.daemon.initiator.read(
-      sign.requestOf(parse(sign.order, order), requesterContextOf(this.#parts, client)),
+      sign.requestOf(parse(sign.params, params), requesterContextOf(this.#parts, client)),
     );
   }
 
@@ -114,10 +114,10 @@ export class Service implements PublicParts {
    * Starts the request, and resolves once it is recorded on disk. If `asker.lasting` is set, only the `id` of
    * the return value is meaningful.
    */
-  #ask<N extends OperationName>(name: N, order: object, requester: Requester): Promise<Asked<N>> {
+  #ask<N extends OperationName>(name: N, params: object, requester: Requester): Promise<Asked<N>> {
     return new Promise((resolve, reject) => {
       let survivor = (): string | undefined => undefined;
-      const asked = (id: string, open?: OpenOrder): void => {
+      const asked = (id: string, open?: OpenCall): void => {
         // A batch operation has no `open`. It may already have changed some keys, so it always counts as a
         // request that may take effect.
         survivor = () =>
@@ -135,8 +135,8 @@ export class Service implements PublicParts {
       const emit = this.#afterSync(requester.emit);
       const outcome = this.#onRecord<unknown>(
         isBatchOperation(name)
-          ? handleBatchOperation(this.#parts, name, order, { ...requester, emit }, asked)
-          : wayOfRequest(this.#parts, name, order, { ...requester, emit }, asked),
+          ? handleBatchOperation(this.#parts, name, params, { ...requester, emit }, asked)
+          : wayOfRequest(this.#parts, name, params, { ...requester, emit }, asked),
         () => survivor(),
       );
       outcome.catch(reject);

@@ -12,7 +12,7 @@ export const SETUP_COMMANDS = {
    * offer.
    */
   'offer-approvals': {
-    order: z.strictObject({
+    params: z.strictObject({
       text: z
         .string()
         .max(128 * 1024)
@@ -25,7 +25,7 @@ export const SETUP_COMMANDS = {
    * of that peer.
    */
   'offered-approvals': {
-    order: z.strictObject({ peer: party }),
+    params: z.strictObject({ peer: party }),
     result: z.strictObject({
       event: z.literal('approvals-offer'),
       party,
@@ -35,7 +35,7 @@ export const SETUP_COMMANDS = {
   },
   /** Makes the daemon read its files again, like SIGHUP. Fails if the files are invalid. */
   reload: {
-    order: z.strictObject({}),
+    params: z.strictObject({}),
     result: z.strictObject({
       event: z.literal('files-read'),
       party,

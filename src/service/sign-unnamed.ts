@@ -8,7 +8,7 @@ import { fromHex, toHex } from '../core/bytes.js';
 import { messageDigest } from '../crypto/curve/digest.js';
 import { isEcdsa } from '../crypto/curve/names.js';
 import { chooseKey } from '../party/choose-key.js';
-import { itemOrder, readOrdered } from '../party/operations/sign.js';
+import { decodeCallItem, itemParams } from '../party/operations/sign.js';
 import { countRefusal } from '../party/signing/refusals.js';
 import { printId } from '../protocol/key-share.js';
 import type { ListedKey } from '../storage/keystore/keystore.js';
@@ -39,9 +39,9 @@ export async function signUnnamed(
   signed: Unnamed,
   { client, signal }: Pick<User, 'client' | 'signal'>,
 ): Promise<Uint8Array> {
-  const order = { key: printId(key.keyId), items: [await itemOf(service, key, signed)] };
+  const params = { key: printId(key.keyId), items: [await itemOf(service, key, signed)] };
   const requester: Requester = { emit: () => {}, signal, client, authorise: (made) => made };
-  const { outcome } = await service.ask('sign', order, requester);
+  const { outcome } = await service.ask('sign', params, requester);
   const { r, s } = (await outcome).signatures![0]!;
   return fromHex(r + s)!;
 }
@@ -66,7 +66,7 @@ async function itemOf({ context }: Service, key: ListedKey, signed: Unnamed): Pr
   if (signsDigests(key)) return item('digest', messageDigest(message));
   const stored = chooseKey(context.store, printId(key.keyId));
   const kind = await identifyKind(message, key.terms.kinds, async (each) => {
-    const { digests } = await readOrdered(parse(itemOrder, item(each, message)), stored, context.cluster);
+    const { digests } = await decodeCallItem(parse(itemParams, item(each, message)), stored, context.cluster);
     return digests.map(({ digest }) => toHex(digest));
   }).catch(countRefusal);
   return item(kind, message);

@@ -16,12 +16,12 @@ export const WAITING_COMMANDS = {
    * {@link MAX_IDS}.
    */
   'request-ids': {
-    order: z.strictObject({ digits: z.string().regex(/^[0-9a-f]{4,64}$/, 'is not 4 to 64 hex digits') }),
+    params: z.strictObject({ digits: z.string().regex(/^[0-9a-f]{4,64}$/, 'is not 4 to 64 hex digits') }),
     result: z.strictObject({ event: z.literal('request-ids'), party, ids: z.array(id) }),
   },
   /** Returns the approvers and parties that an open request waits for, as far as this party knows. */
   'waits-for': {
-    order: z.strictObject({ id }),
+    params: z.strictObject({ id }),
     result: z.strictObject({
       event: z.literal('waits-for'),
       party,

@@ -5,12 +5,12 @@ import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import { approvalRequest } from '../daemon/requests/validate-request.js';
 import { findRequest, notOpen } from './open-requests.js';
-import type { CommandOrder, CommandResult } from './schemas.js';
+import type { CommandParams, CommandResult } from './schemas.js';
 
 /** Throws `USAGE` if no open request has this id. */
 export function waitsFor(
   { context, daemon }: { readonly context: PublicContext; readonly daemon: Daemon },
-  { id }: CommandOrder<'waits-for'>,
+  { id }: CommandParams<'waits-for'>,
 ): CommandResult<'waits-for'> {
   const { self, policyApprovals, isUp } = context;
   const listed = findRequest(daemon, self, id);

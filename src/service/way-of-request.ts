@@ -6,10 +6,10 @@ import { compiled } from '../core/codec.js';
 import { commandEvent } from '../party/one-shot.js';
 import type { RequesterContext } from '../party/operations/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
-import { durableOptionsOf, openOrder, splitOrder } from './asking.js';
+import { durableOptionsOf, openCall, splitParams } from './asking.js';
 import { describeOutcome } from './describe.js';
 import { parse } from './parse.js';
-import type { OpenOrder, Requester, ServiceParts } from './parts.js';
+import type { OpenCall, Requester, ServiceParts } from './parts.js';
 import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
 
@@ -23,7 +23,7 @@ export async function wayOfRequest<N extends OperationName>(
   name: N,
   sent: object,
   requester: Requester,
-  asked: (id: string, open: OpenOrder) => void,
+  asked: (id: string, open: OpenCall) => void,
 ): Promise<OperationResult<N> | undefined> {
   const { context, daemon } = parts;
   const { emit, client, maker } = requester;
@@ -31,21 +31,21 @@ export async function wayOfRequest<N extends OperationName>(
 
   // 1. Parse the fields that all calls share: the time limits, the note, and the fields that the permission
   //    checks need.
-  const { asking, fields } = splitOrder(sent);
+  const { asking, fields } = splitParams(sent);
   using limits = new TimeLimits(asking, requester.signal, parts);
 
   // 2. Authorise. For a client, this also fills in the full id of the key and the type of each message.
-  const order = parse(compiled(operation.order), requester.authorise(fields));
-  using privateKey = operation.privateKey?.(order);
+  const params = parse(compiled(operation.params), requester.authorise(fields));
+  using privateKey = operation.privateKey?.(params);
 
   // 3. Decode. Build a request with a quorum from the call, and decode each message in the same way as the
   //    peers will.
   const content = operation.requestOf(
-    order,
+    params,
     requesterContextOf(parts, client, asking.note, requester.predecessors),
   );
   emit(commandEvent(context, name, operation.participants(content, context), operation.facts(content)));
-  const target = operation.backupTarget?.(order);
+  const target = operation.backupTarget?.(params);
   if (target !== undefined) context.backups.check(target);
   const request = await daemon.read(content);
   requester.checkRead?.(request.messages);
@@ -56,12 +56,12 @@ export async function wayOfRequest<N extends OperationName>(
   // A durable request must outlive its caller, so it does not use the caller's signal.
   const signal = requester.durable ? context.signal : limits.signal;
   const caller = { emit, signal, backupTarget, privateKey, maker };
-  const durableOptions = durableOptionsOf(requester, asking, order);
+  const durableOptions = durableOptionsOf(requester, asking, params);
   const own = requester.durable
     ? daemon.durable.open(request, caller, durableOptions)
     : daemon.open(request, caller);
   const endLimits = limits.watch(own);
-  asked(request.id, openOrder(daemon, own, durableOptions));
+  asked(request.id, openCall(daemon, own, durableOptions));
 
   // 5. Sign, or run the other operation, once all have approved. If a party fails, another quorum is asked.
   const running = daemon.run(own).finally(endLimits);

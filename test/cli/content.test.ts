@@ -89,8 +89,8 @@ function signing(key: string, kind: string, messages: readonly Uint8Array[], ...
   return daemons.run('alice', 'sign', '--json', `--key=${key}`, `--kind=${kind}`, ...named, ...args);
 }
 
-const sign = async (...order: Parameters<typeof signing>): Promise<readonly PrintedSignature[]> =>
-  resultIn(await signing(...order)).signatures!;
+const sign = async (...params: Parameters<typeof signing>): Promise<readonly PrintedSignature[]> =>
+  resultIn(await signing(...params)).signatures!;
 
 const bytesOf = (signature: PrintedSignature): Buffer => Buffer.from(signature.signature, 'hex');
 
@@ -126,14 +126,14 @@ describe('a key on secp256k1', () => {
 
   test('signs with a derived key, whose address a wallet computes', async () => {
     const message = 'for the account 0/5';
-    const order = [
+    const params = [
       'treasury',
       'ethereum-message',
       [utf8(message)],
       '--format=ethereum',
       '--derive=0/5',
     ] as const;
-    const [signature] = await sign(...order);
+    const [signature] = await sign(...params);
     const address = publicKeyToAddress(`0x${secp256k1.Point.fromBytes(derivedKey()).toHex(false)}`);
     assert.equal(await recoverMessageAddress({ message, signature: `0x${signature!.signature}` }), address);
     const { stdout } = await daemons.run('bob', 'keys', '--key=treasury', '--derive=0/5', '--json');

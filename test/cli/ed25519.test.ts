@@ -285,9 +285,9 @@ test('export writes the scalar, warns that it is not a seed, and imports again a
 
 test('an import call must declare its key as a scalar, and takes no chain code', async () => {
   using privateKey = Secret.fromBigint(7n, 32);
-  const order = { privateKey, curve: 'Ed25519' } as const;
-  await assert.rejects(daemons.request('alice', 'import', order), /is a scalar rather than a seed/);
-  const withCode = { ...order, isScalar: true, chainCode: '01'.repeat(32) };
+  const params = { privateKey, curve: 'Ed25519' } as const;
+  await assert.rejects(daemons.request('alice', 'import', params), /is a scalar rather than a seed/);
+  const withCode = { ...params, isScalar: true, chainCode: '01'.repeat(32) };
   await assert.rejects(daemons.request('alice', 'import', withCode), /takes no chain code/);
 });
 

@@ -7,9 +7,9 @@ import { chmodSync, copyFileSync, mkdirSync, readFileSync, renameSync, rmSync, w
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { z } from 'zod';
+import { isEmergency } from '#src/endpoints/control/calls.js';
 import { ask } from '#src/endpoints/control/client.js';
 import { socketsOf } from '#src/endpoints/control/location.js';
-import { isEmergency } from '#src/endpoints/control/orders.js';
 import { ControlServer } from '#src/endpoints/control/server.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';

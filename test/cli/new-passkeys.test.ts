@@ -107,11 +107,11 @@ test('a signed-in approver cannot enrol under another name', async () => {
   const session = await team.session('alice', 'ann');
   for (const person of ['ben', 'nobody']) {
     const use = await useAt('alice', person, new Authenticator());
-    for (const [path, order] of [
+    for (const [path, params] of [
       ['/challenge', { person, passkey: use.passkey }],
       ['/enrol', use],
     ] as const) {
-      const answer = await team.call('alice', path, session, order);
+      const answer = await team.call('alice', path, session, params);
       assert.equal(answer.status, 403);
       assert.match(await answer.text(), /ann is signed in, and cannot enrol a passkey for/);
     }

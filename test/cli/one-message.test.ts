@@ -9,7 +9,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { text as readAll } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
-import type { OrderOf } from '#src/party/operations/table.js';
+import type { ParamsOf } from '#src/party/operations/table.js';
 import { DaemonProcesses, resultIn } from '#test/support/daemons/daemon-processes.js';
 import { clusterFolders, eventsIn } from '#test/support/processes/cluster-folder.js';
 import { reuseProcesses } from '#test/support/processes/reused-processes.js';
@@ -44,7 +44,7 @@ before(async () => {
 });
 after(() => daemons.stopAll());
 
-type Item = OrderOf<'sign'>['items'][number];
+type Item = ParamsOf<'sign'>['items'][number];
 const item = (message: string, more: Partial<Item> = {}): Item => ({
   message: Buffer.from(message, 'latin1'),
   ...more,
@@ -60,9 +60,9 @@ function input(): object {
   return { message, messageHash, text };
 }
 
-async function answerTo(order: object): Promise<Record<string, unknown>[]> {
+async function answerTo(params: object): Promise<Record<string, unknown>[]> {
   const socket = connect(daemons.socketOf('alice'));
-  socket.write(`${JSON.stringify({ key: 'main', ...order })}\n`);
+  socket.write(`${JSON.stringify({ key: 'main', ...params })}\n`);
   return (await readAll(socket))
     .trim()
     .split('\n')

@@ -74,8 +74,8 @@ for (const release of releases)
       const answers: typeof known.answers = JSON.parse(JSON.stringify(known.answers), (name, value) =>
         name === 'hint' ? undefined : value,
       );
-      for (const [name, order, answer] of answers)
-        assert.deepEqual(fieldsOf(answer, await daemons.order('alice', name as CommandName, order)), answer);
+      for (const [name, params, answer] of answers)
+        assert.deepEqual(fieldsOf(answer, await daemons.order('alice', name as CommandName, params)), answer);
     });
 
     test('completes interrupted signings with the stored partial signatures, in both schemes', async () => {

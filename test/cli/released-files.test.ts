@@ -80,8 +80,8 @@ for (const release of releases)
         [['shop', ['wallet']]],
       );
 
-      const order = { key: 'wallet', items: [{ message: Buffer.from('hello') }] };
-      assertSigned(await daemons.request('bob', 'sign', order), 'hello');
+      const params = { key: 'wallet', items: [{ message: Buffer.from('hello') }] };
+      assertSigned(await daemons.request('bob', 'sign', params), 'hello');
       assert.equal((await daemons.request('bob', 'refresh', { key: 'treasury' })).epoch, 2);
       const { network, bitcoin } = await daemons.order('bob', 'public-key', { key: 'treasury' });
       assert.deepEqual([network, bitcoin?.slice(0, 4)], ['mainnet', 'bc1q']);

@@ -110,9 +110,9 @@ test('BDK pays from the descriptors, and Bitcoin Core accepts it', { skip: lacks
   const { ask, close } = startWallets();
   t.after(close);
   const { receive, change } = (await key.derive('700')).descriptors!;
-  const order = { wallet: 'BDK', descriptors: [receive, change], short: true };
+  const params = { wallet: 'BDK', descriptors: [receive, change], short: true };
   const { psbt, previous } = await ask<{ psbt: string; previous: string }>({
-    ...order,
+    ...params,
     to: PAYEE,
     amount: 130_000_000,
     fee: 10_000,

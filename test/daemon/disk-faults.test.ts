@@ -17,7 +17,7 @@ import { freePort } from '../network/node.js';
 import { TestClock } from '../support/daemons/clock.js';
 import type { TestDaemon } from '../support/daemons/daemons.js';
 import { DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
-import { APPROVED, DurablePair, orderOf } from '../support/daemons/durable.js';
+import { APPROVED, DurablePair, paramsOf } from '../support/daemons/durable.js';
 import { until } from '../support/until.js';
 
 const two = new DaemonsWithKey(['alice', 'bob'], 2);
@@ -26,7 +26,7 @@ after(() => {
   for (const each of [two, three]) each[Symbol.dispose]();
 });
 
-const ORDER = orderOf('pay', { idempotencyKey: 'invoice-17' });
+const ORDER = paramsOf('pay', { idempotencyKey: 'invoice-17' });
 
 async function whileFailing<T>(
   call: 'openSync' | 'readSync' | 'statSync',
@@ -80,7 +80,7 @@ test('a peer whose disk hangs is replaced, and is chosen again when its disk wor
   pair.daemons.kill('bob');
   const bob = await pair.daemons.start('bob', { clock });
   const signersOf = async (id: string): Promise<unknown> => (await pair.endOf(id)).parties?.join();
-  assert.equal(await signersOf(await pair.detach(orderOf('before'))), 'alice,bob');
+  assert.equal(await signersOf(await pair.detach(paramsOf('before'))), 'alice,bob');
   await hasRequests(bob, 0);
   await bob.context.synced();
   let release: (() => void) | undefined;
@@ -93,17 +93,17 @@ test('a peer whose disk hangs is replaced, and is chosen again when its disk wor
       }),
     { times: 1 },
   );
-  const first = await pair.detach(orderOf('first'));
-  const pinned = await pair.detach(orderOf('pinned', { quorum: ['alice', 'bob'] }));
+  const first = await pair.detach(paramsOf('first'));
+  const pinned = await pair.detach(paramsOf('pinned', { quorum: ['alice', 'bob'] }));
   await until(() => release !== undefined, 'the sync');
   for (const _ of [1, 2]) clock.pass(STALL_MILLIS / 2);
   assert.equal(await signersOf(first), 'alice,charlie');
-  assert.equal(await signersOf(await pair.detach(orderOf('second'))), 'alice,charlie');
+  assert.equal(await signersOf(await pair.detach(paramsOf('second'))), 'alice,charlie');
   assert.deepEqual([await healthOf(bob), await healthOf(pair.alice)], [503, 200]);
   release!();
   assert.equal(await signersOf(pinned), 'alice,bob');
   await until(() => !pair.alice.context.disks.isStalled('bob'), 'the recovery');
-  assert.equal(await signersOf(await pair.detach(orderOf('after'))), 'alice,bob');
+  assert.equal(await signersOf(await pair.detach(paramsOf('after'))), 'alice,bob');
 });
 
 test('a suspended process does not report its disk as stalled, and a flapping peer stays stalled', () => {
@@ -174,7 +174,7 @@ for (const method of ['append', 'syncInBackground'] as const)
   test(`a durable request that survives a failure of ${method} is reported as UNDECIDED, with its id`, async () => {
     const pair = await DurablePair.of(two);
     breakLog(pair, method);
-    const error: MpcError = await pair.detach(orderOf('pay')).then(assert.fail, (thrown) => thrown);
+    const error: MpcError = await pair.detach(paramsOf('pay')).then(assert.fail, (thrown) => thrown);
     const { code, request = '' } = describeError(error);
     assert.equal(code, 'UNDECIDED');
     assert.equal((describeHttpError(error).body as { request?: string }).request, request);
@@ -185,11 +185,11 @@ for (const method of ['append', 'syncInBackground'] as const)
 test('a storage failure gives UNDECIDED for a request that is made durable, and FILE for one that is not', async () => {
   const pair = await DurablePair.of(two);
   const session = pair.sessionOf(pair.addClient('shop'));
-  const request = await session.ask('sign', orderOf('pay'));
+  const request = await session.ask('sign', paramsOf('pay'));
   breakLog(pair);
   await assert.rejects(session.answerOrKeep(request, 0), { code: 'UNDECIDED', requestId: request.id });
   await restart(pair);
   await pair.alice.context.synced();
   breakLog(pair);
-  await assert.rejects(pair.ask(orderOf('other')), { code: 'FILE' });
+  await assert.rejects(pair.ask(paramsOf('other')), { code: 'FILE' });
 });

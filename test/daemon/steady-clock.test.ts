@@ -9,7 +9,7 @@ import { Service } from '#src/service/service.js';
 import type { Journal } from '#src/storage/journal/journal.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { type DaemonSettings, DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
-import { orderOf } from '../support/daemons/durable.js';
+import { paramsOf } from '../support/daemons/durable.js';
 import { settled } from '../support/settled.js';
 import { until } from '../support/until.js';
 
@@ -145,7 +145,7 @@ async function pair(bob: DaemonSettings = {}) {
   const ask = (idempotencyKey: string, detach = false) => {
     const alice = daemons.at('alice');
     const service = new Service({ ...alice, approvals: alice.waiting, status: () => assert.fail() });
-    return service.ask('sign', orderOf('pay', { idempotencyKey, detach }), {
+    return service.ask('sign', paramsOf('pay', { idempotencyKey, detach }), {
       ...nobody(),
       authorise: (all) => all,
     });

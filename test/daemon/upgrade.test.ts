@@ -44,8 +44,8 @@ test('daemons are upgraded one by one, while the others sign', async () => {
   /** Signs a message with `quorum`, whose first party is the initiator. */
   const sign = async (...quorum: string[]): Promise<void> => {
     const message = `message ${++signatures}`;
-    const order = { items: [{ message: Buffer.from(message) }], quorum };
-    const result = await daemons.request(quorum[0]!, 'sign', order);
+    const params = { items: [{ message: Buffer.from(message) }], quorum };
+    const result = await daemons.request(quorum[0]!, 'sign', params);
     assertSigned(result, message);
     assert.equal(result.publicKey, publicKey);
   };

@@ -109,11 +109,11 @@ test('an AWS client can list its keys, sign and verify', async () => {
   const { PublicKey, KeySpec } = await kms.send(new GetPublicKeyCommand({ KeyId }));
   assert.equal(KeySpec, 'ECC_NIST_P256');
   const key = createPublicKey({ key: Buffer.from(PublicKey!), format: 'der', type: 'spki' });
-  const order: SignCommandInput = { KeyId, Message: Buffer.from('pay 5 to bob'), ...ECDSA };
-  const { Signature } = await kms.send(new SignCommand(order));
-  assert.ok(verify('sha256', order.Message!, key, Signature!));
-  assert.ok((await kms.send(new VerifyCommand({ ...order, Signature }))).SignatureValid);
-  const other = { ...order, Message: Buffer.from('pay 6 to bob'), Signature };
+  const params: SignCommandInput = { KeyId, Message: Buffer.from('pay 5 to bob'), ...ECDSA };
+  const { Signature } = await kms.send(new SignCommand(params));
+  assert.ok(verify('sha256', params.Message!, key, Signature!));
+  assert.ok((await kms.send(new VerifyCommand({ ...params, Signature }))).SignatureValid);
+  const other = { ...params, Message: Buffer.from('pay 6 to bob'), Signature };
   await assert.rejects(kms.send(new VerifyCommand(other)), { name: 'KMSInvalidSignatureException' });
 
   const { Keys: [{ KeyId: uuid, KeyArn } = {}, ...others] = [] } = await kms.send(new ListKeysCommand({}));
@@ -143,8 +143,8 @@ test('an AWS client sees that a key is disabled or scheduled for deletion', asyn
     resultIn(await daemons.run('alice', 'keys', command, 'spare', '--json'));
     const { Enabled, KeyState, DeletionDate } = await look();
     assert.deepEqual([Enabled, KeyState, DeletionDate instanceof Date], [false, state, command === 'delete']);
-    const order = { KeyId, Message: Buffer.from('hello'), ...ECDSA };
-    await assert.rejects(kms.send(new SignCommand(order)), { name });
+    const params = { KeyId, Message: Buffer.from('hello'), ...ECDSA };
+    await assert.rejects(kms.send(new SignCommand(params)), { name });
   }
   const { stdout } = await daemons.run('alice', 'status');
   assert.match(stdout, /\nKey: +spare, .*; deleted on \d{4}-\d\d-\d\d\n/);
@@ -209,20 +209,20 @@ test('a client can sign the digest of a payment only after it has uploaded the p
   } as const;
   const serialized = serializeTransaction(payment);
   const digest = keccak256(serialized);
-  const order = {
+  const params = {
     KeyId: 'alias/treasury',
     Message: hexToBytes(digest),
     MessageType: 'DIGEST',
     ...ECDSA,
   } as const;
-  await assert.rejects(kmsOf(secrets).send(new SignCommand(order)), { name: 'AccessDeniedException' });
+  await assert.rejects(kmsOf(secrets).send(new SignCommand(params)), { name: 'AccessDeniedException' });
   const message = Buffer.from(hexToBytes(serialized)).toString('base64');
   const announced = await call('POST', '/v1/messages', {
     headers: bearer(secrets),
     body: JSON.stringify({ kind: 'ethereum', message }),
   });
   assert.deepEqual(announced, { status: 200, body: { digests: [digest.slice(2)] } });
-  const { Signature } = await kmsOf(secrets).send(new SignCommand(order));
+  const { Signature } = await kmsOf(secrets).send(new SignCommand(params));
   const { r, s } = secp256k1.Signature.fromBytes(Signature!, 'der');
   const key = await call('GET', '/v1/keys/treasury', { headers: bearer(secrets) });
   const addresses = await Promise.all(
@@ -264,21 +264,21 @@ test('a web service signs over HTTPS, and polls for a request that waits for app
 
   const thinks = join(daemons.stateOf('charlie'), 'thinks');
   writeFileSync(thinks, '');
-  const order = { items: [{ message }], quorum: ['alice', 'charlie'] };
-  const waiting = await call('POST', '/v1/sign', { headers, body: JSON.stringify(order) });
+  const params = { items: [{ message }], quorum: ['alice', 'charlie'] };
+  const waiting = await call('POST', '/v1/sign', { headers, body: JSON.stringify(params) });
   assert.equal(waiting.status, 202);
   const place = `/v1/requests/${waiting.body.request}`;
   assert.deepEqual(await call('GET', place, { headers }), waiting);
   rmSync(thinks);
   const { status, body } = await call('GET', `${place}?wait=30s`, { headers });
   assert.equal(status, 200);
-  assert.deepEqual(await call('POST', '/v1/sign', { headers, body: JSON.stringify(order) }), {
+  assert.deepEqual(await call('POST', '/v1/sign', { headers, body: JSON.stringify(params) }), {
     status,
     body,
   });
   // No field in the body can select a different command, or reach keys, permissions or message types that the
   // client does not have.
-  for (const [path, order, expected] of [
+  for (const [path, params, expected] of [
     ['/v1/public-key', { do: 'add-client', name: 'own', keys: ['service'], may: ['sign'] }, 400],
     ['/v1/clients', {}, 403],
     ['/v1/terms', { kinds: ['text'] }, 403],
@@ -287,8 +287,8 @@ test('a web service signs over HTTPS, and polls for a request that waits for app
     ['/v1/sign', { items: 'all' }, 400],
     ['/v1/messages', { message, kind: { a: 1 } }, 400],
   ] as const) {
-    const refused = await call('POST', path, { headers, body: JSON.stringify(order) });
-    assert.equal(refused.status, expected, JSON.stringify([path, order, refused.body]));
+    const refused = await call('POST', path, { headers, body: JSON.stringify(params) });
+    assert.equal(refused.status, expected, JSON.stringify([path, params, refused.body]));
   }
   const disguised = await call('POST', '/v1/public-key', { headers, body: '{"do":"refresh"}' });
   assert.equal(disguised.body.event, 'public-key');
@@ -322,8 +322,8 @@ test('a webhook receives the result of each durable request, even if the daemon 
   assert.ok(secret.startsWith('whsec_') && listed.includes(`; webhook ${url}`) && !listed.includes('whsec_'));
 
   const headers = bearer({ accessKeyId, secretAccessKey });
-  const ask = async (path: string, order: object) =>
-    (await call('POST', path, { headers, body: JSON.stringify(order) })).body;
+  const ask = async (path: string, params: object) =>
+    (await call('POST', path, { headers, body: JSON.stringify(params) })).body;
   const sign = (text: string, quorum: string[], more?: object) =>
     ask('/v1/sign', { items: [{ message: Buffer.from(text).toString('base64') }], quorum, ...more });
   assert.ok((await sign('does not last', ['alice', 'bob'])).signatures);

@@ -14,7 +14,7 @@ import { repeatable } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import { freePort, HOST } from '../network/node.js';
 import { DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
-import { APPROVED, DurablePair, orderOf } from '../support/daemons/durable.js';
+import { APPROVED, DurablePair, paramsOf } from '../support/daemons/durable.js';
 import { TestAuthority } from '../support/network/certs.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
@@ -74,7 +74,7 @@ test('a request that got status 202 survives a restart, and only its own client 
   const pair = await DurablePair.of(shared);
   const [shop, bank] = [pair.addClient('shop'), pair.addClient('bank')];
   pair.isImpatient = true;
-  const { request: id, ...first } = await (await serve(pair))(shop)('POST /v1/sign', orderOf('pay'));
+  const { request: id, ...first } = await (await serve(pair))(shop)('POST /v1/sign', paramsOf('pay'));
   assert.deepEqual(first, { status: 202, state: 'waiting' });
   pair.isImpatient = false;
   await pair.restart();
@@ -92,7 +92,7 @@ test('a request that got status 202 survives a restart, and only its own client 
     assert.equal((await as(shop)(`GET /v1/requests?${query}`)).status, 400, query);
   assert.equal((await as(shop)(`DELETE /v1/requests/${id}?reason=a`)).status, 400);
   assert.equal(
-    (await as(shop)('POST /v1/sign?idempotency_key=a', orderOf('pay', { detach: true }))).status,
+    (await as(shop)('POST /v1/sign?idempotency_key=a', paramsOf('pay', { detach: true }))).status,
     400,
   );
   assert.equal(brief(await as(shop)(`GET /v1/requests/${id}?wait=abc`)), '202 waiting');
@@ -108,16 +108,16 @@ test('the Idempotency-Key header identifies a request, and reusing it with other
   const pair = await DurablePair.of(shared);
   pair.decide(APPROVED);
   const call = (await serve(pair))(pair.addClient('shop'));
-  const sign = (order: object, key: string) => call('POST /v1/sign', order, { 'Idempotency-Key': key });
-  const [first, second] = await Promise.all([sign(orderOf('pay'), 'a'), sign(orderOf('pay'), '"a"')]);
+  const sign = (params: object, key: string) => call('POST /v1/sign', params, { 'Idempotency-Key': key });
+  const [first, second] = await Promise.all([sign(paramsOf('pay'), 'a'), sign(paramsOf('pay'), '"a"')]);
   assert.deepEqual([first.status, second], [200, first]);
-  assert.deepEqual(await call('POST /v1/sign', orderOf('pay', { idempotencyKey: 'a' })), first);
-  assert.equal(brief(await sign(orderOf('pay', { detach: true }), 'a')), '202 done');
-  assert.equal(brief(await sign(orderOf('more'), 'a')), '409 DISAGREEMENT');
+  assert.deepEqual(await call('POST /v1/sign', paramsOf('pay', { idempotencyKey: 'a' })), first);
+  assert.equal(brief(await sign(paramsOf('pay', { detach: true }), 'a')), '202 done');
+  assert.equal(brief(await sign(paramsOf('more'), 'a')), '409 DISAGREEMENT');
   for (const key of ['', 'b'])
-    assert.equal(brief(await sign(orderOf('pay', { idempotencyKey: 'a' }), key)), '400 USAGE');
+    assert.equal(brief(await sign(paramsOf('pay', { idempotencyKey: 'a' }), key)), '400 USAGE');
   assert.equal(pair.made, 1);
-  assert.notDeepEqual((await sign(orderOf('pay'), 'b')).signatures, first.signatures);
+  assert.notDeepEqual((await sign(paramsOf('pay'), 'b')).signatures, first.signatures);
 });
 
 test('a request signature must cover the Idempotency-Key header', async () => {
@@ -126,26 +126,26 @@ test('a request signature must cover the Idempotency-Key header', async () => {
   const call = (await serve(pair))(shop);
   const credentials = { accessKeyId: shop.accessKeyId, secretAccessKey: secretText(shop) };
   const signer = new SignatureV4({ credentials, region: 'x', service: 'kms', sha256: Sha256 });
-  const order = orderOf('pay', { detach: true });
+  const params = paramsOf('pay', { detach: true });
   const signed = async (more: Record<string, string>) => {
     const message = {
       method: 'POST',
       protocol: 'https:',
       hostname: 'localhost',
       path: '/v1/sign',
-      body: JSON.stringify(order),
+      body: JSON.stringify(params),
     };
     return (await signer.sign({ ...message, headers: { host: 'localhost', ...more } })).headers;
   };
   const key = { 'idempotency-key': 'a' };
-  assert.equal((await call('POST /v1/sign', order, { ...(await signed({})), ...key })).status, 401);
-  assert.equal((await call('POST /v1/sign', order, await signed(key))).status, 202);
+  assert.equal((await call('POST /v1/sign', params, { ...(await signed({})), ...key })).status, 401);
+  assert.equal((await call('POST /v1/sign', params, await signed(key))).status, 202);
 });
 
 test('parses the unit of wait, and rejects a query that would be misinterpreted', async ({ mock }) => {
   const pair = await DurablePair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));
-  const { request: id } = await call('POST /v1/sign', orderOf('1', { detach: true }));
+  const { request: id } = await call('POST /v1/sign', paramsOf('1', { detach: true }));
   const waiting = mock.method(ClientSession.prototype, 'answerTo', async () => undefined);
   const seconds = {
     '1m': 60,
@@ -179,14 +179,14 @@ test("a client can cancel its request, and each error includes the request's sta
   const pair = await DurablePair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));
   const other = (await serve(pair))(pair.addClient('bank'));
-  const { request: id } = await call('POST /v1/sign', orderOf('1', { detach: true }));
+  const { request: id } = await call('POST /v1/sign', paramsOf('1', { detach: true }));
   const waiting = call(`GET /v1/requests/${id}?wait=30`);
   for (const _ of ['once', 'again'])
     assert.equal(brief(await call(`DELETE /v1/requests/${id}`)), '200 cancelled');
   assert.equal(brief(await waiting), '409 cancelled INTERRUPTED');
   await hasRequests(pair.bob, 0);
 
-  const plain = call('POST /v1/sign', orderOf('2'));
+  const plain = call('POST /v1/sign', paramsOf('2'));
   await hasRequests(pair.bob, 1);
   const open = pair.alice.daemon.initiator.list()[0]?.request.id;
   assert.equal((await other('POST /v1/cancel', { id: open })).status, 400);
@@ -194,7 +194,7 @@ test("a client can cancel its request, and each error includes the request's sta
   assert.match(String((await plain).message), /the client shop has withdrawn it: twice/);
 
   assert.equal(
-    brief(await call('POST /v1/sign', orderOf('3', { idempotencyKey: 'a', timeout: 1 }))),
+    brief(await call('POST /v1/sign', paramsOf('3', { idempotencyKey: 'a', timeout: 1 }))),
     '503 expired TIMEOUT',
   );
   pair.decide({
@@ -203,7 +203,7 @@ test("a client can cancel its request, and each error includes the request's sta
     reason: 'bob does not take part: other: the key spare is not treasury',
   });
   for (const more of [{}, { idempotencyKey: 'b' }]) {
-    const refused = await call('POST /v1/sign', orderOf('4', more));
+    const refused = await call('POST /v1/sign', paramsOf('4', more));
     assert.equal(brief(refused), '403 rejected REJECTED');
     // The rejection reason above is worded as in version 0.3.0, and names another key. Only a stored result
     // can contain such a text, so only the durable request must have the name removed.
@@ -216,8 +216,8 @@ test('repeated calls share one request, even if they are concurrent or differ in
   const pair = await DurablePair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));
   pair.decide(APPROVED);
-  const signed = async (order: object): Promise<unknown> => {
-    const answer = await call('POST /v1/sign', order);
+  const signed = async (params: object): Promise<unknown> => {
+    const answer = await call('POST /v1/sign', params);
     const { signatures } =
       answer.status === 202 ? await call(`GET /v1/requests/${answer.request}?wait=30`) : answer;
     assert.ok(signatures);
@@ -229,9 +229,9 @@ test('repeated calls share one request, even if they are concurrent or differ in
       [more, {}],
     ]) {
       const text = JSON.stringify([one, other]);
-      assert.deepEqual(await signed(orderOf(text, one)), await signed(orderOf(text, other)), text);
+      assert.deepEqual(await signed(paramsOf(text, one)), await signed(paramsOf(text, other)), text);
       const [first, second] = await Promise.all(
-        [one, other].map((each) => signed(orderOf(`${text}!`, each))),
+        [one, other].map((each) => signed(paramsOf(`${text}!`, each))),
       );
       assert.deepEqual(first, second, text);
     }
@@ -240,29 +240,29 @@ test('repeated calls share one request, even if they are concurrent or differ in
     [true, false, true].map((detach) => session.ask('sign', { items: [{ message: 'aGk=' }], detach })),
   );
   assert.equal(new Set(twins.map(({ id }) => id)).size, 1);
-  const order = orderOf('pay', { note: 'rent' });
-  const first = await signed(order);
-  assert.deepEqual(await signed(Object.fromEntries(Object.entries(order).reverse())), first);
-  assert.notDeepEqual(await signed({ ...order, note: 'tax' }), first);
+  const params = paramsOf('pay', { note: 'rent' });
+  const first = await signed(params);
+  assert.deepEqual(await signed(Object.fromEntries(Object.entries(params).reverse())), first);
+  assert.notDeepEqual(await signed({ ...params, note: 'tax' }), first);
 });
 
 test('setting the clock forward does not turn a repeated call into a new request', async ({ mock }) => {
   const pair = await DurablePair.of(shared);
   const session = new ClientSession(pair.context, pair.addClient('shop'));
   pair.decide(APPROVED);
-  const order = { items: [{ message: 'aGk=' }], detach: true };
-  const { id, outcome } = await session.ask('sign', order);
+  const params = { items: [{ message: 'aGk=' }], detach: true };
+  const { id, outcome } = await session.ask('sign', params);
   await outcome;
   mock.method(session.clock, 'now', () => new Date(Date.now() + 3_600_000));
-  assert.equal((await session.ask('sign', order)).id, id);
+  assert.equal((await session.ask('sign', params)).id, id);
 });
 
 test('repeating a call with detach makes the open request durable', async () => {
   const pair = await DurablePair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));
-  const plain = call('POST /v1/sign', orderOf('pay'));
+  const plain = call('POST /v1/sign', paramsOf('pay'));
   await hasRequests(pair.bob, 1);
-  const { request: id } = await call('POST /v1/sign', orderOf('pay', { detach: true }));
+  const { request: id } = await call('POST /v1/sign', paramsOf('pay', { detach: true }));
   assert.ok(pair.alice.daemon.durable.isOpen(id!));
   await call(`DELETE /v1/requests/${id}`);
   assert.equal((await plain).code, 'INTERRUPTED');
@@ -271,29 +271,33 @@ test('repeating a call with detach makes the open request durable', async () => 
 test('a repeated call joins a request that version 0.3.0 stored', async () => {
   const pair = await DurablePair.of(shared);
   const shop = pair.addClient('shop');
-  const order = { timeout: 60_000, key: printId(shop.keys[0]!), items: [{ kind: 'bytes', message: 'aGk=' }] };
+  const params = {
+    timeout: 60_000,
+    key: printId(shop.keys[0]!),
+    items: [{ kind: 'bytes', message: 'aGk=' }],
+  };
   const { id } = await pair.context.service.ask(
     'sign',
-    { ...order, detach: true },
+    { ...params, detach: true },
     {
       ...{ emit: () => {}, signal: new AbortController().signal, client: 'shop', owner: shop.accessKeyId },
       authorise: (asked) => asked,
       repetition: {
         order: repeatable({
           operation: 'sign',
-          order: { ...order, items: [{ message: 'aGk=', kind: 'bytes' }] },
+          order: { ...params, items: [{ message: 'aGk=', kind: 'bytes' }] },
         }).hash,
       },
     },
   );
-  assert.equal((await new ClientSession(pair.context, shop).ask('sign', order)).id, id);
+  assert.equal((await new ClientSession(pair.context, shop).ask('sign', params)).id, id);
 });
 
 test('a client learns that an internal error ended its request, but gets no details', async () => {
   const pair = await DurablePair.of(shared);
   const faults: Error[] = [];
   const call = (await serve(pair, (error) => faults.push(error)))(pair.addClient('shop'));
-  const { request: id = '' } = await call('POST /v1/sign', orderOf('1', { detach: true }));
+  const { request: id = '' } = await call('POST /v1/sign', paramsOf('1', { detach: true }));
   pair.alice.daemon.initiator.giveUp(id, new MpcError('BUG', '/home/alice/secret'), 'failed');
   const answers = [
     await call(`GET /v1/requests/${id}?wait=30`),
@@ -306,9 +310,9 @@ test('a client learns that an internal error ended its request, but gets no deta
 test('stopping the daemon does not report a durable request as failed', async () => {
   const pair = await DurablePair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));
-  const waiting = [{}, { idempotencyKey: 'a' }].map((more) => call('POST /v1/sign', orderOf('kept', more)));
-  const plain = call('POST /v1/sign', orderOf('plain'));
-  const operator = await pair.ask(orderOf('1', { idempotencyKey: 'a' }));
+  const waiting = [{}, { idempotencyKey: 'a' }].map((more) => call('POST /v1/sign', paramsOf('kept', more)));
+  const plain = call('POST /v1/sign', paramsOf('plain'));
+  const operator = await pair.ask(paramsOf('1', { idempotencyKey: 'a' }));
   await hasRequests(pair.bob, 4);
   const { daemon, end } = pair.alice;
   const isKept = (message: Uint8Array): boolean => Buffer.from(message).toString() === 'kept';
@@ -331,7 +335,7 @@ test('a client lists its own durable requests, filtered by state and key, one pa
   const pair = await DurablePair.of(shared);
   const [shop, bank] = [pair.addClient('shop', ['sign', 'keygen']), pair.addClient('bank')];
   const detach = async (client: Client, n: number): Promise<string> =>
-    (await pair.sessionOf(client).ask('sign', orderOf(`${n}`, { detach: true }))).id;
+    (await pair.sessionOf(client).ask('sign', paramsOf(`${n}`, { detach: true }))).id;
   const foreign = await detach(bank, 0);
   await Promise.all(Array.from({ length: 101 }, (_, n) => detach(shop, n)));
   const keygen = await pair.sessionOf(shop).ask('keygen', { idempotencyKey: 'a', note: 'spare' });

@@ -110,13 +110,13 @@ const bearer = (client: Client) => ({
   authorization: `Bearer ${client.accessKeyId}.${secretText(client)}`,
 });
 
-const callKms = (port: number, client: Client, command: string, order: object) =>
+const callKms = (port: number, client: Client, command: string, params: object) =>
   call(port, '/', {
     headers: { ...bearer(client), 'x-amz-target': `TrentService.${command}` },
-    body: JSON.stringify(order),
+    body: JSON.stringify(params),
   });
 
-const orderOf = (message: string): string =>
+const paramsOf = (message: string): string =>
   JSON.stringify({ items: [{ message: Buffer.from(message).toString('base64') }] });
 
 test('rejects an unauthenticated request before its body arrives', TIMEOUT, async () => {
@@ -149,14 +149,14 @@ test('a client with many waiting requests does not block other clients', TIMEOUT
   const port = await serve({ ofClient: 2 });
   const headers = bearer(patient);
   const { Keys } = (await callKms(port, patient, 'ListKeys', {})).body as { Keys: [{ KeyId: string }] };
-  const order = { ...Keys[0], Message: 'eA==', SigningAlgorithm: 'ECDSA_SHA_256' };
+  const params = { ...Keys[0], Message: 'eA==', SigningAlgorithm: 'ECDSA_SHA_256' };
   const waiting = [
-    call(port, '/v1/sign', { headers, body: orderOf('1') }),
-    callKms(port, patient, 'Sign', order),
+    call(port, '/v1/sign', { headers, body: paramsOf('1') }),
+    callKms(port, patient, 'Sign', params),
   ];
   await hasRequests(bob, 2);
-  assert.equal((await call(port, '/v1/sign', { headers, body: orderOf('3') })).status, 503);
-  const signed = await call(port, '/v1/sign', { headers: bearer(shop), body: orderOf('4') });
+  assert.equal((await call(port, '/v1/sign', { headers, body: paramsOf('3') })).status, 503);
+  const signed = await call(port, '/v1/sign', { headers: bearer(shop), body: paramsOf('4') });
   assert.equal(signed.status, 200);
   // AWS clients retry after this error, and then get the result of the same request.
   const [own, kms] = await Promise.all(waiting);
@@ -171,7 +171,7 @@ test('removing a client ends its requests', TIMEOUT, async () => {
   alice.clients.remove('patient');
   await hasRequests(bob, 0);
   patient = alice.clients.add({ name: 'patient', keys, may: ['sign'] });
-  const waiting = call(port, '/v1/sign', { headers: bearer(patient), body: orderOf('5') });
+  const waiting = call(port, '/v1/sign', { headers: bearer(patient), body: paramsOf('5') });
   await hasRequests(bob, 1);
   alice.clients.remove('patient');
   assert.equal((await waiting).status, 403);
@@ -181,7 +181,7 @@ test('removing a client ends its requests', TIMEOUT, async () => {
 test('a body may arrive in chunks of any size, up to a total limit', TIMEOUT, async () => {
   const port = await serve();
   const headers = bearer(shop);
-  const signed = await call(port, '/v1/sign', { headers, body: [...orderOf('hello')] });
+  const signed = await call(port, '/v1/sign', { headers, body: [...paramsOf('hello')] });
   assert.equal(signed.status, 200);
   const long = Array.from({ length: 20 }, () => 'x'.repeat(100_000));
   assert.equal((await call(port, '/v1/sign', { headers, body: long })).status, 413);
@@ -229,7 +229,7 @@ test('a signed request is executed only once', TIMEOUT, async () => {
   assert.equal((await call(port, '/v1/refresh', refresh)).status, 401);
   assert.equal((await call(port, '//', refresh)).status, 401);
   // A replayed signing request is not signed again. It gets the first response.
-  const sign = await signed('/v1/sign', orderOf('once'));
+  const sign = await signed('/v1/sign', paramsOf('once'));
   const first = await call(port, '/v1/sign', sign);
   assert.equal(first.status, 200);
   assert.deepEqual(await call(port, '/v1/sign', sign), first);

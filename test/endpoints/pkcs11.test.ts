@@ -23,7 +23,7 @@ import type { Status } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { always, DaemonsWithKey, nobody, undecided } from '../support/daemons/daemons.js';
-import { handleLine } from '../support/daemons/orders.js';
+import { handleLine } from '../support/daemons/params.js';
 import {
   body,
   CERTIFICATE,
@@ -62,7 +62,7 @@ let decide = always;
 let asked: { readonly request: ApprovalRequest; readonly signal: AbortSignal }[];
 let notices: string[];
 
-const order = (line: object): Promise<object> => handleLine(parts, line, nobody());
+const params = (line: object): Promise<object> => handleLine(parts, line, nobody());
 const listen = (place: Partial<Pkcs11Place>): Promise<Pkcs11Server> =>
   Pkcs11Server.listen({ socket: join(folder, 'p.sock'), ...place }, new Service(parts), (what) =>
     notices.push(what),
@@ -80,8 +80,8 @@ before(async () => {
   });
   const alice = await daemons.start('alice');
   parts = { ...alice, approvals: alice.waiting, status: async () => ({}) as Status };
-  await order({ do: 'keygen', name: 'notes', kinds: ['text', 'jwt'] });
-  await order({ do: 'keygen', name: 'blind', kinds: ['digest'] });
+  await params({ do: 'keygen', name: 'notes', kinds: ['text', 'jwt'] });
+  await params({ do: 'keygen', name: 'blind', kinds: ['digest'] });
   folder = daemons.homes.folderOf('alice');
   mkdirSync(join(folder, 'issued'));
   endpoint = await listen({ certificates: [join(folder, 'issued')] });
@@ -147,7 +147,7 @@ test('a message becomes one request of the matching message type, whether it is 
 });
 
 test("detects each message type of a key, whatever its position in the key's list", async () => {
-  await order({ do: 'keygen', name: 'many', kinds: ['certificate', 'ssh', 'ssh-certificate', 'dsse'] });
+  await params({ do: 'keygen', name: 'many', kinds: ['certificate', 'ssh', 'ssh-certificate', 'dsse'] });
   const spki = (await certificateOf('many')).publicKey.export({ type: 'spki', format: 'der' });
   const messages = {
     dsse: Buffer.from('DSSEv1 10 text/plain 6 a note'),
@@ -347,12 +347,12 @@ test('a public key verifies a message, its parts or its digest, without a reques
 
 test('a disabled key is hidden, and a signing operation in progress with it fails', async () => {
   const session = await client.signing('notes');
-  await order({ do: 'terms', key: 'notes', state: 'disabled' });
+  await params({ do: 'terms', key: 'notes', state: 'disabled' });
   try {
     assert.deepEqual(await client.find(session, [LABEL, 'notes']), []);
     assert.equal(await client.code(calls.sign(session, 'a note')), CKR.KEY_HANDLE_INVALID);
   } finally {
-    await order({ do: 'terms', key: 'notes', state: 'enabled' });
+    await params({ do: 'terms', key: 'notes', state: 'enabled' });
   }
 });
 

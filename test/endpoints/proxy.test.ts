@@ -115,10 +115,10 @@ test('curl, the SDK and an AWS client can sign through nginx', { skip, timeout: 
     requestHandler,
   });
   const { Keys } = await kms.send(new ListKeysCommand());
-  const order = {
+  const params = {
     KeyId: Keys?.[0]?.KeyId,
     Message: Buffer.from('kms'),
     SigningAlgorithm: 'ECDSA_SHA_256',
   } as const;
-  assert.ok((await kms.send(new SignCommand(order))).Signature?.length);
+  assert.ok((await kms.send(new SignCommand(params))).Signature?.length);
 });

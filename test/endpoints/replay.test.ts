@@ -98,7 +98,7 @@ interface Answer {
  */
 async function capture(endpoint: 'KMS' | 'HTTP', text: string, time: number): Promise<() => Promise<Answer>> {
   const message = Buffer.from(text).toString('base64');
-  const [path, target, order] =
+  const [path, target, params] =
     endpoint === 'KMS'
       ? [
           '/',
@@ -106,7 +106,7 @@ async function capture(endpoint: 'KMS' | 'HTTP', text: string, time: number): Pr
           { KeyId: uuidOf(keyId), Message: message, SigningAlgorithm: 'ECDSA_SHA_256' },
         ]
       : ['/v1/sign', {}, { key: keyId, items: [{ message }] }];
-  const body = JSON.stringify(order);
+  const body = JSON.stringify(params);
   const signer = new SignatureV4({ credentials, region: 'local', service: 'kms', sha256: Sha256 });
   const { headers } = await signer.sign(
     { method: 'POST', protocol: 'http:', hostname: HOST, path, headers: { host: HOST, ...target }, body },

@@ -19,7 +19,7 @@ import type { OperationResult, Status } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { DaemonsWithKey, nobody } from '../support/daemons/daemons.js';
-import { handleLine } from '../support/daemons/orders.js';
+import { handleLine } from '../support/daemons/params.js';
 import { loginContent, toBeSigned } from '../support/programs/ssh.js';
 import { until } from '../support/until.js';
 

@@ -115,8 +115,8 @@ class Storm {
       const text = `message ${this.asked.length + 1}`;
       const quorum = this.#chance.between(0, 2) === 0 ? this.#anyQuorum(self) : undefined;
       await this.#ask({ self, message: text }, async (asked, emit) => {
-        const order = { items: [{ message: Buffer.from(text) }], quorum };
-        const result = await this.#daemons.request(self, 'sign', order, emit);
+        const params = { items: [{ message: Buffer.from(text) }], quorum };
+        const result = await this.#daemons.request(self, 'sign', params, emit);
         assertSigned(result, text);
         asked.signature = result.signatures![0]!.der!;
       });

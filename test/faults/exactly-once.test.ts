@@ -101,23 +101,23 @@ class Shop {
   }
 
   async #try(payment: Payment): Promise<Reply> {
-    const order = { items: [{ message: payment.message.toString('base64') }] };
-    let reply = await this.#ask(payment, '/v1/sign', order);
+    const params = { items: [{ message: payment.message.toString('base64') }] };
+    let reply = await this.#ask(payment, '/v1/sign', params);
     while (reply.status === 202) reply = await this.#ask(payment, `/v1/requests/${reply.request}?wait=30`);
     return reply;
   }
 
-  async #ask({ idempotencyKey, replies }: Payment, path: string, order?: object): Promise<Reply> {
+  async #ask({ idempotencyKey, replies }: Payment, path: string, params?: object): Promise<Reply> {
     const headers = {
       authorization: this.#authorization,
-      ...(order && { 'idempotency-key': idempotencyKey }),
+      ...(params && { 'idempotency-key': idempotencyKey }),
     };
     const reply = await new Promise<Reply>((resolve, reject) => {
-      request(this.#url + path, { method: order ? 'POST' : 'GET', headers, ca: this.#ca }, (response) =>
+      request(this.#url + path, { method: params ? 'POST' : 'GET', headers, ca: this.#ca }, (response) =>
         json(response).then((body) => resolve({ ...(body as object), status: response.statusCode! }), reject),
       )
         .on('error', reject)
-        .end(order && JSON.stringify(order));
+        .end(params && JSON.stringify(params));
     });
     replies.push(reply);
     return reply;

@@ -30,8 +30,8 @@ async function start(name: string) {
     approveAlso: ['reshare'],
   }));
   await daemons.startAll();
-  const order = { name: 'treasury', curve: 'secp256k1', policy: OLD, kinds: ['ethereum'] } as const;
-  const made = await daemons.request('alice', 'keygen', { ...order, kinds: [...order.kinds] });
+  const params = { name: 'treasury', curve: 'secp256k1', policy: OLD, kinds: ['ethereum'] } as const;
+  const made = await daemons.request('alice', 'keygen', { ...params, kinds: [...params.kinds] });
   return { daemons, address: await addressAt(daemons, 'alice'), keyId: made.keyId! };
 }
 

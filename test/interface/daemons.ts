@@ -118,8 +118,8 @@ export class Daemons {
     return this.settled(this.product.run(`${line} --self alice`));
   }
 
-  order(order: object, name?: string): Promise<Answer> {
-    return this.settled(this.product.order('alice', order, name));
+  order(params: object, name?: string): Promise<Answer> {
+    return this.settled(this.product.order('alice', params, name));
   }
 
   /** Notes what bob's program has read last. */

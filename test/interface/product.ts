@@ -161,15 +161,15 @@ export class Product implements Disposable {
   }
 
   /** The answer of a control socket, which is not noted. */
-  async ask(party: string, order: object | string): Promise<Answer[]> {
+  async ask(party: string, params: object | string): Promise<Answer[]> {
     const socket = connect(join(this.folder, 'state', party, 'control.sock'));
-    socket.write(`${typeof order === 'string' ? order : JSON.stringify(order)}\n`);
+    socket.write(`${typeof params === 'string' ? params : JSON.stringify(params)}\n`);
     return linesOf(await readAll(socket));
   }
 
   /** Notes the answer of a control socket, and returns its result or its error. */
-  async order(party: string, order: Answer, name: string = order.do): Promise<Answer> {
-    const lines = await this.ask(party, order);
+  async order(party: string, params: Answer, name: string = params.do): Promise<Answer> {
+    const lines = await this.ask(party, params);
     if (lines.at(-1)?.event !== 'error') assert.deepEqual(lines.pop(), { event: 'end' }, name);
     return this.note(`socket of ${party}: ${name}`, lines);
   }

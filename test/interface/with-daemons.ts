@@ -19,7 +19,7 @@ export async function makeKeys(daemons: Daemons): Promise<void> {
     product.name(keyId.replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-'), `<key ${name}> as UUID`);
   };
   const imported = (name: string, curve: string, byte: string, kinds: readonly string[]) => {
-    const order = {
+    const params = {
       do: 'import',
       name,
       curve,
@@ -28,7 +28,7 @@ export async function makeKeys(daemons: Daemons): Promise<void> {
       privateKey: byte.repeat(32),
       chainCode: '07'.repeat(32),
     };
-    return daemons.order(order, `import ${name}`);
+    return daemons.order(params, `import ${name}`);
   };
   named(
     'wallet',
@@ -90,20 +90,20 @@ export const askAlice =
 export async function decidingByHand(daemons: Daemons): Promise<void> {
   const { product } = daemons;
   const run = (line: string) => product.run(`${line} --self alice`);
-  const order = (fields: object, name?: string) => product.order('alice', fields, name);
+  const params = (fields: object, name?: string) => product.order('alice', fields, name);
   await daemons.deciding(askAlice(daemons, 'approved by a command'), async (id) => {
     // The recorded releases have no field `event`, by which lines are matched.
     const [{ event: _event, ...told } = {}] = linesOf(product.read('told.json'));
     product.note('notify program', [told]);
     await run('requests');
     await run(`requests ${id}`);
-    await order({ do: 'requests', from: 'bob' });
-    await order({ do: 'request', id });
+    await params({ do: 'requests', from: 'bob' });
+    await params({ do: 'request', id });
     await run(`approve ${id}`);
   });
-  await daemons.deciding(askAlice(daemons, 'approved by an order'), (id) => order({ do: 'approve', id }));
+  await daemons.deciding(askAlice(daemons, 'approved by an order'), (id) => params({ do: 'approve', id }));
   await daemons.deciding(askAlice(daemons, 'rejected by a command'), (id) => run(`reject ${id} --reason no`));
-  await daemons.deciding(askAlice(daemons, 'rejected by an order'), (id) => order({ do: 'reject', id }));
+  await daemons.deciding(askAlice(daemons, 'rejected by an order'), (id) => params({ do: 'reject', id }));
   await daemons.deciding(askAlice(daemons, 'rejected with all'), () => run('reject --from bob'));
   await run(`approve ${'0'.repeat(64)}`);
 }

@@ -8,7 +8,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import type { OrderOf } from '#src/party/operations/table.js';
+import type { ParamsOf } from '#src/party/operations/table.js';
 import { freePort } from '../network/node.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { IN_TOTO, PROVENANCE, pae, statement } from '../support/input/attestations.js';
@@ -18,7 +18,7 @@ import { type Ended, LAUNCHER, REPOSITORY, start } from '../support/processes/co
 import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob'];
-const KEYS: readonly (OrderOf<'keygen'> & { readonly name: string })[] = [
+const KEYS: readonly (ParamsOf<'keygen'> & { readonly name: string })[] = [
   { name: 'release', kinds: ['text'] },
   { name: 'attestations', kinds: ['dsse'] },
   { name: 'blind', kinds: ['digest'] },

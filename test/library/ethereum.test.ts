@@ -142,7 +142,7 @@ const types = {
     { name: 'wrapped', type: 'bool' },
   ],
 };
-const order = {
+const params = {
   lines: [{ item: 'tea', count: 2n ** 200n, change: [-3, 0], wrapped: true }],
   buyer: newAddress(),
   note: '0x00ff',
@@ -181,8 +181,8 @@ test('ethers resolves ENS names and addressable objects, and checks the sender',
     );
     assert.deepEqual([signed.from, signed.to], [signer.address, to]);
   }
-  const signature = await signer.signTypedData(domain, types, { ...order, buyer: 'shop.eth' });
-  assert.equal(ethers.verifyTypedData(domain, types, { ...order, buyer: to }, signature), signer.address);
+  const signature = await signer.signTypedData(domain, types, { ...params, buyer: 'shop.eth' });
+  assert.equal(ethers.verifyTypedData(domain, types, { ...params, buyer: to }, signature), signer.address);
   await assert.rejects(signer.signTransaction({ ...fees, to, from: to }), { code: 'INVALID_ARGUMENT' });
   await assert.rejects(signer.signTransaction({ ...fees, to: 'nobody.eth' }), { code: 'UNCONFIGURED_NAME' });
 });
@@ -191,8 +191,8 @@ test('ethers signs messages and typed data, both normally and blind', async () =
   for (const signer of [new KeySigner(treasury), new KeySigner(blindKey, null, { blind: true })]) {
     for (const message of ['I agree ✓', ethers.toUtf8Bytes('so do I')])
       assert.equal(ethers.verifyMessage(message, await signer.signMessage(message)), signer.address);
-    const signature = await signer.signTypedData(domain, types, order);
-    assert.equal(ethers.verifyTypedData(domain, types, order, signature), signer.address);
+    const signature = await signer.signTypedData(domain, types, params);
+    assert.equal(ethers.verifyTypedData(domain, types, params, signature), signer.address);
   }
 });
 
@@ -314,9 +314,9 @@ test('viem signs messages and typed data, including unused types and values that
       domain,
       types: { ...types, Refund: [{ name: 'amount', type: 'uint256' }] },
       primaryType: 'Order',
-      message: { ...order, id: 5n, note: viem.toBytes(order.note) },
+      message: { ...params, id: 5n, note: viem.toBytes(params.note) },
     });
-    assert.equal(ethers.verifyTypedData(domain, types, order, signature), address);
+    assert.equal(ethers.verifyTypedData(domain, types, params, signature), address);
   }
 });
 

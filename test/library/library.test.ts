@@ -15,14 +15,14 @@ import { importSPKI, jwtVerify } from 'jose';
 import { signPsbt } from '#src/library/bitcoinjs.js';
 import { connect, type Key, type Service } from '#src/library/connect.js';
 import { certificateKeysOf } from '#src/library/x509.js';
-import type { OrderOf } from '#src/party/operations/table.js';
+import type { ParamsOf } from '#src/party/operations/table.js';
 import { freePort } from '../network/node.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { LAUNCHER, REPOSITORY, start } from '../support/processes/command.js';
 
 const PARTIES = ['alice', 'bob'];
-const KEYS: readonly (OrderOf<'keygen'> & { readonly name: string })[] = [
+const KEYS: readonly (ParamsOf<'keygen'> & { readonly name: string })[] = [
   { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum', 'ethereum-message', 'ethereum-typed-data'] },
   { name: 'coins', curve: 'secp256k1', kinds: ['bitcoin'] },
   { name: 'authority', kinds: ['certificate', 'certificate-request'] },
@@ -43,7 +43,7 @@ before(async () => {
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ presignatures: 0, approval: 'auto' }));
   daemons.configure('alice', { presignatures: 0, api: { address: `127.0.0.1:${port}` } });
   await daemons.startAll();
-  for (const order of KEYS) await daemons.request('alice', 'keygen', order);
+  for (const params of KEYS) await daemons.request('alice', 'keygen', params);
   const addClient = (name: string, keys: string[]) =>
     daemons.order('alice', 'add-client', { name, keys, may: ['sign'] });
   const app = await addClient(

@@ -4,11 +4,11 @@ import { test } from 'node:test';
 import { Psbt } from 'bitcoinjs-lib';
 import { signPsbt } from '#src/library/bitcoinjs.js';
 import { Key } from '#src/library/connect.js';
-import type { Endpoint, SignOrder } from '#src/library/endpoint.js';
+import type { Endpoint, SignParams } from '#src/library/endpoint.js';
 import { KeySigner } from '#src/library/ethers.js';
 import { accountOf } from '#src/library/viem.js';
 
-const refuse = (order: SignOrder): Promise<never> => Promise.reject({ ...order, code: 'ASKED' });
+const refuse = (params: SignParams): Promise<never> => Promise.reject({ ...params, code: 'ASKED' });
 const key = new Key({ sign: refuse, detach: refuse } as unknown as Endpoint, {
   keyId: '0'.repeat(32),
   curve: 'secp256k1',

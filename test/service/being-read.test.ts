@@ -7,7 +7,7 @@ import { setImmediate } from 'node:timers/promises';
 import type { Clock } from '#src/core/clock.js';
 import { MAX_WAIT_MILLIS, PendingDecodes } from '#src/daemon/requests/pending-decodes.js';
 import { DaemonsWithKey, nobody, signContent, type TestDaemon } from '../support/daemons/daemons.js';
-import { handleLine } from '../support/daemons/orders.js';
+import { handleLine } from '../support/daemons/params.js';
 import { itemOf } from '../support/storage/stores.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);

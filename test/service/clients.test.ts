@@ -96,9 +96,9 @@ test('limits the open requests and announced messages of each client', async () 
 });
 
 test('no client can be named ssh-agent', () => {
-  const order = { keys: ['treasury'], may: ['sign'] };
-  assert.ok(newClient.safeParse({ name: 'shop', ...order }).success);
-  assert.ok(!newClient.safeParse({ name: 'ssh-agent', ...order }).success);
+  const params = { keys: ['treasury'], may: ['sign'] };
+  assert.ok(newClient.safeParse({ name: 'shop', ...params }).success);
+  assert.ok(!newClient.safeParse({ name: 'ssh-agent', ...params }).success);
 });
 
 test('a key without a name has no alias', async () => {
@@ -133,10 +133,10 @@ test('refuses a client beyond the maximum number with a clear error', () => {
   using store = Keystore.inMemory('alice');
   using share = testKey().share(0);
   store.addSharing(share, 'keygen');
-  const order = { name: 'shop', keys: [printId(share.sharing.keyId)], may: [] };
-  const client = new Clients(store).add(order);
+  const params = { name: 'shop', keys: [printId(share.sharing.keyId)], may: [] };
+  const client = new Clients(store).add(params);
   const clients = Array.from({ length: 1_000 }, (_, i) => ({ ...client, name: `shop-${i}` }));
   using content = Secret.own(encodeAs(clientsSchema, { version: 2, clients }));
   store.writeOwn('clients', content);
-  assert.throws(() => new Clients(store).add(order), { code: 'USAGE', message: /at most 1000 clients/ });
+  assert.throws(() => new Clients(store).add(params), { code: 'USAGE', message: /at most 1000 clients/ });
 });

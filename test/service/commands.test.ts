@@ -34,7 +34,7 @@ import {
   signContent,
   undecided,
 } from '../support/daemons/daemons.js';
-import { handleLine } from '../support/daemons/orders.js';
+import { handleLine } from '../support/daemons/params.js';
 import { isSigned, recoveredKey } from '../support/protocol/signatures.js';
 import { settled } from '../support/settled.js';
 import { itemOf } from '../support/storage/stores.js';
@@ -66,7 +66,7 @@ type Result = Readonly<Record<string, unknown>>;
 /** Runs a command, and returns its result as the caller receives it, after a round trip through JSON. */
 async function carryOut(
   name: string,
-  order: object = {},
+  params: object = {},
   {
     emit = () => {},
     signal: until = signal,
@@ -76,8 +76,8 @@ async function carryOut(
   // Call the service directly for commands, because the control socket would add its shorthand fields to some
   // results.
   const result = await (isCommand(name)
-    ? new Service(alice).run(name, order, user)
-    : handleLine(alice, { do: name, ...order }, user));
+    ? new Service(alice).run(name, params, user)
+    : handleLine(alice, { do: name, ...params }, user));
   const received = JSON.parse(JSON.stringify(result));
   // These tests use an incomplete stub for the status. The real status is checked against its schema in
   // `describe.test.ts`.
@@ -289,13 +289,13 @@ test("withdraws a request when the caller's time limit expires, and names the pa
   mock.method(systemClock, 'after', (millis: number, act: () => void) =>
     millis === 500 ? clock.after(millis, act) : real(millis, act),
   );
-  const order = { items: [HELLO], quorum: ['alice', 'bob'] };
-  await assert.rejects(carryOut('sign', { ...order, connectTimeout: 20, timeout: 60_000 }), {
+  const params = { items: [HELLO], quorum: ['alice', 'bob'] };
+  await assert.rejects(carryOut('sign', { ...params, connectTimeout: 20, timeout: 60_000 }), {
     code: 'UNREACHABLE',
     message: 'no connection to bob within 20ms',
   });
   const bob = await daemons.start('bob', { approval: undecided });
-  const asked = failure(carryOut('sign', { ...order, connectTimeout: 20, timeout: 500 }));
+  const asked = failure(carryOut('sign', { ...params, connectTimeout: 20, timeout: 500 }));
   await hasRequests(bob, 1);
   await settled();
   clock.pass(500);
@@ -318,8 +318,8 @@ test("a request's events and errors reach the caller only after the audit log on
   const emit = (event: PartyEvent): void => {
     if (event.event === 'request') heard.push(event.id, lastRecord());
   };
-  const order = { items: [HELLO], quorum: ['alice', 'bob'], timeout: 50 };
-  await failure(carryOut('sign', order, { emit }));
+  const params = { items: [HELLO], quorum: ['alice', 'bob'], timeout: 50 };
+  await failure(carryOut('sign', params, { emit }));
   const [id, record] = heard;
   for (const each of [record!, lastRecord()]) assert.equal(JSON.parse(each).id, id);
   assert.equal(JSON.parse(lastRecord()).event, 'failed');
@@ -330,8 +330,8 @@ test('requests, reject: a flood of requests from one peer gives a short list, an
   const approval: Approval = (request, given) => manual.wait(request, given);
   const flooded = await (await shared.make()).daemons.start('alice', { approval });
   const command = { ...flooded, approvals: manual, status };
-  const run = async (name: CommandName, order: object) =>
-    JSON.parse(JSON.stringify(await new Service(command).run(name, order, { emit: () => {}, signal })));
+  const run = async (name: CommandName, params: object) =>
+    JSON.parse(JSON.stringify(await new Service(command).run(name, params, { emit: () => {}, signal })));
   const message = new Uint8Array(16 * 1024);
   for (let count = 0; count < 15; count++)
     void flooded.daemon.receive(
@@ -358,7 +358,7 @@ test('requests, reject: a flood of requests from one peer gives a short list, an
 test('sign: refuses an impossible call without creating a request', async () => {
   const { n } = daemons.at('alice').audit.head;
   const both = ['alice', 'bob'];
-  for (const [order, code, message] of [
+  for (const [params, code, message] of [
     [
       { quorum: both, items: [{ message: base64(new Uint8Array(MAX_REQUEST_BYTES)) }] },
       'USAGE',
@@ -371,7 +371,7 @@ test('sign: refuses an impossible call without creating a request', async () => 
     [{ quorum: ['alice', 'dave'] }, 'USAGE', /^--quorum names dave, not a party/],
     [{ quorum: both, receiver: 'dave' }, 'USAGE', /^--receiver dave does not sign/],
   ] as const)
-    await assert.rejects(carryOut('sign', { items: [HELLO], ...order }), { code, message });
+    await assert.rejects(carryOut('sign', { items: [HELLO], ...params }), { code, message });
   assert.equal(daemons.at('alice').audit.head.n, n);
 });
 
@@ -382,7 +382,7 @@ test('backup: writes the current share to a new file, and only for the configure
   const to = OWN_KEY;
   const file = join(folder, 'backup');
   const stranger = { to: recoveryKey(), file };
-  for (const [name, order, code, message] of [
+  for (const [name, params, code, message] of [
     ['backup', { backup: { to, file: there } }, 'FILE', /exists already$/],
     ['refresh', { backup: { to, file: there } }, 'FILE', /exists already$/],
     ['backup', { backup: { to: 'no key', file } }, 'FILE', /^not a public key in PEM$/],
@@ -390,7 +390,7 @@ test('backup: writes the current share to a new file, and only for the configure
     ['refresh', { backup: stranger }, 'CONFIG', /^the recovery key .* is not the configured one$/],
     ['backup', { key: 'zz', backup: { to, file } }, 'USAGE', /^there is no key "zz"$/],
   ] as const)
-    await assert.rejects(carryOut(name, order), { code, message });
+    await assert.rejects(carryOut(name, params), { code, message });
   assert.equal(readFileSync(there, 'utf8'), 'mine');
   assert.equal(recordsOf(daemons, 'alice', 'backup').length, 1);
   assert.ok(!existsSync(file));
@@ -427,8 +427,8 @@ test('sign, refresh, keygen: complete with all participants and return their res
   assert.deepEqual(forBob, { ...result, receivers: ['bob'] });
 
   const file = join(daemons.homes.folderOf('alice'), 'backup-1');
-  const order = { key: key.keyId, backup: { to: OWN_KEY, file } };
-  const { backup, voided: _, ...refreshed } = await carryOut('refresh', order);
+  const params = { key: key.keyId, backup: { to: OWN_KEY, file } };
+  const { backup, voided: _, ...refreshed } = await carryOut('refresh', params);
   assert.deepEqual(refreshed, { ...result, command: 'refresh', epoch: 1 });
   assert.equal((backup as { file: string }).file, file);
   assert.ok(readFileSync(file).length > 0);

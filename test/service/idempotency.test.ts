@@ -8,7 +8,7 @@ import { MpcError } from '#src/core/errors.js';
 import { Catalogue } from '#src/daemon/requests/durable/catalogue.js';
 import { policyWith } from '../support/approvals/people.js';
 import { DaemonsWithKey, failure, hasRequests, nobody } from '../support/daemons/daemons.js';
-import { APPROVED, DurablePair, orderOf } from '../support/daemons/durable.js';
+import { APPROVED, DurablePair, paramsOf } from '../support/daemons/durable.js';
 import { until } from '../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
@@ -24,16 +24,16 @@ function rename({ alice: { keystore }, key }: DurablePair, name: string): void {
 test('calls with the same idempotency key and content are one request, whatever their spelling and timing', async () => {
   const pair = await DurablePair.of(shared);
   rename(pair, 'treasury');
-  const order = orderOf('pay', { key: 'treasury', idempotencyKey: 'invoice 17' });
+  const params = paramsOf('pay', { key: 'treasury', idempotencyKey: 'invoice 17' });
   const forms = [
-    order,
-    order,
-    { ...order, key: pair.key, timeout: 60_000 },
+    params,
+    params,
+    { ...params, key: pair.key, timeout: 60_000 },
     { idempotencyKey: 'invoice 17', detach: true, items: [{ kind: 'bytes', message: 'cGF5' }] },
   ];
   const asked = await Promise.all(forms.map((form) => pair.ask(form)));
   assert.equal(new Set(asked.map(({ id }) => id)).size, 1);
-  await assert.rejects((await pair.ask({ ...order, timeout: 1 })).outcome, {
+  await assert.rejects((await pair.ask({ ...params, timeout: 1 })).outcome, {
     code: 'TIMEOUT',
     message: /goes on/,
   });
@@ -43,49 +43,54 @@ test('calls with the same idempotency key and content are one request, whatever 
   rename(pair, 'old-treasury');
   pair.daemons.kill('bob');
   await pair.restart();
-  assert.deepEqual(await (await pair.ask(order)).outcome, result);
+  assert.deepEqual(await (await pair.ask(params)).outcome, result);
   assert.equal(pair.made, 1);
 });
 
 test("rejects an idempotency key that is reused with other content, and keeps each client's keys separate", async () => {
   const pair = await DurablePair.of(shared);
-  const order = orderOf('pay', { idempotencyKey: 'a' });
-  const { id } = await pair.ask(order);
-  for (const other of [orderOf('more'), { note: 'x' }, { quorum: ['alice', 'bob'] }])
-    await assert.rejects(pair.ask({ ...order, ...other }), { code: 'DISAGREEMENT', message: new RegExp(id) });
+  const params = paramsOf('pay', { idempotencyKey: 'a' });
+  const { id } = await pair.ask(params);
+  for (const other of [paramsOf('more'), { note: 'x' }, { quorum: ['alice', 'bob'] }])
+    await assert.rejects(pair.ask({ ...params, ...other }), {
+      code: 'DISAGREEMENT',
+      message: new RegExp(id),
+    });
   await assert.rejects(pair.ask({ idempotencyKey: 'a' }, 'refresh'), { code: 'DISAGREEMENT' });
-  const ids = [id, (await pair.ask({ ...order, idempotencyKey: 'b' })).id];
+  const ids = [id, (await pair.ask({ ...params, idempotencyKey: 'b' })).id];
   for (const name of ['shop', 'bank'])
-    ids.push((await pair.sessionOf(pair.addClient(name)).ask('sign', order)).id);
+    ids.push((await pair.sessionOf(pair.addClient(name)).ask('sign', params)).id);
   pair.alice.clients.remove('shop');
   const again = pair.sessionOf(pair.addClient('shop'));
   assert.equal(again.request(ids[2]!), undefined);
-  ids.push((await again.ask('sign', order)).id);
+  ids.push((await again.ask('sign', params)).id);
   assert.equal(new Set(ids).size, 5);
 });
 
 test('an idempotency key stays bound to a failed request, but a call that is refused early does not use it up', async (context) => {
   const pair = await DurablePair.of(shared);
-  const order = orderOf('pay', { idempotencyKey: 'a' });
-  await assert.rejects(pair.ask({ ...order, key: 'nothing' }), { code: 'USAGE' });
-  await assert.rejects(pair.ask({ ...order, items: [{ kind: 'text', message: 'eA==' }] }), { code: 'USAGE' });
+  const params = paramsOf('pay', { idempotencyKey: 'a' });
+  await assert.rejects(pair.ask({ ...params, key: 'nothing' }), { code: 'USAGE' });
+  await assert.rejects(pair.ask({ ...params, items: [{ kind: 'text', message: 'eA==' }] }), {
+    code: 'USAGE',
+  });
   const stopping = new MpcError('INTERRUPTED', 'the daemon is stopping');
   context.mock.method(pair.alice.daemon, 'open').mock.mockImplementationOnce(() => {
     throw stopping;
   });
-  await assert.rejects(pair.ask(order), stopping);
+  await assert.rejects(pair.ask(params), stopping);
   pair.daemons.kill('bob');
-  await assert.rejects(pair.ask(order), { code: 'UNREACHABLE' });
+  await assert.rejects(pair.ask(params), { code: 'UNREACHABLE' });
   await pair.startBob();
-  const { id, outcome } = await pair.ask(order);
+  const { id, outcome } = await pair.ask(params);
   await pair.run('cancel', { id, reason: 'wrong payee' }, nobody());
   const error = await failure(outcome);
   assert.match(error.message, /cancelled.*wrong payee/);
   pair.decide(APPROVED);
-  await assert.rejects((await pair.ask(order)).outcome, error);
+  await assert.rejects((await pair.ask(params)).outcome, error);
   assert.equal(pair.made, 1);
   pair.ahead = 7 * 86_400_000;
-  assert.notEqual((await pair.ask({ ...order, note: 'a week later' })).id, id);
+  assert.notEqual((await pair.ask({ ...params, note: 'a week later' })).id, id);
 });
 
 test('names invalid fields, and never makes an import durable', async () => {
@@ -99,15 +104,15 @@ test('names invalid fields, and never makes an import durable', async () => {
     [{ note: 'a'.repeat(501) }, /note has more than 500 characters/],
     [{ idempotencyKey: 'a', deep }, /nested too deeply/],
   ] as const)
-    await assert.rejects(pair.ask(orderOf('pay', more)), { code: 'USAGE', message });
-  const order = { privateKey: '11'.repeat(32), curve: 'P-256' };
+    await assert.rejects(pair.ask(paramsOf('pay', more)), { code: 'USAGE', message });
+  const params = { privateKey: '11'.repeat(32), curve: 'P-256' };
   for (const more of [{ detach: true }, { idempotencyKey: 'a' }])
-    await assert.rejects(pair.ask({ ...order, ...more }, 'import'), {
+    await assert.rejects(pair.ask({ ...params, ...more }, 'import'), {
       code: 'USAGE',
       message: /an import cannot/,
     });
   assert.equal(pair.made, 0);
-  const { id, open, outcome } = await pair.ask(order, 'import');
+  const { id, open, outcome } = await pair.ask(params, 'import');
   outcome.catch(() => {});
   assert.deepEqual([open?.makeDurable(), pair.alice.daemon.durable.entry(id)], [true, undefined]);
 });
@@ -115,7 +120,7 @@ test('names invalid fields, and never makes an import durable', async () => {
 test('a note reaches the approvers unchanged', async () => {
   const pair = await DurablePair.of(shared);
   const note = `=cmd|<b>\u001b[2J\n${'ü'.repeat(487)}`;
-  await pair.detach(orderOf('pay', { note }));
+  await pair.detach(paramsOf('pay', { note }));
   await hasRequests(pair.bob, 1);
   assert.equal(pair.bob.daemon.participant.list()[0]?.request.facts.note, note);
 });
@@ -123,7 +128,7 @@ test('a note reaches the approvers unchanged', async () => {
 test('without an idempotency key, a request whose id was returned is durable and answers repeats for ten minutes', async () => {
   const pair = await DurablePair.of(shared);
   const shop = pair.addClient('shop');
-  const ask = (message: string) => pair.sessionOf(shop).ask('sign', orderOf(message));
+  const ask = (message: string) => pair.sessionOf(shop).ask('sign', paramsOf(message));
   const [told, untold] = [await ask('told'), await ask('untold')];
   assert.equal(await pair.sessionOf(shop).answerOrKeep(told, 0), undefined);
   await pair.restart();
@@ -146,9 +151,9 @@ test('a client over its quota gets an error instead of an id, and its request en
   context.mock.method(Catalogue.prototype, 'checkQuota', () => {
     throw full;
   });
-  await assert.rejects(session.ask('sign', orderOf('1', { detach: true })), full);
+  await assert.rejects(session.ask('sign', paramsOf('1', { detach: true })), full);
   assert.equal(pair.made, 0);
-  await assert.rejects(session.answerOrKeep(await session.ask('sign', orderOf('2')), 0), {
+  await assert.rejects(session.answerOrKeep(await session.ask('sign', paramsOf('2')), 0), {
     message: 'no room',
   });
   await hasRequests(pair.bob, 0);
@@ -179,7 +184,7 @@ for (const [whose, detach] of [
       );
     await greeted();
     const session = pair.sessionOf(pair.addClient('shop'));
-    const ask = () => session.ask('sign', orderOf('pay', { detach }));
+    const ask = () => session.ask('sign', paramsOf('pay', { detach }));
     const refused = async (): Promise<string> => {
       const { id, outcome } = await ask();
       await assert.rejects(outcome, { code: 'REJECTED' });
@@ -198,12 +203,12 @@ test("an operator's rejection is returned again, even after a change of the rule
   const pair = await DurablePair.of(shared);
   pair.decide({ decision: 'rejected', by: 'user', reason: 'no' });
   const shop = pair.addClient('shop');
-  const rejected = async (order: object): Promise<string> => {
-    const request = await pair.sessionOf(shop).ask('sign', { ...order });
+  const rejected = async (params: object): Promise<string> => {
+    const request = await pair.sessionOf(shop).ask('sign', { ...params });
     await assert.rejects(request.outcome, { code: 'REJECTED' });
     return request.id;
   };
-  const [plain, detached] = [orderOf('1'), orderOf('2', { detach: true })];
+  const [plain, detached] = [paramsOf('1'), paramsOf('2', { detach: true })];
   const ids = [await rejected(plain), await rejected(detached)];
   pair.decide(APPROVED);
   pair.alice.context.policyApprovals.changed();

@@ -17,7 +17,7 @@ import type { ServiceParts } from '#src/service/parts.js';
 import type { OperationResult } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { type Daemons, DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
-import { handleLine } from '../support/daemons/orders.js';
+import { handleLine } from '../support/daemons/params.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
 after(() => shared[Symbol.dispose]());
@@ -45,8 +45,8 @@ function sessionOf({ accessKeyId }: Client): ClientSession {
   );
 }
 
-const ask = async (client: Client, operation: OperationName, order: object): Promise<OperationResult> =>
-  await (await sessionOf(client).ask(operation, { ...order })).outcome;
+const ask = async (client: Client, operation: OperationName, params: object): Promise<OperationResult> =>
+  await (await sessionOf(client).ask(operation, { ...params })).outcome;
 const idsOf = (client: Client): string[] => sessionOf(client).keys.map(({ keyId }) => printId(keyId));
 const items = [{ message: 'aGk=' }];
 

@@ -23,15 +23,15 @@ const ask = (
   client: string,
   id: string,
   act: () => Promise<OperationResult>,
-  order = {},
-) => requests.ask(client, repeatable({ id, order }), async () => ({ id, outcome: act() }));
+  params = {},
+) => requests.ask(client, repeatable({ id, order: params }), async () => ({ id, outcome: act() }));
 
 test('an ended request keeps its answer in memory, but nothing of its call', async () => {
   const requests = new ClientRequests(new TestClock());
-  const askWith = async (id: string, end: (order: object) => OperationResult): Promise<WeakRef<object>> => {
-    const order = { message: id };
-    await ask(requests, 'shop', id, async () => end(order), order);
-    return new WeakRef(order);
+  const askWith = async (id: string, end: (params: object) => OperationResult): Promise<WeakRef<object>> => {
+    const params = { message: id };
+    await ask(requests, 'shop', id, async () => end(params), params);
+    return new WeakRef(params);
   };
   const orders = [
     await askWith('signed', () => signed(2)),

@@ -21,7 +21,7 @@ import type { ServiceParts } from '#src/service/parts.js';
 import { COMMANDS } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { Daemons, nobody } from '../support/daemons/daemons.js';
-import { handleLine } from '../support/daemons/orders.js';
+import { handleLine } from '../support/daemons/params.js';
 import { PAYEE, psbtOf, taproot } from '../support/input/psbts.js';
 import { Homes } from '../support/storage/stores.js';
 

@@ -14,7 +14,7 @@ const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
 
 const ORDER = { items: [{ message: 'aGk=' }] };
-const operator = (): Requester => ({ ...nobody(), authorise: (order) => order });
+const operator = (): Requester => ({ ...nobody(), authorise: (params) => params });
 
 const serviceOf = (started: TestDaemon): Service =>
   new Service({ ...started, approvals: started.waiting, status: () => assert.fail('not asked for') });
@@ -35,7 +35,7 @@ test('an unauthorised call reaches neither the audit log nor a peer', async () =
 test('executes the call that the authorisation returns, not the one that was sent', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll();
-  const requester: Requester = { ...nobody(), authorise: (order) => ({ ...order, receiver: 'alice' }) };
+  const requester: Requester = { ...nobody(), authorise: (params) => ({ ...params, receiver: 'alice' }) };
   const { outcome } = await serviceOf(daemons.at('alice')).ask(
     'sign',
     { ...ORDER, receiver: 'bob' },

@@ -27,7 +27,7 @@ import { show } from '../../config/json-file.js';
 import { plainAddress } from '../../content/addresses.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { asciiJson, folded, terminalSafe, visible } from '../../core/untrusted.js';
-import type { CommandName, CommandOrder, CommandResult } from '../../service/schemas.js';
+import type { CommandName, CommandParams, CommandResult } from '../../service/schemas.js';
 import { displayPath, exists, removeFile } from '../../storage/files/files.js';
 import { Answers } from '../answers.js';
 import { askDaemon } from '../daemon.js';
@@ -347,8 +347,8 @@ class Setup {
       });
   }
 
-  #ask<N extends CommandName>(name: N, order: CommandOrder<N>): Promise<CommandResult<N>> {
-    return askDaemon(name, order, this.options, this.context);
+  #ask<N extends CommandName>(name: N, params: CommandParams<N>): Promise<CommandResult<N>> {
+    return askDaemon(name, params, this.options, this.context);
   }
 
   #tell(line: string): void {

@@ -56,9 +56,9 @@ export async function create(options: CreateOptions, context: CommandContext): P
     const settings = (): BackupPlace | undefined => loadSetting(settingsSource(options, self), 'backup');
     const to = options.to ?? settings()?.to ?? missing('--to', 'backup.to');
     if (!all && out !== undefined) {
-      const order = { key, backup: backupPlace(to, out) };
+      const params = { key, backup: backupPlace(to, out) };
       const result = await withDaemonOrStore({ self, options, context, emit }, (party) =>
-        party.run('backup', order),
+        party.run('backup', params),
       );
       return tellResult(
         result,

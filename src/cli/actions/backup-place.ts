@@ -2,9 +2,9 @@
 import { resolve } from 'node:path';
 import { MpcError } from '../../core/errors.js';
 import { readRecipientText } from '../../party/backups/recipient-text.js';
-import type { CommandOrder, OperationResult } from '../../service/schemas.js';
+import type { CommandParams, OperationResult } from '../../service/schemas.js';
 
-type Place = CommandOrder<'backup'>['backup'];
+type Place = CommandParams<'backup'>['backup'];
 
 /**
  * Returns the destination in the form that the daemon needs. The recovery key is passed as text, because the

@@ -42,7 +42,7 @@ export async function performBatchOperation(
   const self = requireSelf(options);
   const body = async (sink: EventSink): Promise<void> => {
     const place = backupOf(options);
-    const order = {
+    const params = {
       ...changes(),
       except: options.except && [...options.except],
       again: options.again,
@@ -52,7 +52,7 @@ export async function performBatchOperation(
     const emit: EventSink = (event) =>
       event.event === 'lot-key' && !options.json ? progress.take(event) : sink(event);
     try {
-      const result = await runOperation(name, order, { self, options, context, emit });
+      const result = await runOperation(name, params, { self, options, context, emit });
       tellResult(result!, progress.summary(), options);
     } catch (error) {
       if (progress.hasKeys) tellResult({ party: self }, progress.summary(), options);

@@ -7,7 +7,7 @@ import { MpcError } from '../../core/errors.js';
 import type { CurveName } from '../../crypto/curve/curve.js';
 import { groupNameOf } from '../../crypto/curve/pem.js';
 import { reducedScalar, scalarOfSeed } from '../../crypto/schnorr/seed.js';
-import { orderedNetwork } from '../../party/operations/fields.js';
+import { parseNetwork } from '../../party/operations/fields.js';
 import { requireDaemon } from '../daemon.js';
 import { runOperation } from '../daemon-or-store.js';
 import { type CommandContext, parseJson, type SharedOptions } from '../options.js';
@@ -35,7 +35,7 @@ export async function importKey(
   const self = requireSelf(options);
   const { name, policy } = options;
   const named =
-    options.network === undefined ? undefined : (orderedNetwork(options.network).network ?? MAIN_NETWORK);
+    options.network === undefined ? undefined : (parseNetwork(options.network).network ?? MAIN_NETWORK);
   await asParty(self, options, async (emit) => {
     // Check for the daemon first, so that the user does not type a passphrase in vain.
     await requireDaemon(options, self);
@@ -45,14 +45,14 @@ export async function importKey(
     const curve = curveOf(file, read.curve, options.curve);
     using privateKey = scalarOf(file, read, curve, options);
     if (warning !== undefined) process.stderr.write(`warning: ${warning}\n`);
-    const order = {
+    const params = {
       ...{ privateKey, chainCode, name, curve },
       isScalar: curve === 'Ed25519' || undefined,
       policy: policy && parseJson(policy),
       kinds: kinds && [...kinds],
       network: networkOf(file, read.network, named),
     };
-    const result = await runOperation('import', order, { self, options, context, emit });
+    const result = await runOperation('import', params, { self, options, context, emit });
     if (result !== undefined)
       tellResult(
         result,

@@ -5,7 +5,7 @@
 
 import type { MessageTypeName } from '../../content/content.js';
 import type { CurveName } from '../../crypto/curve/curve.js';
-import { orderedNetwork } from '../../party/operations/fields.js';
+import { parseNetwork } from '../../party/operations/fields.js';
 import { runOperation } from '../daemon-or-store.js';
 import { type CommandContext, parseJson, type SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
@@ -22,10 +22,10 @@ interface KeygenOptions extends SharedOptions {
 export async function keygen(options: KeygenOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
   const { name, curve, policy, kinds } = options;
-  const { network } = orderedNetwork(options.network);
+  const { network } = parseNetwork(options.network);
   await asParty(self, options, async (emit) => {
-    const order = { name, curve, policy: policy && parseJson(policy), kinds: kinds && [...kinds], network };
-    const result = await runOperation('keygen', order, { self, options, context, emit, create: true });
+    const params = { name, curve, policy: policy && parseJson(policy), kinds: kinds && [...kinds], network };
+    const result = await runOperation('keygen', params, { self, options, context, emit, create: true });
     if (result !== undefined) tellResult(result, [], options);
   });
 }

@@ -4,7 +4,7 @@
 
 import { MAIN_NETWORK } from '../../core/bitcoin-networks.js';
 import type { PartyName } from '../../core/errors.js';
-import type { CommandOrder, CommandResult, KeyDescription } from '../../service/schemas.js';
+import type { CommandParams, CommandResult, KeyDescription } from '../../service/schemas.js';
 import { displayPath, PUBLIC, writeNewFile } from '../../storage/files/files.js';
 import { policyWords } from '../brief.js';
 import { withDaemonOrStore } from '../daemon-or-store.js';
@@ -210,10 +210,10 @@ export async function exportPublic(
 }
 
 async function publicKeyOf(
-  order: CommandOrder<'public-key'>,
+  params: CommandParams<'public-key'>,
   options: SharedOptions,
   context: CommandContext,
 ): Promise<CommandResult<'public-key'>> {
   const self = requireSelf(options);
-  return await withDaemonOrStore({ self, options, context }, (party) => party.run('public-key', order));
+  return await withDaemonOrStore({ self, options, context }, (party) => party.run('public-key', params));
 }

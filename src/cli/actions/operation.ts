@@ -6,7 +6,7 @@
  * Larger commands are split into several files with a common prefix, such as `approvals-`, `backup-`, `keys-`
  * and `requests-`.
  */
-import type { OperationName, OrderOf } from '../../party/operations/table.js';
+import type { OperationName, ParamsOf } from '../../party/operations/table.js';
 import { runOperation } from '../daemon-or-store.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
@@ -18,14 +18,14 @@ import { tellResult } from '../ui.js';
  */
 export async function perform<N extends OperationName>(
   operation: N,
-  order: OrderOf<N>,
+  params: ParamsOf<N>,
   done: string,
   options: SharedOptions,
   context: CommandContext,
 ): Promise<void> {
   const self = requireSelf(options);
   await asParty(self, options, async (emit) => {
-    const result = await runOperation(operation, order, { self, options, context, emit });
+    const result = await runOperation(operation, params, { self, options, context, emit });
     if (result !== undefined) tellResult(result, [done], options);
   });
 }

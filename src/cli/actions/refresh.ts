@@ -10,8 +10,8 @@ export async function refresh(options: BatchOperationOptions, context: CommandCo
   if (isForAll(options)) return await performBatchOperation('refresh-all', () => ({}), options, context);
   const self = requireSelf(options);
   await asParty(self, options, async (emit) => {
-    const order = { key: options.key, backup: backupOf(options) };
-    const result = await runOperation('refresh', order, { self, options, context, emit });
+    const params = { key: options.key, backup: backupOf(options) };
+    const result = await runOperation('refresh', params, { self, options, context, emit });
     if (result !== undefined) tellResult(result, backupLines(result, options), options);
   });
 }

@@ -153,8 +153,8 @@ export async function reject(
     throw new MpcError('USAGE', 'reject needs either the id of a request or --from', {
       hint: 'see what waits: ecdsa-mpc requests',
     });
-  const order = id === undefined ? { from: from!, reason } : { id, reason };
-  const rejected = await askDaemon('reject', order, options, context);
+  const params = id === undefined ? { from: from!, reason } : { id, reason };
+  const rejected = await askDaemon('reject', params, options, context);
   if (options.json) return printJson(rejected);
   if (rejected.ids.length === 0)
     printLine(

@@ -22,8 +22,8 @@ export async function reshare(options: ReshareOptions, context: CommandContext):
     return await performBatchOperation('reshare-all', () => changesOf(options), options, context);
   const self = requireSelf(options);
   await asParty(self, options, async (emit) => {
-    const order = { key: options.key, ...changesOf(options), backup: backupOf(options) };
-    const result = await runOperation('reshare', order, { self, options, context, emit });
+    const params = { key: options.key, ...changesOf(options), backup: backupOf(options) };
+    const result = await runOperation('reshare', params, { self, options, context, emit });
     if (result !== undefined) tellResult(result, backupLines(result, options), options);
   });
 }

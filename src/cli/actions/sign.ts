@@ -24,15 +24,15 @@ export async function sign(options: SignCommandOptions, context: CommandContext)
     // first.
     const isForDaemon = async (): Promise<boolean> =>
       (askingFlagOf(options) ?? (await findDaemon(options, self).catch(() => undefined))) !== undefined;
-    const { order, complete, write } = await Signing.of(options, context.signal, isForDaemon);
-    checkOutputFiles(options.out, order.items.length);
+    const { params, complete, write } = await Signing.of(options, context.signal, isForDaemon);
+    checkOutputFiles(options.out, params.items.length);
     const teller = new SignatureTeller();
     const how = { self, options, context, emit: teller.before(emit), complete };
-    const result = await runOperation('sign', order, how);
+    const result = await runOperation('sign', params, how);
     if (result === undefined) return;
     // With --json and a single message, a `signature` event is printed before the result.
     const event = teller.eventOf(result);
-    if (options.json && order.items.length === 1 && event !== undefined) emit(event);
+    if (options.json && params.items.length === 1 && event !== undefined) emit(event);
     await tellSignatures(result, teller.quorum, write, options);
   };
   await asParty(self, options, body, talkOf(options));

@@ -8,7 +8,7 @@ import { tokens, type Unit, unitAt } from './assets.js';
 import { outflowOf, recipientOf } from './shown.js';
 import { addressShown, deadlineField, type KnownType, placeOf, type TypedScene } from './typed-meaning.js';
 
-interface Order {
+interface CowOrder {
   readonly sellToken: string;
   readonly buyToken: string;
   readonly receiver: string;
@@ -29,7 +29,7 @@ export const ORDER_TYPES: readonly KnownType[] = [
       'Order(address sellToken,address buyToken,address receiver,uint256 sellAmount,uint256 buyAmount,uint32 validTo,' +
       'bytes32 appData,uint256 feeAmount,string kind,bool partiallyFillable,string sellTokenBalance,string buyTokenBalance)',
     read: (message, scene) => {
-      const order = message as Readonly<Record<keyof Order, unknown>> as Order;
+      const order = message as Readonly<Record<keyof CowOrder, unknown>> as CowOrder;
       if (scene.domain.name !== 'Gnosis Protocol') return undefined;
       // The contract takes the fee in addition to the sell amount. If the receiver is the zero address, the
       // proceeds go to the order's owner.

@@ -41,9 +41,16 @@ export const callsOf = (steps: readonly Step[], whole: DecodedFields): readonly 
   steps.map(({ facts, riskFlags, purse }) => ({ facts: { ...facts, ...whole }, riskFlags, purse }));
 
 /** The risk flags in ascending order of severity. */
-const ORDER: readonly RiskFlag[] = ['calls', 'unread-bytes', 'self-calls', 'delegations', 'delegatecalls'];
+const SEVERITY_ORDER: readonly RiskFlag[] = [
+  'calls',
+  'unread-bytes',
+  'self-calls',
+  'delegations',
+  'delegatecalls',
+];
 
-export const riskOf = ({ own }: Step): number => ORDER.findLastIndex((name) => own.includes(name)) + 1;
+export const riskOf = ({ own }: Step): number =>
+  SEVERITY_ORDER.findLastIndex((name) => own.includes(name)) + 1;
 
 /**
  * Returns the size of a call, for ranking. No prices are known, so amounts of different assets are compared

@@ -30,7 +30,7 @@ export function leaveUnheld(
  * contains key ids or id prefixes to leave out.
  */
 export function leaveStillHeld(
-  { context: { self, store }, order, tally }: Planning,
+  { context: { self, store }, params, tally }: Planning,
   removal: Removal,
   except: readonly string[],
 ): void {
@@ -46,7 +46,7 @@ export function leaveStillHeld(
       );
   // An explicit signing policy applies only to this party's own keys, so do not report keys that only peers
   // hold.
-  if (order.policy !== undefined) return;
+  if (params.policy !== undefined) return;
   for (const [peer, keys] of removal.foreign)
     for (const keyId of keys.filter((key) => !handled.has(key)).slice(0, MAX_FOREIGN)) {
       handled.add(keyId);

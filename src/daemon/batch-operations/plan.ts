@@ -49,7 +49,7 @@ export interface Planning {
   readonly context: DaemonContext;
   readonly daemon: Daemon;
   readonly name: BatchOperationName;
-  readonly order: BatchOperationParams;
+  readonly params: BatchOperationParams;
   readonly requester: RequesterContext;
   readonly tally: Tally;
   readonly signal: AbortSignal;
@@ -77,15 +77,15 @@ const LOOK_MILLIS = 100;
  * processed are reported to the tally.
  */
 export async function planBatchOperation(planning: Planning): Promise<Plan> {
-  const { context, daemon, order, tally, signal } = planning;
-  const removed = removedBy(order, context.cluster);
+  const { context, daemon, params, tally, signal } = planning;
+  const removed = removedBy(params, context.cluster);
   // Wait for the peers first, because their reports determine which keys a removal covers.
   if (removed.length > 0) await linked(planning, context.store.list());
   const removal = await daemon.holdings.removalOf(removed, signal);
   const foreign = new Set([...removal.foreign.values()].flat());
-  const { except = [] } = order;
+  const { except = [] } = params;
   const isForeign = (name: string): boolean => foreign.has(name) && context.store.find(name).length === 0;
-  const own = { ...order, except: except.filter((name) => !isForeign(name)) };
+  const own = { ...params, except: except.filter((name) => !isForeign(name)) };
   const { keys, omitted, unfinished } = chooseKeys(
     own,
     context,
@@ -127,9 +127,9 @@ export async function planBatchOperation(planning: Planning): Promise<Plan> {
 
 /** Waits briefly until the parties that will hold shares are connected. */
 async function linked(planning: Planning, keys: readonly ListedKey[]): Promise<void> {
-  const { context, order, signal, connectMillis = CONNECT_MILLIS } = planning;
+  const { context, params, signal, connectMillis = CONNECT_MILLIS } = planning;
   const { self, isUp, clock } = context;
-  const { replace = [], add = [], remove = [] } = order;
+  const { replace = [], add = [], remove = [] } = params;
   const wanted = new Set(keys.flatMap((key) => inForce(key).sharing.parties));
   for (const name of [...remove, ...replace.map(([old]) => old)]) wanted.delete(name);
   for (const name of [...add, ...replace.map(([, next]) => next)]) wanted.add(name);
@@ -141,17 +141,17 @@ async function linked(planning: Planning, keys: readonly ListedKey[]): Promise<v
   await pause(clock, 5 * LOOK_MILLIS, signal);
 }
 
-function whyNeedless({ context, daemon, order }: Planning, key: StoredKey): string | undefined {
+function whyNeedless({ context, daemon, params }: Planning, key: StoredKey): string | undefined {
   const hasShare = (party: PartyName): boolean =>
     context.isUp(party) && !daemon.epochs.differs(party, printId(key.keyId));
-  return changesHolders(order) ? whyUnchanged(order, key, context, hasShare) : undefined;
+  return changesHolders(params) ? whyUnchanged(params, key, context, hasShare) : undefined;
 }
 
-function requestFor({ name, order, requester }: Planning, stored: StoredKey, removal: Removal): Request {
+function requestFor({ name, params, requester }: Planning, stored: StoredKey, removal: Removal): Request {
   const key = printId(stored.keyId);
   if (name === 'refresh-all') return refresh.requestOf({ key }, requester);
-  const changes = changesAmong(order, inForce(stored).sharing.parties);
-  const lost = lostOf(order, stored, removal.concerns(stored) ? removal.parties : []);
+  const changes = changesAmong(params, inForce(stored).sharing.parties);
+  const lost = lostOf(params, stored, removal.concerns(stored) ? removal.parties : []);
   return reshare.requestOf({ key, ...changes, lost }, requester);
 }
 

@@ -54,17 +54,17 @@ export function challengeFor(
   asked: unknown,
   holder?: string,
 ): Challenge {
-  const order = parse(schema, asked);
-  if ('person' in order) checkOwnName(order.person, holder);
+  const input = parse(schema, asked);
+  if ('person' in input) checkOwnName(input.person, holder);
   const policy = policyOf(policyApprovals);
   const signed = {
-    decision: 'decision' in order ? order.decision : 'approved',
+    decision: 'decision' in input ? input.decision : 'approved',
     until: clock.now().getTime() + settings.requestTimeoutMillis,
     policy: policy.hash,
-    reason: 'id' in order && order.decision === 'rejected' ? reasonOf(order.reason) : undefined,
+    reason: 'id' in input && input.decision === 'rejected' ? reasonOf(input.reason) : undefined,
   } as const;
-  const id = 'id' in order ? order.id : enrolmentId(order.person, order.passkey);
-  const liftings = 'id' in order && order.decision === 'approved' ? statements.prohibitions.liftings() : [];
+  const id = 'id' in input ? input.id : enrolmentId(input.person, input.passkey);
+  const liftings = 'id' in input && input.decision === 'approved' ? statements.prohibitions.liftings() : [];
   const challenge = Buffer.from(approvalChallenge(id, signed, liftings)).toString('base64url');
   return { ...signed, challenge, rpId: policy.rpId };
 }

@@ -66,10 +66,10 @@ export interface InvitationView extends Invitation {
  */
 export function enrolInSession(
   { context: { self, policyApprovals }, daemon }: Service,
-  order: unknown,
+  input: unknown,
   holder: string | undefined,
 ): CommandResult<'enrol'> {
-  const { person, passkey, proof } = parse(APPROVAL_COMMANDS.enrol.order, order);
+  const { person, passkey, proof } = parse(APPROVAL_COMMANDS.enrol.params, input);
   checkOwnName(person, holder);
   const invited = !policyOf(policyApprovals).people.has(person);
   const fingerprint = daemon.exchange.enrol({ person, passkey, proof, invited });
@@ -85,8 +85,8 @@ const stepSchema = firstUse.omit({ person: true }).partial().extend({ secret: z.
  * - With a passkey, returns the challenge that the passkey must sign.
  * - With a passkey and its proof, enrols the passkey and returns the updated view.
  */
-export function followInvitation({ context, daemon }: Service, sessions: Sessions, order: unknown): object {
-  const { secret, passkey, proof } = parse(stepSchema, order);
+export function followInvitation({ context, daemon }: Service, sessions: Sessions, input: unknown): object {
+  const { secret, passkey, proof } = parse(stepSchema, input);
   const invitation = sessions.invitation(secret);
   const { person } = invitation;
   const { self, policyApprovals } = context;

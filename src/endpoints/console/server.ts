@@ -147,11 +147,11 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
     app.get(path, (call) => call.body(text, 200, { 'Content-Type': `${type}; charset=utf-8` }));
 
   app.post('/session', limit(MAX_BODY_BYTES), async (call) => {
-    const { link } = await orderIn(call);
+    const { link } = await inputIn(call);
     return answer(call, { session: sessions.open(String(link)) });
   });
   app.post('/invitation', limit(MAX_BODY_BYTES), async (call) =>
-    answer(call, followInvitation(service, sessions, await orderIn(call))),
+    answer(call, followInvitation(service, sessions, await inputIn(call))),
   );
   app.get('/sign-in', (call) => {
     const named = service.context.policyApprovals.file.policy?.consoles.get(service.context.self);
@@ -164,21 +164,21 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
     });
   };
   app.post('/sign-in-challenge', limit(MAX_BODY_BYTES), async (call) =>
-    answer(call, signingIn().challenge(await orderIn(call))),
+    answer(call, signingIn().challenge(await inputIn(call))),
   );
   app.post('/sign-in', limit(MAX_BODY_BYTES), async (call) =>
-    answer(call, { session: sessions.openFor(signingIn().check(await orderIn(call))) }),
+    answer(call, { session: sessions.openFor(signingIn().check(await inputIn(call))) }),
   );
   // These two routes need no session, because a suspended approver cannot sign in but must still be able to
   // freeze a key.
   app.post('/sign-in/keys', limit(MAX_BODY_BYTES), async (call) => {
-    signingIn().identify(await orderIn(call));
+    signingIn().identify(await inputIn(call));
     return answer(call, freezableKeys(service.context));
   });
   app.post('/sign-in/freeze', limit(MAX_BODY_BYTES), async (call) => {
-    const order = await orderIn(call);
-    signingIn().checkFreeze(order);
-    await service.run('give-freeze', order, userOf(call));
+    const input = await inputIn(call);
+    signingIn().checkFreeze(input);
+    await service.run('give-freeze', input, userOf(call));
     return answer(call, {});
   });
   /**
@@ -220,27 +220,27 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
   for (const [name, route] of SECTIONS.flatMap(({ routes }) => Object.entries(routes))) {
     const [method, path] = name.split(' ') as [string, string];
     app.on(method, path, async (call) => {
-      const order = method === 'GET' ? { ...call.req.query() } : await orderIn(call);
+      const input = method === 'GET' ? { ...call.req.query() } : await inputIn(call);
       const check = () => checkSession(call);
-      const asked = { service, order, params: call.req.param(), person: check(), user: userOf(call), check };
+      const asked = { service, input, params: call.req.param(), person: check(), user: userOf(call), check };
       const result = await route(asked);
       if (!(result instanceof Download)) return answer(call, result);
       return call.body(result.stream(), 200, { 'Content-Type': result.type });
     });
   }
   app.post('/challenge', async (call) =>
-    answer(call, challengeFor(service.context, await orderIn(call), checkSession(call))),
+    answer(call, challengeFor(service.context, await inputIn(call), checkSession(call))),
   );
   app.post('/enrol', async (call) =>
-    answer(call, enrolInSession(service, await orderIn(call), checkSession(call))),
+    answer(call, enrolInSession(service, await inputIn(call), checkSession(call))),
   );
   app.post('/freeze-challenge', async (call) =>
-    answer(call, freezeChallengeFor(service.context, await orderIn(call))),
+    answer(call, freezeChallengeFor(service.context, await inputIn(call))),
   );
   app.post('/:command', async (call) => {
     const command = DECISIONS.find((name) => name === call.req.param('command'));
     if (command === undefined) return refuse('the console has no such command');
-    return answer(call, await service.run(command, await orderIn(call), userOf(call)));
+    return answer(call, await service.run(command, await inputIn(call), userOf(call)));
   });
   app.notFound(() => refuse('there is nothing at this path'));
   app.onError((error, call) => {
@@ -273,11 +273,11 @@ const refuse = (message: string): never => {
   throw new MpcError('USAGE', message);
 };
 
-async function orderIn(call: Call): Promise<Readonly<Record<string, unknown>>> {
-  const order = jsonOf(await call.req.text().catch(() => ''), 'the body', 'USAGE');
-  if (typeof order !== 'object' || order === null) return refuse('the body is not a JSON object');
+async function inputIn(call: Call): Promise<Readonly<Record<string, unknown>>> {
+  const input = jsonOf(await call.req.text().catch(() => ''), 'the body', 'USAGE');
+  if (typeof input !== 'object' || input === null) return refuse('the body is not a JSON object');
   // Drop the field `do`, because only the path may select the command.
-  const { do: _, ...fields }: Readonly<Record<string, unknown>> = { ...order };
+  const { do: _, ...fields }: Readonly<Record<string, unknown>> = { ...input };
   return fields;
 }
 

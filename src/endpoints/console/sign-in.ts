@@ -77,8 +77,8 @@ export class SignIn {
   }
 
   /** Returns a sign-in challenge for a name. Throws `USAGE` if the call has no valid name. */
-  challenge(order: unknown): SignInChallenge {
-    const { person } = parse(nameSchema, order);
+  challenge(input: unknown): SignInChallenge {
+    const { person } = parse(nameSchema, input);
     if (!NAME.test(person))
       throw new MpcError('USAGE', 'a name has only the letters a to z, digits and hyphens', {
         hint: 'type your name as the approval policy has it, such as ann',
@@ -97,8 +97,8 @@ export class SignIn {
   }
 
   /** Like {@link identify}, but also throws `FORBIDDEN` if the approver is suspended. */
-  check(order: unknown): Holder {
-    const holder = this.identify(order);
+  check(input: unknown): Holder {
+    const holder = this.identify(input);
     if (this.mayStay(holder)) return holder;
     throw new MpcError('FORBIDDEN', `${holder.person} is suspended`, {
       hint: 'ask an operator why; you can still freeze a key',
@@ -109,8 +109,8 @@ export class SignIn {
    * Verifies a freeze that is submitted without a session. As with a sign-in, the error does not reveal which
    * names exist.
    */
-  checkFreeze(order: unknown): void {
-    const { freeze } = parse(z.strictObject({ freeze: personalFreezeSchema }), order);
+  checkFreeze(input: unknown): void {
+    const { freeze } = parse(z.strictObject({ freeze: personalFreezeSchema }), input);
     this.#verify(freeze, freezeChallenge(freeze));
   }
 
@@ -118,8 +118,8 @@ export class SignIn {
    * Verifies a signed challenge, marks its ticket as used, and returns the approver. Throws `FORBIDDEN` if
    * the proof is not accepted, and `USAGE` if the call is malformed.
    */
-  identify(order: unknown): Holder {
-    const { ticket, ...assertion } = parse(proofSchema, order);
+  identify(input: unknown): Holder {
+    const { ticket, ...assertion } = parse(proofSchema, input);
     const { person, credential } = assertion;
     const issued = Number.parseInt(ticket, 10);
     const [given, right] = [Buffer.from(ticket), Buffer.from(this.#ticket(person, issued))];

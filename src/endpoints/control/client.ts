@@ -8,7 +8,7 @@ import { whenAborted } from '../../core/abort-signal.js';
 import { ERROR_CODES, type ErrorCode, invariant, MpcError, throwIfAborted } from '../../core/errors.js';
 import { TOO_LARGE_HINT } from '../../core/large-files.js';
 import type { EventSink, PartyEvent } from '../../party/events.js';
-import { COMMANDS, type CommandName, type CommandOrder, type CommandResult } from '../../service/schemas.js';
+import { COMMANDS, type CommandName, type CommandParams, type CommandResult } from '../../service/schemas.js';
 import { displayPath } from '../../storage/files/files.js';
 import { Lines } from './lines.js';
 import { isAnswered, judgeConnect, MAX_REQUEST_BYTES, socketOf } from './socket.js';
@@ -47,10 +47,10 @@ export const isDaemonUp = async (path: string): Promise<boolean> =>
 export async function runCommand<N extends CommandName>(
   options: ClientOptions,
   name: N,
-  order: CommandOrder<N>,
+  params: CommandParams<N>,
 ): Promise<CommandResult<N>> {
   const { result }: { readonly result: z.ZodType } = COMMANDS[name];
-  return await ask(options, { do: name, ...order }, result as z.ZodType<CommandResult<N>>);
+  return await ask(options, { do: name, ...params }, result as z.ZodType<CommandResult<N>>);
 }
 
 /**

@@ -3,8 +3,8 @@ import { z } from 'zod';
 import { MESSAGE_TYPE_NAMES } from '../../content/message-type-names.js';
 import { MpcError } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
-import { signOrder, signResult } from '../../party/operations/sign-schemas.js';
-import type { OperationName, OrderOf } from '../../party/operations/table.js';
+import { signParams, signResult } from '../../party/operations/sign-schemas.js';
+import type { OperationName, ParamsOf } from '../../party/operations/table.js';
 import { type Detached, detachedSchema } from '../../service/durable-schemas.js';
 import type { OperationResult } from '../../service/schemas.js';
 import { ask, type ClientOptions } from './client.js';
@@ -22,22 +22,22 @@ export interface Asking {
  * Returns the schemas of an operation's parameters and result. Signing is frequent, so its schemas are
  * returned without importing the operation table, which loads all protocol modules.
  */
-export async function schemasOf(name: OperationName): Promise<Record<'order' | 'result', z.ZodType>> {
-  if (name === 'sign') return { order: signOrder, result: signResult };
+export async function schemasOf(name: OperationName): Promise<Record<'params' | 'result', z.ZodType>> {
+  if (name === 'sign') return { params: signParams, result: signResult };
   const { operationOf } = await import('../../party/operations/table.js');
   const { resultSchemaOf } = await import('../../service/operation-result.js');
-  return { order: operationOf(name).order, result: resultSchemaOf(name) };
+  return { params: operationOf(name).params, result: resultSchemaOf(name) };
 }
 
 /** Requests a key operation and waits for its result. */
 export async function requestOperation<N extends OperationName>(
   options: ClientOptions,
   name: N,
-  order: OrderOf<N>,
+  params: ParamsOf<N>,
   asking: Asking = {},
 ): Promise<OperationResult<N>> {
   const result = (await schemasOf(name)).result as z.ZodType<OperationResult<N>>;
-  return await ask(options, { ...(await lineOf(name, order)), ...asking }, result);
+  return await ask(options, { ...(await lineOf(name, params)), ...asking }, result);
 }
 
 /**
@@ -47,19 +47,19 @@ export async function requestOperation<N extends OperationName>(
 export async function detachOperation<N extends OperationName>(
   options: ClientOptions,
   name: N,
-  order: OrderOf<N>,
+  params: ParamsOf<N>,
   asking: Asking = {},
 ): Promise<Detached> {
-  return await ask(options, { ...(await lineOf(name, order)), ...asking, detach: true }, detachedSchema);
+  return await ask(options, { ...(await lineOf(name, params)), ...asking, detach: true }, detachedSchema);
 }
 
-async function lineOf<N extends OperationName>(name: N, order: OrderOf<N>): Promise<object> {
-  const encoded = z.safeEncode((await schemasOf(name)).order, order);
-  if (!encoded.success) throw faultyOrder(encoded.error.issues[0]!);
+async function lineOf<N extends OperationName>(name: N, params: ParamsOf<N>): Promise<object> {
+  const encoded = z.safeEncode((await schemasOf(name)).params, params);
+  if (!encoded.success) throw invalidParams(encoded.error.issues[0]!);
   return { do: name, ...(encoded.data as object) };
 }
 
-const faultyOrder = ({ path, message }: z.core.$ZodIssue): MpcError =>
+const invalidParams = ({ path, message }: z.core.$ZodIssue): MpcError =>
   new MpcError('USAGE', `the command is not valid: ${printable(`${path.join('.')} ${message}`.trim())}`, {
     hint:
       path.at(-1) === 'kind'

@@ -2,7 +2,7 @@
  * The server side of the control socket: a Unix socket on which a daemon accepts commands from its own system
  * user only.
  *
- * This folder contains both sides of that socket. `orders.ts` executes the commands. `client.ts`,
+ * This folder contains both sides of that socket. `calls.ts` executes the commands. `client.ts`,
  * `operations.ts` and `durable.ts` are the client side. `socket.ts` and `location.ts` create, check and find
  * the socket file.
  *

@@ -16,7 +16,7 @@ import { optionMeantBy } from '../../core/misspelling.js';
 import { similarNames } from '../../core/similar.js';
 import { quoted } from '../../core/untrusted.js';
 import type { EndState } from '../../daemon/requests/states.js';
-import { type Order, orderSchema } from '../../service/clients/clients.js';
+import { type CallParams, paramsSchema } from '../../service/clients/clients.js';
 import type { Place } from '../../service/clients/quota.js';
 import type { ClientSession } from '../../service/clients/session.js';
 import { parse } from '../../service/parse.js';
@@ -86,7 +86,7 @@ export async function bodyOf(incoming: IncomingMessage, max: number, place?: Pla
 
 const decoder = new TextDecoder();
 
-export function orderIn(call: Call): Order {
+export function paramsIn(call: Call): CallParams {
   const body = call.get('body');
   let marks = 0;
   for (let i = 0; i < body.length; i += 1) if (MARKS.has(body[i]!)) marks += 1;
@@ -96,8 +96,8 @@ export function orderIn(call: Call): Order {
     throw new MpcError('USAGE', 'the body is not JSON', { hint: 'see docs/develop/rest-api.md' });
   // Ignore `do`, because the URL path names the command. The field is present if the body was written for the
   // control socket.
-  const { do: _, ...order } = parse(orderSchema, value);
-  return order;
+  const { do: _, ...params } = parse(paramsSchema, value);
+  return params;
 }
 
 /**
@@ -158,10 +158,10 @@ export function checkNoOptionInQuery(call: Call): void {
  * Adds the value of the `Idempotency-Key` header to the call's parameters. The value may be in double quotes,
  * as the IETF draft specifies.
  */
-export function withIdempotencyKey(order: Order, header: string | undefined): Order {
-  if (header === undefined) return order;
+export function withIdempotencyKey(params: CallParams, header: string | undefined): CallParams {
+  if (header === undefined) return params;
   const idempotencyKey = /^"([^"\\]*)"$/.exec(header)?.[1] ?? header;
-  if (order.idempotencyKey !== undefined && order.idempotencyKey !== idempotencyKey)
+  if (params.idempotencyKey !== undefined && params.idempotencyKey !== idempotencyKey)
     fail(400, 'the header Idempotency-Key and the field idempotencyKey differ');
-  return { ...order, idempotencyKey };
+  return { ...params, idempotencyKey };
 }

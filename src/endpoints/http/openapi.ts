@@ -3,9 +3,9 @@
 import { z } from 'zod';
 import { REQUEST_STATES } from '../../daemon/requests/states.js';
 import { keyField } from '../../party/operations/fields.js';
-import { itemOrder } from '../../party/operations/sign.js';
+import { itemParams } from '../../party/operations/sign.js';
 import { operationOf } from '../../party/operations/table.js';
-import { clientBackupField, clientBackupOrder } from '../../service/clients/backups.js';
+import { clientBackupField, clientBackupParams } from '../../service/clients/backups.js';
 import { askingSchema, idempotencyKeyField } from '../../service/durable-schemas.js';
 import { operationResult } from '../../service/operation-result.js';
 import { COMMANDS, type CommandName } from '../../service/schemas.js';
@@ -41,13 +41,13 @@ const POSTED = {
 } as const satisfies Partial<Record<CommandName, readonly [operationId: string, summary: string]>>;
 
 /** The schemas of the commands for which an API client has fewer options than the operator. */
-const ORDERS: Readonly<Record<string, z.ZodType>> = {
-  backup: clientBackupOrder,
+const PARAMS: Readonly<Record<string, z.ZodType>> = {
+  backup: clientBackupParams,
   refresh: z.strictObject({ key: keyField, backup: clientBackupField }),
 };
 
 /** The schema of the body of `POST /v1/messages`. */
-export const announcement = itemOrder.extend({ key: z.string().max(80).optional() });
+export const announcement = itemParams.extend({ key: z.string().max(80).optional() });
 
 const jwks = z.strictObject({
   keys: z.array(
@@ -182,7 +182,7 @@ const ethereum = {
 export function openApi(version: string): object {
   const result = named('Result');
   const operations = Object.entries(OPERATIONS).map(([name, summary]) => {
-    const own = (ORDERS[name] ?? operationOf(name as keyof typeof OPERATIONS).order) as z.ZodObject;
+    const own = (PARAMS[name] ?? operationOf(name as keyof typeof OPERATIONS).params) as z.ZodObject;
     const requestBody = body(schemaOf(own.extend(askingSchema.shape), 'input'));
     const responses = { 200: answer(result), 202: waiting, default: failed };
     const post = { operationId: name, summary, parameters: [idempotencyKey], requestBody, responses };
@@ -190,7 +190,7 @@ export function openApi(version: string): object {
   });
   const commands = Object.entries(POSTED).map(([name, [operationId, summary]]): [string, object] => {
     const command = COMMANDS[name as keyof typeof POSTED];
-    const requestBody = body(schemaOf(ORDERS[name] ?? command.order, 'input'));
+    const requestBody = body(schemaOf(PARAMS[name] ?? command.params, 'input'));
     const responses = { 200: answer(schemaOf(command.result)), default: failed };
     return [`/v1/${name}`, { post: { operationId, summary, requestBody, responses } }];
   });

@@ -28,7 +28,7 @@ import {
   checkNoOptionInQuery,
   type Env,
   fail,
-  orderIn,
+  paramsIn,
   queryOf,
   queryValue,
   waitOf,
@@ -222,7 +222,7 @@ function appOf(
     const target = call.req.header(TARGET_HEADER) ?? '';
     const session = call.get('session');
     const attempt = attemptOf(call.env.incoming, clock, replays.of(session, call.get('signed')));
-    const input = call.get('body').length === 0 ? {} : orderIn(call);
+    const input = call.get('body').length === 0 ? {} : paramsIn(call);
     return call.body(asciiJson(await answerKms(session, target, input, attempt)), 200, KMS_TYPE);
   });
   app.get('/v1/keys', async (call) =>
@@ -246,7 +246,7 @@ function appOf(
   });
   app.post('/v1/messages', async (call) => {
     checkNoOptionInQuery(call);
-    return call.json({ digests: await call.get('session').announce(orderIn(call)) });
+    return call.json({ digests: await call.get('session').announce(paramsIn(call)) });
   });
   // Some tools end every URL with a slash.
   const ethereumPaths = [`${ETHEREUM}:chain`, `${ETHEREUM}:chain/`];
@@ -259,15 +259,15 @@ function appOf(
   app.post('/v1/:command', async (call) => {
     const session = call.get('session');
     const command = call.req.param('command');
-    const order = orderIn(call);
+    const params = paramsIn(call);
     checkNoOptionInQuery(call);
     const guard = replays.of(session, call.get('signed'));
     if (command !== 'sign' && !REPEATABLE.includes(command)) guard.use();
-    if (!isOperation(command)) return call.json(await session.run(command, order));
-    const asked = withIdempotencyKey(order, call.req.header(IDEMPOTENCY_HEADER));
+    if (!isOperation(command)) return call.json(await session.run(command, params));
+    const asked = withIdempotencyKey(params, call.req.header(IDEMPOTENCY_HEADER));
     const ask = () => session.ask(command, asked);
     const request = await (command === 'sign' ? guard.once(ask) : ask());
-    return order.detach === true ? accepted(call, request) : await answer(call, request);
+    return params.detach === true ? accepted(call, request) : await answer(call, request);
   });
 
   for (const path of ['/', '/v1/messages', ...ethereumPaths]) app.all(path, only('POST'));

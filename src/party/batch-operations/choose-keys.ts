@@ -38,21 +38,21 @@ export interface ChosenKeys {
  * That removal is still needed, because the deletion can be cancelled.
  */
 export function chooseKeys(
-  order: BatchOperationParams,
+  params: BatchOperationParams,
   party: KeyHolder,
   now: Date,
   tally: Tally,
   needsRemoval: (key: ListedKey) => boolean = () => false,
 ): ChosenKeys {
   const { store, cluster } = party;
-  checkChanges(order, cluster);
+  checkChanges(params, cluster);
   const all = store.list();
   if (all.length + store.faults.length === 0)
     throw new MpcError('USAGE', `${displayPath(store.folder)} holds no key`, {
       hint: 'run the command at a party that holds the keys',
     });
   const known = new Set([...partiesOf(cluster), ...all.flatMap(possibleHolders)]);
-  const unknownParty = leaversOf(order).find((name) => !known.has(name));
+  const unknownParty = leaversOf(params).find((name) => !known.has(name));
   if (unknownParty !== undefined)
     throw new MpcError(
       'USAGE',
@@ -63,7 +63,7 @@ export function chooseKeys(
     );
   const idsOf = (names: readonly string[]) =>
     new Set(names.map((name) => printId(chooseKey(store, name).keyId)));
-  const [only, except] = [order.keys && idsOf(order.keys), idsOf(order.except ?? [])];
+  const [only, except] = [params.keys && idsOf(params.keys), idsOf(params.except ?? [])];
   const keys: StoredKey[] = [];
   for (const listed of all) {
     const id = printId(listed.keyId);
@@ -74,11 +74,11 @@ export function chooseKeys(
     else keys.push(...unlessDamaged(store, listed.keyId, (fault) => tally.leave(batchKeyOf(listed), fault)));
   }
   if (only === undefined) for (const fault of store.faults) tally.leave({}, fault);
-  const isNoted = only === undefined && !changesHolders(order);
+  const isNoted = only === undefined && !changesHolders(params);
   return {
     keys: keys.toSorted((one, other) => Buffer.compare(one.keyId, other.keyId)),
     omitted: [...except],
-    unfinished: isNoted ? new UnfinishedBatchOperation(store, now, order.again === true) : undefined,
+    unfinished: isNoted ? new UnfinishedBatchOperation(store, now, params.again === true) : undefined,
   };
 }
 
@@ -88,21 +88,21 @@ const leaversOf = ({ lost = [], replace = [], remove = [] }: BatchOperationParam
   ...remove,
 ];
 
-export const changesHolders = (order: BatchOperationParams): boolean =>
-  order.policy !== undefined || leaversOf(order).length + (order.add?.length ?? 0) > 0;
+export const changesHolders = (params: BatchOperationParams): boolean =>
+  params.policy !== undefined || leaversOf(params).length + (params.add?.length ?? 0) > 0;
 
 /**
  * Returns the parties that the command names as lost and that have had a share of this key. `removed` adds
  * parties whose shares only a peer may know about.
  */
 export function lostOf(
-  order: BatchOperationParams,
+  params: BatchOperationParams,
   key: StoredKey,
   removed: readonly PartyName[] = [],
 ): PartyName[] {
   const { parties } = inForce(key).sharing;
   const owners = [...parties, ...outsidersOf(key, parties), ...removed];
-  return lostBy(order).filter((name) => owners.includes(name));
+  return lostBy(params).filter((name) => owners.includes(name));
 }
 
 /**
@@ -110,19 +110,19 @@ export function lostOf(
  * party reports a share of the sharing in force. Throws the errors of `policyAfter`.
  */
 export function whyUnchanged(
-  order: BatchOperationParams,
+  params: BatchOperationParams,
   key: StoredKey,
   { cluster }: KeyHolder,
   hasShare: (party: PartyName) => boolean,
 ): string | undefined {
   const { policy } = inForce(key).sharing;
-  if (formatPolicy(policyAfter(policy, order, cluster)) !== formatPolicy(policy)) return undefined;
-  const lost = lostOf(order, key);
+  if (formatPolicy(policyAfter(policy, params, cluster)) !== formatPolicy(policy)) return undefined;
+  const lost = lostOf(params, key);
   if (lost.length === 0) return 'held as wanted already';
   // Trust the reports only if all known sharings are confirmed. After an interrupted attempt, a party may
   // have a share that is not in force.
   const isSettled = knownOf(key).every(({ confirmed }) => confirmed);
-  return !order.again && isSettled && lost.every(hasShare)
+  return !params.again && isSettled && lost.every(hasShare)
     ? `${lost.join(', ')} already reports a share; --again includes such keys`
     : undefined;
 }

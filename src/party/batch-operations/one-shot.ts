@@ -58,13 +58,13 @@ export const round = directRound({
 });
 
 export async function refreshAllOnce(
-  order: BatchOperationParams,
+  params: BatchOperationParams,
   options: OneShotOptions,
 ): Promise<BatchOperationOutcome> {
   const { cluster, self, store, emit, signal, autoBackup } = options;
   const tally = new Tally(self, emit);
-  const backupTarget = backupsOf(order, self)?.backupTarget;
-  const { keys, unfinished } = chooseKeys(order, options, clock.now(), tally);
+  const backupTarget = backupsOf(params, self)?.backupTarget;
+  const { keys, unfinished } = chooseKeys(params, options, clock.now(), tally);
   const planned = keys.flatMap((stored): Planned[] => {
     const key = { ...batchKeyOf(stored), keyId: printId(stored.keyId) };
     try {

@@ -17,12 +17,12 @@ import {
   commitByMajority,
   reachableMajority,
 } from './majority.js';
-import type { ChangeablePolicy, KeyHolder, OrderedOperation, PolicyInputs } from './operation.js';
+import type { CallableOperation, ChangeablePolicy, KeyHolder, PolicyInputs } from './operation.js';
 import { resultOf } from './results.js';
 
 const textField = z.string().max(128 * 1024);
 
-const order = z.strictObject({
+const params = z.strictObject({
   /** The text of the new approval policy. */
   text: textField,
 });
@@ -41,8 +41,8 @@ export type ApprovalsRequest = z.output<typeof request>;
 
 const result = resultOf({}, () => ({}));
 
-export const approvals: OrderedOperation<
-  z.output<typeof order>,
+export const approvals: CallableOperation<
+  z.output<typeof params>,
   ApprovalsRequest,
   typeof result,
   PolicyInputs
@@ -51,7 +51,7 @@ export const approvals: OrderedOperation<
   words: 'change the approval policy',
   autoMayApprove: true,
   makesShares: false,
-  order,
+  params,
   request,
   result,
   exclusive: true,

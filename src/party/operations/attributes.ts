@@ -29,7 +29,7 @@ import {
 } from './fields.js';
 import { gated } from './gate.js';
 import { attributesText } from './keygen.js';
-import type { KeyContext, KeyHolder, KeyOutcome, OrderedOperation, Participants } from './operation.js';
+import type { CallableOperation, KeyContext, KeyHolder, KeyOutcome, Participants } from './operation.js';
 import { keyResult } from './results.js';
 
 /**
@@ -38,7 +38,7 @@ import { keyResult } from './results.js';
  */
 export const stateField = z.enum(['enabled', 'disabled', 'archived']);
 
-const order = z.strictObject({
+const params = z.strictObject({
   key: keyField,
   /** Each of the next three attributes stays unchanged if it is omitted. */
   name: keyNameField.optional(),
@@ -103,12 +103,12 @@ export const textOf = (attributes: Pick<KeyAttributes, 'name' | 'kinds' | 'state
 export const BEFORE_STORING =
   'before this party agrees on the number of the change, with which all parties store it';
 
-export const attributes: OrderedOperation<z.output<typeof order>, AttributesRequest, typeof keyResult> = {
+export const attributes: CallableOperation<z.output<typeof params>, AttributesRequest, typeof keyResult> = {
   name: 'terms',
   words: 'change what a key may be used for',
   autoMayApprove: true,
   makesShares: false,
-  order,
+  params,
   request,
   result: keyResult,
   exclusive: true,

@@ -21,12 +21,12 @@ import {
 import { askedFields, keyField, refused } from './fields.js';
 import { gated } from './gate.js';
 import { holderFields } from './holder-changes.js';
-import type { DecodedItem, KeyHolder, OrderedOperation, Outcome, Participants } from './operation.js';
+import type { CallableOperation, DecodedItem, KeyHolder, Outcome, Participants } from './operation.js';
 import { resultOf } from './results.js';
 
 const keysField = z.array(keyField.unwrap()).max(MAX_BATCH_OPERATION_KEYS).optional();
 
-const refreshOrder = z.strictObject({
+const refreshParams = z.strictObject({
   /** The keys to process. The default is all keys of this party. */
   keys: keysField,
   except: keysField,
@@ -35,8 +35,8 @@ const refreshOrder = z.strictObject({
   /** The destination of the backups: a public recovery key (PEM), and the absolute path of a folder. */
   backups: z.strictObject({ to: backupField.shape.to, folder: backupField.shape.file }).optional(),
 });
-const reshareOrder = refreshOrder.extend(holderFields);
-export type BatchOperationParams = z.output<typeof reshareOrder>;
+const reshareParams = refreshParams.extend(holderFields);
+export type BatchOperationParams = z.output<typeof reshareParams>;
 
 export type BatchOperationName = 'refresh-all' | 'reshare-all';
 
@@ -96,8 +96,8 @@ const shared = {
   ),
 } as const;
 
-export const refreshAll: OrderedOperation<
-  z.output<typeof refreshOrder>,
+export const refreshAll: CallableOperation<
+  z.output<typeof refreshParams>,
   z.output<typeof refreshRequest>,
   typeof result
 > = {
@@ -105,7 +105,7 @@ export const refreshAll: OrderedOperation<
   name: 'refresh-all',
   words: 'refresh the shares of many keys',
   autoMayApprove: true,
-  order: refreshOrder,
+  params: refreshParams,
   request: refreshRequest,
   facts: ({ entries }) => ({
     summary: `refresh ${countOf(entries.length, 'key')}`,
@@ -113,7 +113,7 @@ export const refreshAll: OrderedOperation<
   }),
 };
 
-export const reshareAll: OrderedOperation<
+export const reshareAll: CallableOperation<
   BatchOperationParams,
   z.output<typeof reshareRequest>,
   typeof result
@@ -122,7 +122,7 @@ export const reshareAll: OrderedOperation<
   name: 'reshare-all',
   words: 'give many keys other holders',
   autoMayApprove: false,
-  order: reshareOrder,
+  params: reshareParams,
   request: reshareRequest,
   facts: ({ entries }) => ({
     summary: `give ${countOf(entries.length, 'key')} other holders`,

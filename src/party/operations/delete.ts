@@ -14,7 +14,7 @@ import { inForce, newestOf } from '../sharings.js';
 import { BEFORE_STORING, changeAttributes, changeFields, holdersOf } from './attributes.js';
 import { askedBy, keyField } from './fields.js';
 import { gated } from './gate.js';
-import type { OrderedOperation } from './operation.js';
+import type { CallableOperation } from './operation.js';
 import { keyResult } from './results.js';
 
 const DAY_MILLIS = 24 * 3_600_000;
@@ -26,7 +26,7 @@ const DEFAULT_DAYS = 30;
  */
 const daysField = z.int().min(7, 'must be 7 or more').max(365, 'must be 365 or fewer');
 
-const order = z.strictObject({
+const params = z.strictObject({
   key: keyField,
   /** Days until the shares are erased, 7 to 365. Default: 30. */
   days: daysField.optional(),
@@ -35,12 +35,12 @@ const order = z.strictObject({
 const request = z.strictObject({ operation: z.literal('delete'), ...changeFields, days: daysField });
 type DeleteRequest = z.output<typeof request>;
 
-export const deletion: OrderedOperation<z.output<typeof order>, DeleteRequest, typeof keyResult> = {
+export const deletion: CallableOperation<z.output<typeof params>, DeleteRequest, typeof keyResult> = {
   name: 'delete',
   words: 'delete a key',
   autoMayApprove: false,
   makesShares: false,
-  order,
+  params,
   request,
   result: keyResult,
   exclusive: true,

@@ -87,7 +87,7 @@ export const testNetworkField = z.enum(TEST_NETWORKS).exactOptional();
  * Converts the network of an API call to the field of a request. Throws `USAGE` for an unknown name, so that
  * it is not mistaken for mainnet.
  */
-export function orderedNetwork(text: string = MAIN_NETWORK): OnNetwork {
+export function parseNetwork(text: string = MAIN_NETWORK): OnNetwork {
   const network = networkNamed(text);
   if (network !== undefined) return onNetwork(network);
   throw new MpcError('USAGE', `${quoted(text)} is not a Bitcoin network`, {

@@ -32,14 +32,14 @@ import {
   nameTaken,
   needsDaemon,
   networkField,
-  orderedNetwork,
+  parseNetwork,
   refused,
   testNetworkField,
 } from './fields.js';
 import { gated } from './gate.js';
 import { attributesText, complete, partiesUnder, setUpKey } from './keygen.js';
 import { backUpNewShare } from './new-share.js';
-import type { ImportInputs, KeyContext, KeyHolder, OrderedOperation } from './operation.js';
+import type { CallableOperation, ImportInputs, KeyContext, KeyHolder } from './operation.js';
 import { keyResult } from './results.js';
 
 /** A private key: 32 bytes, in JSON as hex. */
@@ -49,7 +49,7 @@ const privateKeyField = z.codec(
   { decode: (digits) => Secret.own(fromHex(digits)!), encode: ({ bytes }) => toHex(bytes) },
 );
 
-const order = z.strictObject({
+const params = z.strictObject({
   /** The private key. It is sent only to the importer's own daemon. */
   privateKey: privateKeyField,
   curve: z.enum(CURVE_NAMES),
@@ -90,8 +90,8 @@ const request = z
   });
 type ImportRequest = z.output<typeof request>;
 
-export const importKey: OrderedOperation<
-  z.output<typeof order>,
+export const importKey: CallableOperation<
+  z.output<typeof params>,
   ImportRequest,
   typeof keyResult,
   ImportInputs
@@ -100,12 +100,12 @@ export const importKey: OrderedOperation<
   words: 'import a private key',
   autoMayApprove: false,
   makesShares: { event: 'key' },
-  order,
+  params,
   request,
   result: keyResult,
   exclusive: true,
 
-  privateKey: (ordered) => ordered.privateKey,
+  privateKey: (call) => call.privateKey,
 
   requestOf({ privateKey, curve: name, policy, kinds = defaultKindsOn(name), ...asked }, party) {
     const { cluster, store, clock, random, client, note, fingerprintOf } = party;
@@ -131,7 +131,7 @@ export const importKey: OrderedOperation<
       policy: policy === undefined ? cluster.policy : parsePolicy(policy, partiesOf(cluster), true),
       name: asked.name ?? null,
       kinds,
-      ...orderedNetwork(asked.network),
+      ...parseNetwork(asked.network),
       chainCode: asked.chainCode === undefined ? null : fromHex(asked.chainCode)!,
     };
   },

@@ -29,16 +29,16 @@ import {
   kindsField,
   nameTaken,
   networkField,
-  orderedNetwork,
+  parseNetwork,
   refused,
   testNetworkField,
 } from './fields.js';
 import { gated } from './gate.js';
 import { backUpNewShare } from './new-share.js';
-import type { KeyContext, KeygenInputs, OrderedOperation } from './operation.js';
+import type { CallableOperation, KeyContext, KeygenInputs } from './operation.js';
 import { keyResult } from './results.js';
 
-const order = z.strictObject({
+const params = z.strictObject({
   /** The name of the key. If omitted, the key has only its id. */
   name: keyNameField.optional(),
   /** `curve` and `policy` default to those of the cluster file. */
@@ -60,8 +60,8 @@ const request = z.strictObject({
 });
 export type KeygenRequest = z.output<typeof request>;
 
-export const keygen: OrderedOperation<
-  z.output<typeof order>,
+export const keygen: CallableOperation<
+  z.output<typeof params>,
   KeygenRequest,
   typeof keyResult,
   KeygenInputs
@@ -70,7 +70,7 @@ export const keygen: OrderedOperation<
   words: 'make a key',
   autoMayApprove: true,
   makesShares: { event: 'key' },
-  order,
+  params,
   request,
   result: keyResult,
   exclusive: true,
@@ -79,7 +79,7 @@ export const keygen: OrderedOperation<
     const wanted = curve ?? cluster.curve;
     const kinds = named ?? defaultKindsOn(wanted);
     checkKinds(kinds, wanted);
-    const on = orderedNetwork(network);
+    const on = parseNetwork(network);
     checkNetwork(on, wanted);
     return {
       operation: 'keygen',

@@ -126,22 +126,22 @@ export interface Choice<Request> {
 }
 
 /**
- * An operation, with the additional members that its initiator uses. `Order` is the API call or command of
+ * An operation, with the additional members that its initiator uses. `Params` is the API call or command of
  * this party's user, before defaults are applied.
  */
-export interface OrderedOperation<Order, Request extends NamedRequest, R extends Result, Inputs = unknown>
+export interface CallableOperation<Params, Request extends NamedRequest, R extends Result, Inputs = unknown>
   extends Operation<Request, OutcomeOf<R>, Inputs> {
-  readonly order: z.ZodType<Order, unknown>;
+  readonly params: z.ZodType<Params, unknown>;
   readonly result: R;
   /** Builds the request for an API call. Throws `USAGE` or `CONFIG` if the call cannot be performed. */
-  requestOf(order: Order, party: RequesterContext): Request;
+  requestOf(params: Params, party: RequesterContext): Request;
   /**
    * Returns the destination for a backup of the new share, if the call gives one. Throws `FILE` if it cannot
    * be used.
    */
-  backupTarget?(order: Order): BackupTarget | undefined;
+  backupTarget?(params: Params): BackupTarget | undefined;
   /** Returns the private key in the call, which is never part of a request. The caller must dispose of it. */
-  privateKey?(order: Order): Secret;
+  privateKey?(params: Params): Secret;
 }
 
 /** A message to sign, together with the result of decoding it at this party. */

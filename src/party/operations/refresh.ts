@@ -18,11 +18,11 @@ import { newestOf } from '../sharings.js';
 import { askedBy, askedFields, keyField, keyIdField, NotHolderError, refused } from './fields.js';
 import { gated } from './gate.js';
 import { backUpNewShare } from './new-share.js';
-import type { BackupInputs, BackupOutcome, KeyContext, OrderedOperation } from './operation.js';
+import type { BackupInputs, BackupOutcome, CallableOperation, KeyContext } from './operation.js';
 import { knownOf, outsidersOf } from './reshare.js';
 import { madeBackupField, resultOf, sharingFields } from './results.js';
 
-const order = z.strictObject({
+const params = z.strictObject({
   key: keyField,
   /**
    * The destination of a backup of the new share: a public recovery key (PEM), and the absolute path of a new
@@ -57,8 +57,8 @@ const result = resultOf(
   }),
 );
 
-export const refresh: OrderedOperation<
-  z.output<typeof order>,
+export const refresh: CallableOperation<
+  z.output<typeof params>,
   RefreshRequest,
   typeof result,
   BackupInputs
@@ -67,7 +67,7 @@ export const refresh: OrderedOperation<
   words: 'refresh the shares of a key',
   autoMayApprove: true,
   makesShares: { event: 'refreshed' },
-  order,
+  params,
   request,
   result,
   exclusive: true,

@@ -45,10 +45,10 @@ import { gated } from './gate.js';
 import { checkChanges, checkHeld, holderFields, lostBy, policyAfter } from './holder-changes.js';
 import { setUpKey } from './keygen.js';
 import { backUpNewShare } from './new-share.js';
-import type { BackupInputs, BackupOutcome, KeyContext, KeyHolder, OrderedOperation } from './operation.js';
+import type { BackupInputs, BackupOutcome, CallableOperation, KeyContext, KeyHolder } from './operation.js';
 import { madeBackupField, resultOf, sharingFields } from './results.js';
 
-const order = z.strictObject({
+const params = z.strictObject({
   key: keyField,
   ...holderFields,
   /**
@@ -91,8 +91,8 @@ const result = resultOf(
   ({ sharing, backup }: BackupOutcome) => ({ ...factsOf(sharing), backup }),
 );
 
-export const reshare: OrderedOperation<
-  z.output<typeof order>,
+export const reshare: CallableOperation<
+  z.output<typeof params>,
   ReshareRequest,
   typeof result,
   BackupInputs
@@ -101,7 +101,7 @@ export const reshare: OrderedOperation<
   words: 'give a key other holders',
   autoMayApprove: false,
   makesShares: { event: 'reshared' },
-  order,
+  params,
   request,
   result,
   exclusive: true,

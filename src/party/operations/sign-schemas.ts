@@ -8,7 +8,7 @@ import { base64Field, keyField, kindField } from './fields.js';
 import { resultHead, sharingFields } from './results.js';
 
 /** A message to sign, as it appears in an API call. */
-export const itemOrder = z.strictObject({
+export const itemParams = z.strictObject({
   /** The message type. The default is the key's type if it signs only one, and otherwise `bytes`. */
   kind: kindField.optional(),
   message: base64Field,
@@ -16,9 +16,9 @@ export const itemOrder = z.strictObject({
   path: z.string().max(120).optional(),
 });
 
-export const signOrder = z.strictObject({
+export const signParams = z.strictObject({
   key: keyField,
-  items: z.array(itemOrder).min(1).max(MAX_ITEMS),
+  items: z.array(itemParams).min(1).max(MAX_ITEMS),
   /** The parties that sign. By default, as many are chosen as the signing policy needs. */
   quorum: z.array(z.string()).max(64).optional(),
   /** The party that gets the signatures: a member of the quorum, or `all` for every member. */

@@ -33,10 +33,10 @@ import { schemeFor } from '../signing/schemes.js';
 import { signStored } from '../signing/stored.js';
 import { askedBy, askedFields, keyIdField, kindField, partiesField, partyField, refused } from './fields.js';
 import { gated } from './gate.js';
-import type { DecodedItem, OrderedOperation, SignInputs } from './operation.js';
+import type { CallableOperation, DecodedItem, SignInputs } from './operation.js';
 import { signersOf } from './presign.js';
 import { resultOf } from './results.js';
-import { itemOrder, signOrder as order, signedFields } from './sign-schemas.js';
+import { itemParams, signParams as order, signedFields } from './sign-schemas.js';
 
 const itemField = z.strictObject({
   kind: kindField,
@@ -44,7 +44,7 @@ const itemField = z.strictObject({
   message: z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'not a message'),
 });
 
-export { type Item, itemOrder };
+export { type Item, itemParams };
 
 const request = z.strictObject({
   operation: z.literal('sign'),
@@ -69,12 +69,12 @@ const result = resultOf(signedFields, ({ sharing, receivers, signatures }: SignO
   signatures: signatures?.map(describeSignature),
 }));
 
-export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof result, SignInputs> = {
+export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof result, SignInputs> = {
   name: 'sign',
   words: 'sign',
   autoMayApprove: true,
   makesShares: false,
-  order,
+  params: order,
   request,
   result,
   exclusive: false,
@@ -109,7 +109,7 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
       // Leave the quorum open only in a daemon. A one-shot command has no initiator that could choose one.
       ...(isUp !== undefined && wanted === undefined && { receiver: receiver ?? store.party }),
       ...(predecessors && { predecessors }),
-      items: items.map((item) => orderedItem(item, kindOf(item, kinds, sharing.curve.name))),
+      items: items.map((item) => requestItemOf(item, kindOf(item, kinds, sharing.curve.name))),
     };
   },
 
@@ -181,7 +181,7 @@ export const defaultKind = (kinds: readonly string[]): MessageTypeName =>
  * that type.
  */
 export function kindOf(
-  { kind, message }: z.output<typeof itemOrder>,
+  { kind, message }: z.output<typeof itemParams>,
   kinds: readonly string[],
   curve: string,
 ): MessageTypeName {
@@ -194,7 +194,7 @@ export function kindOf(
  * Converts an item of an API call to an item of a request. The calls of all endpoints pass through here, so
  * peers, approvers and logs only ever see a message as its plain bytes.
  */
-const orderedItem = ({ message, path }: z.output<typeof itemOrder>, kind: MessageTypeName): Item => ({
+const requestItemOf = ({ message, path }: z.output<typeof itemParams>, kind: MessageTypeName): Item => ({
   kind,
   message: plainMessage(kind, message),
   path: path === undefined ? [] : [...parsePath(path)],
@@ -224,10 +224,10 @@ const describeItem = ({ kind, path, message }: Item): string =>
   );
 
 /** Decodes an item of an API call for this key. Throws if the message cannot be decoded. */
-export async function readOrdered(
-  item: z.output<typeof itemOrder>,
+export async function decodeCallItem(
+  item: z.output<typeof itemParams>,
   key: StoredKey,
   cluster: ClusterConfig,
 ): Promise<DecodedItem> {
-  return await readItem(orderedItem(item, item.kind ?? 'bytes'), inForce(key).sharing, cluster);
+  return await readItem(requestItemOf(item, item.kind ?? 'bytes'), inForce(key).sharing, cluster);
 }

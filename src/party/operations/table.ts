@@ -9,7 +9,7 @@ import { refreshAll, reshareAll } from './batch-operation.js';
 import { deletion } from './delete.js';
 import { importKey } from './import.js';
 import { keygen } from './keygen.js';
-import type { OrderedOperation, Outcome, Result, RunContext } from './operation.js';
+import type { CallableOperation, Outcome, Result, RunContext } from './operation.js';
 import { refresh } from './refresh.js';
 import { reshare } from './reshare.js';
 import { sign } from './sign.js';
@@ -32,7 +32,7 @@ const TABLE = {
 export type { OperationName };
 
 /** The arguments of an API call for the operation `N`. */
-export type OrderOf<N extends OperationName> = z.output<(typeof TABLE)[N]['order']>;
+export type ParamsOf<N extends OperationName> = z.output<(typeof TABLE)[N]['params']>;
 
 /** The result fields that are specific to the operation `N`. */
 export type FieldsOf<N extends OperationName> = ReturnType<(typeof TABLE)[N]['result']['describe']>;
@@ -58,8 +58,8 @@ export const tellsOfShares = ({ event }: PartyEvent): boolean => SHARE_EVENTS.ha
 export const isOperation = (name: string): name is OperationName => Object.hasOwn(TABLE, name);
 
 /** The operation `N`, for code that handles the requests and outcomes of all operations alike. */
-type NamedOperation<N extends OperationName> = OrderedOperation<
-  OrderOf<N>,
+type NamedOperation<N extends OperationName> = CallableOperation<
+  ParamsOf<N>,
   Request,
   Result<Outcome, FieldsOf<N>>,
   RunContext

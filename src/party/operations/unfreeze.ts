@@ -23,10 +23,10 @@ import {
   commitByMajority,
   reachableMajority,
 } from './majority.js';
-import type { OrderedOperation, PolicyInputs } from './operation.js';
+import type { CallableOperation, PolicyInputs } from './operation.js';
 import { resultOf } from './results.js';
 
-const order = z.strictObject({
+const params = z.strictObject({
   key: keyField,
   /**
    * The id of the freeze, or its first digits. May be omitted if the key has only one active freeze by an
@@ -55,8 +55,8 @@ export const freezeOf = ({ key, person, id }: UnfreezeRequest): FreezeName => ({
   id,
 });
 
-export const unfreeze: OrderedOperation<
-  z.output<typeof order>,
+export const unfreeze: CallableOperation<
+  z.output<typeof params>,
   UnfreezeRequest,
   typeof result,
   PolicyInputs
@@ -65,7 +65,7 @@ export const unfreeze: OrderedOperation<
   words: 'lift the freeze of a key',
   autoMayApprove: false,
   makesShares: false,
-  order,
+  params,
   request,
   result,
   exclusive: true,

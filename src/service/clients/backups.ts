@@ -13,7 +13,7 @@ import { recipientFromText } from '../../protocol/backup/trustees-file.js';
 import { describeBackup } from '../describe.js';
 import { parse } from '../parse.js';
 import type { CommandResult } from '../schemas.js';
-import type { Order } from './clients.js';
+import type { CallParams } from './clients.js';
 import type { ClientView } from './view.js';
 
 /**
@@ -23,7 +23,7 @@ import type { ClientView } from './view.js';
 export const clientBackupField = backupField.pick({ to: true }).partial().optional();
 
 /** The input of the command `backup` when a client calls it. */
-export const clientBackupOrder = z.strictObject({ key: keyField, backup: clientBackupField });
+export const clientBackupParams = z.strictObject({ key: keyField, backup: clientBackupField });
 
 /**
  * Throws `FORBIDDEN` if `backup` names a file or a recovery key other than the configured one, or if no
@@ -37,7 +37,7 @@ export function checkBackup({ client, service }: ClientView, backup: unknown): v
       'choose the file of a backup',
       'leave `file` out: the settings of the daemon name a folder',
     );
-  const { to } = parse(clientBackupOrder, { backup }).backup ?? {};
+  const { to } = parse(clientBackupParams, { backup }).backup ?? {};
   const { auto } = service.context.backups;
   if (auto === undefined)
     throw refused(
@@ -63,11 +63,11 @@ function fingerprintIn(text: string): string | undefined {
 /** Backs up the current share of one of the client's keys, unless the folder already has that backup. */
 export async function backUpFor(
   view: ClientView,
-  { backup, ...asked }: Order,
+  { backup, ...asked }: CallParams,
 ): Promise<CommandResult<'backup'>> {
   const { context, daemon } = view.service;
   checkBackup(view, backup);
-  const sharing = confirmedOf(view.key(parse(clientBackupOrder, asked).key));
+  const sharing = confirmedOf(view.key(parse(clientBackupParams, asked).key));
   const made = await view.service.backUp(sharing);
   daemon.keyChanged(sharing.keyId);
   return describeBackup(context.self, sharing, made);

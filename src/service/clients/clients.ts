@@ -284,11 +284,11 @@ export const allowsKind = (client: Client, keyId: Uint8Array, kind: string): boo
   client.kinds.some((own) => own === kind) || (!client.limitsMade && hasMade(client, keyId));
 
 /** The fields of a call that the permission checks need. All other fields pass through unchecked. */
-export const orderSchema = z.looseObject({
+export const paramsSchema = z.looseObject({
   key: z.string().max(80).optional(),
   items: z.array(z.looseObject({ kind: z.string().optional() })).optional(),
 });
-export type Order = z.output<typeof orderSchema>;
+export type CallParams = z.output<typeof paramsSchema>;
 
 /** Returns the `FORBIDDEN` error for an action that `client` has no permission for. */
 export const forbidden = (

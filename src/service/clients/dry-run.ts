@@ -6,16 +6,16 @@ import { MpcError } from '../../core/errors.js';
 import { whyNot } from '../../daemon/approvals/why-not.js';
 import { approvalRequest } from '../../daemon/requests/validate-request.js';
 import type { Service } from '../service.js';
-import type { Client, Order } from './clients.js';
+import type { CallParams, Client } from './clients.js';
 import { checkPaths } from './paths.js';
 
 /**
  * Throws the error with which this party would end the request of `client`. The dry run cannot predict the
  * decisions of peers and approvers.
  */
-export async function dryRun(service: Service, client: Client, order: Order): Promise<void> {
+export async function dryRun(service: Service, client: Client, params: CallParams): Promise<void> {
   const { self, policyApprovals } = service.context;
-  const request = await service.decode(order, client.name);
+  const request = await service.decode(params, client.name);
   checkPaths(client, request.messages);
   if (!policyApprovals.isInForce) return;
   const verdict = policyApprovals.verdictOn(approvalRequest(request));

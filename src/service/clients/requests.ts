@@ -11,7 +11,7 @@ import type { Clock } from '../../core/clock.js';
 import { asMpcError, describeError, type ErrorDescription, MpcError } from '../../core/errors.js';
 import type { RequestState } from '../../daemon/requests/states.js';
 import type { OperationName } from '../../party/operations/table.js';
-import type { Asked, OpenOrder } from '../parts.js';
+import type { Asked, OpenCall } from '../parts.js';
 import type { OperationResult } from '../schemas.js';
 import { Quota, type QuotaLimits } from './quota.js';
 
@@ -57,8 +57,8 @@ export interface Repeatable {
   readonly rules?: unknown;
 }
 
-export function repeatable(order: object, rules?: unknown): Repeatable {
-  const text = JSON.stringify(order);
+export function repeatable(params: object, rules?: unknown): Repeatable {
+  const text = JSON.stringify(params);
   return { hash: createHash('sha256').update(text).digest('hex'), bytes: text.length, rules };
 }
 
@@ -68,7 +68,7 @@ class RecentRequest<N extends OperationName = OperationName> implements ClientRe
   /** While the request is open, the promise of its result. Afterwards, its {@link End} as JSON. */
   #state: Promise<OperationResult<N>> | string;
   /** While the request is open, its handle in the daemon. Afterwards, only its final state. */
-  #open: OpenOrder | RequestState | undefined;
+  #open: OpenCall | RequestState | undefined;
   /** The callbacks of the callers that wait for the request to end. */
   readonly #waiting = new Set<() => void>();
 
@@ -145,7 +145,7 @@ interface Ended {
 
 /** The request that answers a call and its repetitions. */
 interface Answer {
-  /** The key in `#byOrder`: the client and the hash of the call. */
+  /** The key in `#byCall`: the client and the hash of the call. */
   readonly name: string;
   readonly request: Promise<RecentRequest>;
   /**
@@ -160,7 +160,7 @@ export class ClientRequests {
   readonly #clock: Clock;
   readonly #limits: QuotaLimits;
   /** The requests whose answer is reused for a repeated call, by client and hash of the call. */
-  readonly #byOrder = new Map<string, Answer>();
+  readonly #byCall = new Map<string, Answer>();
   /** The requests that will be durable but are not stored yet, by client and hash of the call. */
   readonly #detaching = new Map<string, Promise<ClientRequest>>();
   readonly #byId = new Map<string, RecentRequest>();
@@ -182,13 +182,13 @@ export class ClientRequests {
   }
 
   /**
-   * Calls `act` to create the request for `order`. If `client` has made the same call before, returns the
+   * Calls `act` to create the request for `params`. If `client` has made the same call before, returns the
    * earlier request instead, provided that it is still open or has ended with a signature or a rejection.
    * Errors that occur before the request exists are thrown.
    */
-  ask<N extends OperationName>(client: string, order: Repeatable, act: Act<N>): Promise<ClientRequest<N>> {
+  ask<N extends OperationName>(client: string, params: Repeatable, act: Act<N>): Promise<ClientRequest<N>> {
     // The hash covers the name of the operation, so an equal call has the same result type.
-    return this.#ask(client, order, act) as Promise<ClientRequest<N>>;
+    return this.#ask(client, params, act) as Promise<ClientRequest<N>>;
   }
 
   /**
@@ -216,7 +216,7 @@ export class ClientRequests {
   }
 
   #repeated(name: string, rules: unknown): Promise<ClientRequest> | undefined {
-    const same = this.#byOrder.get(name);
+    const same = this.#byCall.get(name);
     return same !== undefined && (!same.isRefusedByRules || same.rules === rules)
       ? same.request
       : this.#detaching.get(name);
@@ -232,14 +232,14 @@ export class ClientRequests {
     if (same !== undefined) return await same;
     const place = this.#open.take(client, bytes);
     const answer: Answer = { name, request: this.#begin(client, act), rules, isRefusedByRules: false };
-    this.#byOrder.set(name, answer);
+    this.#byCall.set(name, answer);
     try {
       const request = await answer.request;
       void this.#follow(request, answer, place);
       return request;
     } catch (error) {
       place[Symbol.dispose]();
-      this.#byOrder.delete(name);
+      this.#byCall.delete(name);
       throw error;
     }
   }
@@ -260,7 +260,7 @@ export class ClientRequests {
     }
     place[Symbol.dispose]();
     const isAnswer = 'result' in end ? end.result.signatures !== undefined : end.error.code === 'REJECTED';
-    if (!isAnswer) this.#byOrder.delete(answer.name);
+    if (!isAnswer) this.#byCall.delete(answer.name);
     answer.isRefusedByRules = request.isRefusedByRules;
     this.#remember(request, request.end(end), answer);
   }
@@ -275,7 +275,7 @@ export class ClientRequests {
     const forget = (): void => {
       timer[Symbol.dispose]();
       this.#byId.delete(id);
-      if (this.#byOrder.get(answer.name) === answer) this.#byOrder.delete(answer.name);
+      if (this.#byCall.get(answer.name) === answer) this.#byCall.delete(answer.name);
       own.forgetters.delete(forget);
       own.bytes -= bytes;
       all.count -= 1;

@@ -17,11 +17,11 @@ import { COMMANDS, type CommandName, type CommandResult } from '../schemas.js';
 import { backUpFor, checkBackup } from './backups.js';
 import {
   allowsKind,
+  type CallParams,
   type Client,
   forbidden,
   hasMade,
   kindsOf,
-  type Order,
   type Permission,
 } from './clients.js';
 import { checkPaths, publicKeyFor } from './paths.js';
@@ -40,16 +40,16 @@ interface OperationRight extends Right {
    * Returns the call as it will be executed, with the full id of its key. Throws if the client may not make
    * the call.
    */
-  readonly order: (view: ClientView, asked: Order) => Order;
+  readonly params: (view: ClientView, asked: CallParams) => CallParams;
 }
 
-type RunAny = <N extends CommandName>(name: N, order: object) => Promise<CommandResult<N>>;
+type RunAny = <N extends CommandName>(name: N, params: object) => Promise<CommandResult<N>>;
 
 interface CommandRight<N extends CommandName> extends Right {
   /** Returns the result for the client. Throws if the client may not make the call. */
   readonly answer: (
     view: ClientView,
-    asked: Order,
+    asked: CallParams,
     run: Run<N>,
   ) => CommandResult<N> | Promise<CommandResult<N>>;
 }
@@ -58,10 +58,10 @@ const OPERATION_RIGHTS: { readonly [N in OperationName]?: OperationRight | typeo
   // The default is `NEVER`. The only key attribute that a client can change is the name of a key that has
   // none yet: see `checkNaming`.
   ...Object.fromEntries(OPERATION_NAMES.map((name) => [name, NEVER])),
-  sign: { needs: 'sign', order: signing },
+  sign: { needs: 'sign', params: signing },
   // The new key is assigned to the client: see `Clients.makerFor`.
-  keygen: { needs: 'keygen', order: (_view, asked) => asked },
-  refresh: { needs: 'refresh', order: refreshing },
+  keygen: { needs: 'keygen', params: (_view, asked) => asked },
+  refresh: { needs: 'refresh', params: refreshing },
 };
 
 const COMMAND_RIGHTS: { readonly [N in CommandName]: CommandRight<N> | typeof NEVER } = {
@@ -131,8 +131,8 @@ function granted<R extends Right>(right: R | typeof NEVER, client: Client, name:
  * Authorises a client's call of an operation, and returns the call as it will be executed. Throws `FORBIDDEN`
  * if the client lacks a permission, and `USAGE` if the key is not one of the client's keys.
  */
-export const permitted = (view: ClientView, operation: OperationName, asked: Order): Order =>
-  granted(OPERATION_RIGHTS[operation], view.client, operation).order(view, asked);
+export const permitted = (view: ClientView, operation: OperationName, asked: CallParams): CallParams =>
+  granted(OPERATION_RIGHTS[operation], view.client, operation).params(view, asked);
 
 /** Throws `FORBIDDEN` unless the client has the permission for this operation. */
 export const checkRight = (client: Client, operation: OperationName): void =>
@@ -157,20 +157,20 @@ export function checkNaming(client: Client, { keyId, terms: attributes }: Listed
 export async function answerCommand(
   view: ClientView,
   command: string,
-  asked: Order,
+  asked: CallParams,
   run: RunAny,
 ): Promise<object> {
   const { client } = view;
   if (!isCommand(command))
     throw forbidden(client, printable(command, 80), 'there is no such command: see GET /v1/openapi.json');
   const answer = <N extends CommandName>(name: N) =>
-    granted<CommandRight<N>>(COMMAND_RIGHTS[name], client, name).answer(view, asked, (order) =>
-      run(name, order),
+    granted<CommandRight<N>>(COMMAND_RIGHTS[name], client, name).answer(view, asked, (params) =>
+      run(name, params),
     );
   return await answer(command);
 }
 
-const onOwnKey = (view: ClientView, asked: Order): Order => ({
+const onOwnKey = (view: ClientView, asked: CallParams): CallParams => ({
   ...asked,
   key: printId(view.key(asked.key).keyId),
 });
@@ -179,7 +179,7 @@ const onOwnKey = (view: ClientView, asked: Order): Order => ({
  * Authorises a signing call. Fills in the full key id and the type of each message, and throws `FORBIDDEN`
  * for a type that the client may not sign.
  */
-function signing(view: ClientView, asked: Order): Order {
+function signing(view: ClientView, asked: CallParams): CallParams {
   const key = view.key(asked.key);
   const kinds = kindsOf(view.client, key);
   const items = asked.items?.map(({ kind = kinds.length === 1 ? kinds[0]! : 'bytes', ...item }) => {
@@ -195,7 +195,7 @@ function signing(view: ClientView, asked: Order): Order {
  * Authorises a refresh. The field `backup` is checked and then dropped, because the daemon backs up every
  * refreshed share to its configured folder anyway.
  */
-function refreshing(view: ClientView, { backup, ...asked }: Order): Order {
+function refreshing(view: ClientView, { backup, ...asked }: CallParams): CallParams {
   if (backup !== undefined) {
     granted(COMMAND_RIGHTS.backup, view.client, 'backup');
     checkBackup(view, backup);
@@ -203,13 +203,13 @@ function refreshing(view: ClientView, { backup, ...asked }: Order): Order {
   return onOwnKey(view, asked);
 }
 
-function listKeys(view: ClientView, asked: Order): CommandResult<'keys'> {
-  const { after } = parse(COMMANDS.keys.order, asked);
+function listKeys(view: ClientView, asked: CallParams): CommandResult<'keys'> {
+  const { after } = parse(COMMANDS.keys.params, asked);
   return { event: 'keys', party: view.service.context.self, ...view.describeKeys(view.keys, after) };
 }
 
-function listRequests(view: ClientView, asked: Order): CommandResult<'requests'> {
-  const { from } = parse(COMMANDS.requests.order, asked);
+function listRequests(view: ClientView, asked: CallParams): CommandResult<'requests'> {
+  const { from } = parse(COMMANDS.requests.params, asked);
   const requests = view.requests().filter((each) => from === undefined || each.from === from);
   return { event: 'requests', party: view.service.context.self, requests };
 }
@@ -222,10 +222,10 @@ const isOwnDurable = ({ service, client }: ClientView, id: string): boolean =>
 
 function ownRequestState(
   view: ClientView,
-  asked: Order,
+  asked: CallParams,
   run: Run<'request-state'>,
 ): Promise<CommandResult<'request-state'>> {
-  const { id, wait = 0, messages } = parse(COMMANDS['request-state'].order, asked);
+  const { id, wait = 0, messages } = parse(COMMANDS['request-state'].params, asked);
   if (!isOwnDurable(view, id)) throw notKept();
   return run({ id, wait: Math.min(wait, MAX_WAIT_MILLIS), messages });
 }
@@ -233,21 +233,28 @@ function ownRequestState(
 /**
  * Cancels one of the client's own requests. Another caller's request gives the same error as an unknown id.
  */
-function cancelOwn(view: ClientView, asked: Order, run: Run<'cancel'>): Promise<CommandResult<'cancel'>> {
-  const order = parse(COMMANDS.cancel.order, asked);
+function cancelOwn(
+  view: ClientView,
+  asked: CallParams,
+  run: Run<'cancel'>,
+): Promise<CommandResult<'cancel'>> {
+  const params = parse(COMMANDS.cancel.params, asked);
   const { durable, initiator } = view.service.daemon;
   const isOwn =
-    durable.entry(order.id) === undefined
-      ? initiator.find(order.id)?.request.facts.client === view.client.name
-      : isOwnDurable(view, order.id);
+    durable.entry(params.id) === undefined
+      ? initiator.find(params.id)?.request.facts.client === view.client.name
+      : isOwnDurable(view, params.id);
   if (!isOwn) throw notKept();
-  return run(order);
+  return run(params);
 }
 
-async function listOwnDurable(view: ClientView, asked: Order): Promise<CommandResult<'lasting-requests'>> {
-  const { key, ...order } = parse(COMMANDS['lasting-requests'].order, asked);
+async function listOwnDurable(
+  view: ClientView,
+  asked: CallParams,
+): Promise<CommandResult<'lasting-requests'>> {
+  const { key, ...params } = parse(COMMANDS['lasting-requests'].params, asked);
   const keyId = key === undefined ? undefined : printId(view.key(key).keyId);
-  const page = listDurable(view.service, { ...order, key: keyId, owner: view.client.accessKeyId });
+  const page = listDurable(view.service, { ...params, key: keyId, owner: view.client.accessKeyId });
   await view.service.context.synced();
   return page;
 }
@@ -266,9 +273,13 @@ function seenRequest(view: ClientView, id: string): ListedRequest {
  * needs permission for its message types and paths. A client is an application and not a human, so it can
  * approve a high-risk message only if `approveAlso` lists the risk flags.
  */
-function approve(view: ClientView, asked: Order, run: Run<'approve'>): Promise<CommandResult<'approve'>> {
+function approve(
+  view: ClientView,
+  asked: CallParams,
+  run: Run<'approve'>,
+): Promise<CommandResult<'approve'>> {
   const { client, service } = view;
-  const { id } = parse(COMMANDS.approve.order, asked);
+  const { id } = parse(COMMANDS.approve.params, asked);
   const {
     request: { from, content },
     valid,
@@ -284,17 +295,21 @@ function approve(view: ClientView, asked: Order, run: Run<'approve'>): Promise<C
   return run({ id });
 }
 
-async function reject(view: ClientView, asked: Order, run: Run<'reject'>): Promise<CommandResult<'reject'>> {
-  const order = parse(COMMANDS.reject.order, asked);
-  if ('id' in order) {
-    seenRequest(view, order.id);
-    return await run(order);
+async function reject(
+  view: ClientView,
+  asked: CallParams,
+  run: Run<'reject'>,
+): Promise<CommandResult<'reject'>> {
+  const params = parse(COMMANDS.reject.params, asked);
+  if ('id' in params) {
+    seenRequest(view, params.id);
+    return await run(params);
   }
   const { self } = view.service.context;
   const ids = view
     .requests()
-    .filter(({ id, from }) => from === order.from && from !== self && view.service.approvals.isWaiting(id))
+    .filter(({ id, from }) => from === params.from && from !== self && view.service.approvals.isWaiting(id))
     .map(({ id }) => id);
-  await Promise.all(ids.map((id) => run({ id, reason: order.reason })));
+  await Promise.all(ids.map((id) => run({ id, reason: params.reason })));
   return { event: 'rejected', party: self, ids };
 }

@@ -10,12 +10,12 @@ import type { SentTransaction } from '../../core/sent-transaction.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
 import { KeyDates } from '../../party/key-dates.js';
 import type { DecodedItem } from '../../party/operations/operation.js';
-import { itemOrder, readOrdered } from '../../party/operations/sign.js';
+import { decodeCallItem, itemParams } from '../../party/operations/sign.js';
 import type { OperationName } from '../../party/operations/table.js';
 import { countRefusal } from '../../party/signing/refusals.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey, PublicStore, StoredKey } from '../../storage/keystore/keystore.js';
-import { splitOrder } from '../asking.js';
+import { splitParams } from '../asking.js';
 import { describeFrozen } from '../describe-frozen.js';
 import { recentDurable, undecided } from '../durable.js';
 import { transactionsOf } from '../ethereum/transaction-store.js';
@@ -25,7 +25,7 @@ import type { Asked, Requester, User } from '../parts.js';
 import type { DescribedSignature, OperationResult } from '../schemas.js';
 import type { Service } from '../service.js';
 import { successorOf } from '../successors.js';
-import { type Client, keyNamed, kindsOf, type Order, orderSchema } from './clients.js';
+import { type CallParams, type Client, keyNamed, kindsOf, paramsSchema } from './clients.js';
 import { dryRun } from './dry-run.js';
 import { DurableClientRequest } from './durable-request.js';
 import { identifyKind } from './identify.js';
@@ -102,10 +102,10 @@ export class ClientSession {
   }
 
   /** Runs a command that needs no approval, and returns the part of the result that the client may see. */
-  run(command: string, asked: Order): Promise<object> {
-    return answerCommand(this.#view, command, asked, async (name, order) => {
+  run(command: string, asked: CallParams): Promise<object> {
+    return answerCommand(this.#view, command, asked, async (name, params) => {
       using user = this.#user();
-      return await this.#context.service.run(name, order, user);
+      return await this.#context.service.run(name, params, user);
     });
   }
 
@@ -114,36 +114,41 @@ export class ClientSession {
    * the key.
    */
   async checkSigning({ keyId }: StoredKey, { item }: Announced): Promise<void> {
-    const order = permitted(this.#view, 'sign', { key: printId(keyId), items: [item] });
-    await dryRun(this.#context.service, this.client, order);
+    const params = permitted(this.#view, 'sign', { key: printId(keyId), items: [item] });
+    await dryRun(this.#context.service, this.client, params);
   }
 
   /** Requests an operation on keys from all participants. A repeated call joins the earlier request. */
-  async ask<N extends OperationName>(operation: N, asked: Order): Promise<ClientRequest<N>> {
-    return await this.#ask(operation, asked, (order) => permitted(this.#view, operation, order));
+  async ask<N extends OperationName>(operation: N, asked: CallParams): Promise<ClientRequest<N>> {
+    return await this.#ask(operation, asked, (params) => permitted(this.#view, operation, params));
   }
 
   /**
    * Requests a signature that replaces the requests `predecessors`. The call must have an idempotency key. A
    * rejection of any predecessor also rejects the new request.
    */
-  async signInPlaceOf(predecessors: string[] | undefined, asked: Order): Promise<ClientRequest<'sign'>> {
+  async signInPlaceOf(predecessors: string[] | undefined, asked: CallParams): Promise<ClientRequest<'sign'>> {
     return await this.#askDurable('sign', asked, {
-      authorise: (order) => permitted(this.#view, 'sign', order),
+      authorise: (params) => permitted(this.#view, 'sign', params),
       predecessors,
     });
   }
 
   /** Requests a new key. The call never joins an earlier request, even if an identical one is open. */
-  async make(asked: Order): Promise<ClientRequest<'keygen'>> {
-    return await this.#ask('keygen', asked, (order) => permitted(this.#view, 'keygen', order), randomUUID());
+  async make(asked: CallParams): Promise<ClientRequest<'keygen'>> {
+    return await this.#ask(
+      'keygen',
+      asked,
+      (params) => permitted(this.#view, 'keygen', params),
+      randomUUID(),
+    );
   }
 
   /** Requests the first name for a key that the client has created. */
   async name(key: StoredKey, name: string): Promise<ClientRequest<'terms'>> {
-    return await this.#ask('terms', { key: printId(key.keyId), name }, (order) => {
+    return await this.#ask('terms', { key: printId(key.keyId), name }, (params) => {
       checkNaming(this.client, key);
-      return order;
+      return params;
     });
   }
 
@@ -226,9 +231,9 @@ export class ClientSession {
    * Stores a message whose digests the client will later submit for signing, so that approvers can see the
    * message behind a digest. Returns the digests in hex.
    */
-  async announce({ key: wanted, ...message }: Order): Promise<string[]> {
-    const order = parse(orderSchema, { key: wanted, items: [message] });
-    const { key = '', items: [item = message] = [] } = permitted(this.#view, 'sign', order);
+  async announce({ key: wanted, ...message }: CallParams): Promise<string[]> {
+    const params = parse(paramsSchema, { key: wanted, items: [message] });
+    const { key = '', items: [item = message] = [] } = permitted(this.#view, 'sign', params);
     const read = await this.#read(this.#store.key(fromHex(key)!)!, item).catch(countRefusal);
     checkPaths(this.client, [read]);
     const digests = digestsOf(read);
@@ -281,7 +286,7 @@ export class ClientSession {
    */
   async #ask<N extends OperationName>(
     operation: N,
-    asked: Order,
+    asked: CallParams,
     authorise: Requester['authorise'],
     label?: string,
   ): Promise<ClientRequest<N>> {
@@ -290,8 +295,8 @@ export class ClientSession {
     if (asked.idempotencyKey !== undefined) return await this.#askDurable(operation, asked, { authorise });
     // Authorise first, because a repeated call needs permission too. The authorised call has the full key id,
     // so a repetition is recognised whether it names the key by name or by id.
-    const order = authorise(asked);
-    const { asking, fields } = splitOrder(order);
+    const params = authorise(asked);
+    const { asking, fields } = splitParams(params);
     const content = sorted({ ...fields, note: asking.note || undefined }, 0);
     const same = repeatable(
       { operation, order: content, label },
@@ -300,7 +305,7 @@ export class ClientSession {
     const requester = { authorise, repetition: { order: same.hash } };
     // Version 0.3.0 stored requests under the hash of the call without sorting its fields, so look for that
     // hash too.
-    const asSent = { order: repeatable({ operation, order: { ...order, detach: undefined }, label }).hash };
+    const asSent = { order: repeatable({ operation, order: { ...params, detach: undefined }, label }).hash };
     const durable =
       recentDurable(service, accessKeyId, requester.repetition) ??
       recentDurable(service, accessKeyId, asSent);
@@ -308,7 +313,7 @@ export class ClientSession {
     if (asking.detach) {
       const request =
         found ??
-        (await requests.detach(accessKeyId, same, () => this.#askDurable(operation, order, requester)));
+        (await requests.detach(accessKeyId, same, () => this.#askDurable(operation, params, requester)));
       await service.context.synced().catch(undecided(request.id));
       return request;
     }
@@ -316,7 +321,7 @@ export class ClientSession {
     return await requests.ask(accessKeyId, same, async () => {
       const user = this.#user();
       try {
-        const { id, outcome, open } = await this.#askService(operation, order, { ...user, ...requester });
+        const { id, outcome, open } = await this.#askService(operation, params, { ...user, ...requester });
         return { id, open, outcome: outcome.finally(user[Symbol.dispose]) };
       } catch (error) {
         user[Symbol.dispose]();
@@ -327,19 +332,23 @@ export class ClientSession {
 
   async #askDurable<N extends OperationName>(
     operation: N,
-    order: Order,
+    params: CallParams,
     requester: Pick<Requester, 'authorise' | 'repetition' | 'predecessors'>,
   ): Promise<ClientRequest<N>> {
     using user = this.#user();
-    const { id } = await this.#askService(operation, order, { ...user, ...requester });
+    const { id } = await this.#askService(operation, params, { ...user, ...requester });
     return this.#durableRequests(id);
   }
 
-  #askService<N extends OperationName>(operation: N, order: Order, requester: Requester): Promise<Asked<N>> {
+  #askService<N extends OperationName>(
+    operation: N,
+    params: CallParams,
+    requester: Requester,
+  ): Promise<Asked<N>> {
     const { service } = this.#context;
     const maker = operation === 'keygen' ? service.clients.makerFor(this.client) : undefined;
     const checkRead: Requester['checkRead'] = (messages) => checkPaths(this.client, messages);
-    return service.ask(operation, order, { ...requester, maker, checkRead, owner: this.client.accessKeyId });
+    return service.ask(operation, params, { ...requester, maker, checkRead, owner: this.client.accessKeyId });
   }
 
   #durableRequests<N extends OperationName>(id: string): ClientRequest<N> {
@@ -351,7 +360,7 @@ export class ClientSession {
   }
 
   #read(key: StoredKey, item: object): Promise<DecodedItem> {
-    return readOrdered(parse(itemOrder, item), key, this.#context.service.context.cluster);
+    return decodeCallItem(parse(itemParams, item), key, this.#context.service.context.cluster);
   }
 
   /**

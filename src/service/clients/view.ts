@@ -16,7 +16,7 @@ import { type Client, keyIdsOf, keyNamed, keysOf } from './clients.js';
 const MAX_TOLD = 20;
 
 /** Runs the command `N` on behalf of the client. */
-export type Run<N extends CommandName> = (order: object) => Promise<CommandResult<N>>;
+export type Run<N extends CommandName> = (params: object) => Promise<CommandResult<N>>;
 
 export class ClientView {
   constructor(

@@ -7,7 +7,7 @@ import { askNumber, type ChainNode, hexOf, NodeRefusal, numberFrom } from './cha
  * A transaction as the client submitted it, possibly without nonce, gas or fees. The fields have been checked
  * for contradictions.
  */
-export interface TransactionOrder extends Omit<TransactionFields, 'nonce' | 'gas' | 'fees'> {
+export interface TransactionParams extends Omit<TransactionFields, 'nonce' | 'gas' | 'fees'> {
   /** The transaction type, or undefined if none of the client's fields determines it. */
   readonly type: 0 | 1 | 2 | 4 | undefined;
   readonly nonce: bigint | undefined;
@@ -31,13 +31,13 @@ export function nodeFor(field: string, node: ChainNode | undefined): ChainNode {
 }
 
 export async function gasOf(
-  order: TransactionOrder,
+  params: TransactionParams,
   from: string,
   node: ChainNode | undefined,
 ): Promise<bigint> {
-  if (order.gas !== undefined) return order.gas;
-  const { to, value, data, accessList } = order;
-  const authorizationList = order.authorizationList?.map(({ address, ...numbers }) => ({
+  if (params.gas !== undefined) return params.gas;
+  const { to, value, data, accessList } = params;
+  const authorizationList = params.authorizationList?.map(({ address, ...numbers }) => ({
     address,
     ...Object.fromEntries(Object.entries(numbers).map(([name, number]) => [name, hexOf(number)])),
   }));
@@ -54,8 +54,8 @@ export async function gasOf(
   );
 }
 
-export async function feesOf(order: TransactionOrder, given: ChainNode | undefined): Promise<Fees> {
-  const { type, gasPrice, maxFeePerGas: most, maxPriorityFeePerGas: tip } = order;
+export async function feesOf(params: TransactionParams, given: ChainNode | undefined): Promise<Fees> {
+  const { type, gasPrice, maxFeePerGas: most, maxPriorityFeePerGas: tip } = params;
   if (gasPrice !== undefined) return { gasPrice };
   if (most !== undefined && tip !== undefined) return { maxFeePerGas: most, maxPriorityFeePerGas: tip };
   const isOnePrice = type === 0 || type === 1;

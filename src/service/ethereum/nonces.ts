@@ -6,7 +6,7 @@ import { anyOf } from '../../core/abort-signal.js';
 import type { Clock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
 import { type ChainNode, isKnownTo } from './chain-node.js';
-import { type Head, holdsNonce, isOpen, type OrderedTransaction } from './transaction-store.js';
+import { type Head, holdsNonce, isOpen, type TrackedTransaction } from './transaction-store.js';
 
 /**
  * How long a signed transaction that is not in the outbox keeps its nonce reserved even though the node does
@@ -26,7 +26,7 @@ export const HEAD_START_MILLIS = 2_000;
 export async function freeNonce(
   node: ChainNode,
   pending: bigint,
-  withNonce: (nonce: bigint) => readonly OrderedTransaction[],
+  withNonce: (nonce: bigint) => readonly TrackedTransaction[],
   clock: Clock,
 ): Promise<bigint> {
   const isTaken = async (nonce: bigint): Promise<boolean> => {
@@ -68,7 +68,7 @@ export function checkUnused(nonce: bigint, next: bigint): void {
 export function checkReplacement(
   { owner, payment }: Pick<Head, 'owner' | 'payment'>,
   isCancellation: boolean,
-  rivals: readonly OrderedTransaction[],
+  rivals: readonly TrackedTransaction[],
 ): void {
   const holders = rivals.filter((each) => holdsNonce(each) && !each.head.stopped);
   const holder = holders.at(-1);
@@ -89,7 +89,7 @@ export function checkReplacement(
  * transaction at a time. A denial by the rules then leaves no nonce gap below a signed transaction.
  */
 export async function giveHeadStart(
-  all: readonly OrderedTransaction[],
+  all: readonly TrackedTransaction[],
   clock: Clock,
   ending: AbortSignal,
 ): Promise<void> {

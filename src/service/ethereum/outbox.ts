@@ -37,7 +37,7 @@ import {
   isPending,
   isUnexplained,
   isWatched,
-  type OrderedTransaction,
+  type TrackedTransaction,
   type TransactionStore,
   transactionsOf,
 } from './transaction-store.js';
@@ -63,7 +63,7 @@ const [RESEND_TICKS, RESEND_NONCES] = [6, 16n];
 const START_TICKS = 2;
 
 /** The transactions that share one nonce, oldest first. The chain includes at most one of them. */
-type Rivals = readonly OrderedTransaction[];
+type Rivals = readonly TrackedTransaction[];
 
 /** The state of the chain as the node reported it in one round. */
 interface View {
@@ -95,14 +95,14 @@ interface OutboxOptions extends Pick<Head, 'chain' | 'from'> {
   readonly node: SharedNode | undefined;
   readonly warn: (error: MpcError) => void;
   /** Ends a transaction that is not yet signed, because the chain has used its nonce. */
-  readonly overtaken: (ordered: OrderedTransaction, use: NonceUse) => Promise<void>;
+  readonly overtaken: (tracked: TrackedTransaction, use: NonceUse) => Promise<void>;
   /** Called when nothing is left to watch. */
   readonly emptied: () => void;
 }
 
-const isToSend = (ordered: OrderedTransaction): boolean => isPending(ordered) && !ordered.head.stopped;
-const isUnsigned = (ordered: OrderedTransaction): boolean =>
-  isOpen(ordered) && ordered.head.state === undefined;
+const isToSend = (tracked: TrackedTransaction): boolean => isPending(tracked) && !tracked.head.stopped;
+const isUnsigned = (tracked: TrackedTransaction): boolean =>
+  isOpen(tracked) && tracked.head.state === undefined;
 
 export class Outbox {
   readonly #options: OutboxOptions;
@@ -122,7 +122,7 @@ export class Outbox {
    * For each unsigned speed-up whose nonce is used: the tick at which it started to wait for the receipt of
    * the original transaction.
    */
-  readonly #receiptDue = new WeakMap<OrderedTransaction, number>();
+  readonly #receiptDue = new WeakMap<TrackedTransaction, number>();
   /** Limits concurrent receipt lookups, so that connections to the node remain free for sending. */
   readonly #settling = new Semaphore(8);
   /** The account's next nonce on the chain, as of the last round. */
@@ -138,7 +138,7 @@ export class Outbox {
   #nextRound: Promise<void> | undefined;
   #lastRound = Promise.resolve();
   /** The transaction that currently blocks the account, and the tick at which it started to do so. */
-  #lowest: { readonly ordered: OrderedTransaction | undefined; readonly since: number } | undefined;
+  #lowest: { readonly ordered: TrackedTransaction | undefined; readonly since: number } | undefined;
 
   constructor(options: OutboxOptions) {
     this.#options = options;
@@ -172,7 +172,7 @@ export class Outbox {
    * Sends a refused transaction to the node again, for a caller that retries. Returns `false` if the
    * transaction may not be sent.
    */
-  async offerAgain(refused: OrderedTransaction, node: ChainNode): Promise<boolean> {
+  async offerAgain(refused: TrackedTransaction, node: ChainNode): Promise<boolean> {
     const signed = this.#store.signedOf(refused);
     if (signed === undefined || refused.head.stopped || !this.#isPermitted(refused)) return false;
     const { isTaken, error } = await send(node, signed, refused.head.hash!);
@@ -183,11 +183,11 @@ export class Outbox {
     return true;
   }
 
-  get #all(): OrderedTransaction[] {
+  get #all(): TrackedTransaction[] {
     return this.#store.of(accountOf(this.#options));
   }
 
-  get #active(): OrderedTransaction[] {
+  get #active(): TrackedTransaction[] {
     return this.#store.activeOf(accountOf(this.#options));
   }
 
@@ -291,7 +291,7 @@ export class Outbox {
     }
   }
 
-  async #outcomeOf(winner: OrderedTransaction, { status, logs }: Receipt): Promise<'mined' | 'reverted'> {
+  async #outcomeOf(winner: TrackedTransaction, { status, logs }: Receipt): Promise<'mined' | 'reverted'> {
     const signed = this.#store.signedOf(winner);
     // Keep a recorded revert. The signed bytes are dropped once the block is final, and without them an inner
     // failure cannot be detected again.
@@ -362,29 +362,29 @@ export class Outbox {
     await this.#offer(newest, node, nonce <= pending);
   }
 
-  async #offer(ordered: OrderedTransaction, node: ChainNode, isDue: boolean): Promise<void> {
-    const signed = this.#store.signedOf(ordered);
+  async #offer(tracked: TrackedTransaction, node: ChainNode, isDue: boolean): Promise<void> {
+    const signed = this.#store.signedOf(tracked);
     // Version 0.3.0 did not store the signed bytes, so this transaction cannot be resent. Stop watching it,
     // which frees its nonce for the next payment. That version did the same when the node had forgotten a
     // transaction.
-    if (signed === undefined) return this.#store.advance(ordered, 'sent', { final: true });
-    if (!this.#maySend(ordered)) return;
-    const isFirst = !ordered.head.offered;
+    if (signed === undefined) return this.#store.advance(tracked, 'sent', { final: true });
+    if (!this.#maySend(tracked)) return;
+    const isFirst = !tracked.head.offered;
     if (isFirst) {
-      this.#store.change(ordered, { offered: true });
+      this.#store.change(tracked, { offered: true });
       await this.#options.service.context.synced();
-      if (!this.#maySend(ordered)) return;
+      if (!this.#maySend(tracked)) return;
     }
-    const { isTaken, error } = await send(node, signed, ordered.head.hash!);
-    ordered.nodeError = error?.message;
-    if (!isPending(ordered) || (isTaken && ordered.head.state === 'sent')) return;
-    if (isTaken) this.#taken(ordered);
+    const { isTaken, error } = await send(node, signed, tracked.head.hash!);
+    tracked.nodeError = error?.message;
+    if (!isPending(tracked) || (isTaken && tracked.head.state === 'sent')) return;
+    if (isTaken) this.#taken(tracked);
     else if (isFirst && isDefinite(error))
-      this.#store.advance(ordered, 'refused', { refusal: error.message });
+      this.#store.advance(tracked, 'refused', { refusal: error.message });
     // Give the caller only the error code. If the message contained the node's own wording, ethers and viem
     // would treat it as a definite failure.
     else if (isDue)
-      return this.#delayed(ordered, `the node answers with the error ${error.number}`, error.message);
+      return this.#delayed(tracked, `the node answers with the error ${error.number}`, error.message);
     this.wake();
   }
 
@@ -392,30 +392,30 @@ export class Outbox {
    * Records that the node has the transaction. Only a queued transaction changes state, because a repeated
    * call may have found it in a block while this node call was in progress.
    */
-  #taken(ordered: OrderedTransaction): void {
-    if (ordered.head.state === 'queued') this.#store.advance(ordered, 'sent');
+  #taken(tracked: TrackedTransaction): void {
+    if (tracked.head.state === 'queued') this.#store.advance(tracked, 'sent');
   }
 
-  #maySend(ordered: OrderedTransaction): boolean {
-    return isToSend(ordered) && this.#isPermitted(ordered);
+  #maySend(tracked: TrackedTransaction): boolean {
+    return isToSend(tracked) && this.#isPermitted(tracked);
   }
 
   /**
    * Whether the transaction may be sent now. Its client and key must still exist, and sending pauses while a
    * freeze would prevent this party from signing.
    */
-  #isPermitted(ordered: OrderedTransaction): boolean {
+  #isPermitted(tracked: TrackedTransaction): boolean {
     const { clients, context } = this.#options.service;
-    if (clients.withId(ordered.head.owner) === undefined) return false;
-    const key = context.store.key(fromHex(ordered.head.key)!);
+    if (clients.withId(tracked.head.owner) === undefined) return false;
+    const key = context.store.key(fromHex(tracked.head.key)!);
     // Stop sending for good. A party that has lost the key would not learn that the key is frozen.
     if (key === undefined) {
-      this.#store.stop(ordered);
+      this.#store.stop(tracked);
       return false;
     }
     const frozen = describeFrozen(context.store, key);
     if (frozen !== undefined && (frozen.at.includes(context.self) || !frozen.othersCanSign)) {
-      this.#delayed(ordered, 'the sending is paused while its key is frozen');
+      this.#delayed(tracked, 'the sending is paused while its key is frozen');
       return false;
     }
     const heard = new Set([context.self, ...freezesOf(context.store).reconciled]);
@@ -426,19 +426,19 @@ export class Outbox {
    * Raises an alert if a nonce gap has existed for one minute, or if a transaction has not been mined within
    * 15 minutes.
    */
-  #alert(unmined: readonly OrderedTransaction[]): void {
+  #alert(unmined: readonly TrackedTransaction[]): void {
     const { chain, from, warn } = this.#options;
     const [account, { problems }] = [accountOf(this.#options), this.#store];
-    const { ordered, afterGap = [] } = lowestOf(unmined) ?? {};
-    if (this.#lowest === undefined || this.#lowest.ordered !== ordered)
-      this.#lowest = { ordered, since: this.#ticks };
+    const { ordered: tracked, afterGap = [] } = lowestOf(unmined) ?? {};
+    if (this.#lowest === undefined || this.#lowest.ordered !== tracked)
+      this.#lowest = { ordered: tracked, since: this.#ticks };
 
-    if (ordered === undefined || this.#ticks - this.#lowest.since < (afterGap.length > 0 ? 1 : 15) * MINUTE) {
+    if (tracked === undefined || this.#ticks - this.#lowest.since < (afterGap.length > 0 ? 1 : 15) * MINUTE) {
       problems.delete(account);
       return;
     }
-    const what = stuckText(ordered, this.#nodeFailure);
-    const problem = `${from} on chain ${chain}: the transaction of the request ${ordered.request} ${what}`;
+    const what = stuckText(tracked, this.#nodeFailure);
+    const problem = `${from} on chain ${chain}: the transaction of the request ${tracked.request} ${what}`;
     if (problems.get(account) !== problem) warn(new MpcError('TIMEOUT', problem));
     problems.set(account, problem);
     for (const each of afterGap) this.#delayed(each, `it ${behindText(each.behind!)}`);
@@ -448,13 +448,13 @@ export class Outbox {
    * Reports a failure to the callers of the given transactions, and returns the reason that they are given.
    * The details of internal errors go only to the log.
    */
-  #failed(orders: readonly OrderedTransaction[], cause: unknown): string | undefined {
+  #failed(transactions: readonly TrackedTransaction[], cause: unknown): string | undefined {
     if (this.#options.service.context.signal.aborted) return undefined;
     const error = asMpcError(cause);
     const isOwn = error.code === 'BUG' || error.code === 'FILE';
     if (isOwn) this.#options.warn(error);
     const why = isOwn ? 'the daemon has failed to send it' : error.message;
-    for (const each of orders) this.#delayed(each, why);
+    for (const each of transactions) this.#delayed(each, why);
     return why;
   }
 
@@ -462,16 +462,16 @@ export class Outbox {
    * Makes the waiting callers of a queued transaction get a "retry" error. `nodeError` appears only in the
    * log.
    */
-  #delayed(ordered: OrderedTransaction, why: string, nodeError?: string): void {
-    const { request, head } = ordered;
+  #delayed(tracked: TrackedTransaction, why: string, nodeError?: string): void {
+    const { request, head } = tracked;
     if (head.state !== 'queued' || head.stopped) return;
     const trouble = stillQueued(request, head, why);
-    if (ordered.trouble === undefined)
+    if (tracked.trouble === undefined)
       this.#options.warn(
         nodeError === undefined ? trouble : stillQueued(request, head, `${why}: ${nodeError}`),
       );
-    ordered.trouble = trouble;
-    ordered.news.changed();
+    tracked.trouble = trouble;
+    tracked.news.changed();
   }
 }
 
@@ -480,7 +480,7 @@ export class Outbox {
  * clients can submit equal payments and be assigned the same nonce one after the other. So the client must be
  * the same, or the later transaction must have named the nonce explicitly.
  */
-function isSamePayment(one: OrderedTransaction, other: OrderedTransaction, rivals: Rivals): boolean {
+function isSamePayment(one: TrackedTransaction, other: TrackedTransaction, rivals: Rivals): boolean {
   const { payment, owner } = one.head;
   const later = rivals.findLast((each) => each === one || each === other)!;
   return (

@@ -20,8 +20,8 @@ import {
   isPending,
   isUnexplained,
   mayPay,
-  type OrderedTransaction,
   paidBy,
+  type TrackedTransaction,
   type TransactionStore,
 } from './transaction-store.js';
 
@@ -63,12 +63,12 @@ interface Call extends Payment {
  * call creates a new transaction, which must use `nonce` if that is set.
  */
 export interface Verdict {
-  readonly earlier?: OrderedTransaction | undefined;
+  readonly earlier?: TrackedTransaction | undefined;
   readonly nonce?: bigint | undefined;
 }
 
-/** Immediately finds out which mined transaction has used the nonce of `ordered`. */
-type Settle = (ordered: OrderedTransaction, node: ChainNode) => Promise<void>;
+/** Immediately finds out which mined transaction has used the nonce of `tracked`. */
+type Settle = (tracked: TrackedTransaction, node: ChainNode) => Promise<void>;
 
 export class Repeats {
   readonly #store: TransactionStore;
@@ -85,22 +85,22 @@ export class Repeats {
    * Returns the earlier transaction whose result an identical call should get, if there is one. `name` is the
    * hash of all the call's fields.
    */
-  named(name: string): OrderedTransaction | undefined {
-    const ordered = this.#store.named(name);
-    if (ordered === undefined) return undefined;
-    const { ended, told, nonceIs, hash } = ordered.head;
+  named(name: string): TrackedTransaction | undefined {
+    const tracked = this.#store.named(name);
+    if (tracked === undefined) return undefined;
+    const { ended, told, nonceIs, hash } = tracked.head;
     // Reuse a pending transaction whose nonce the client chose. If it were signed again, the node would
     // refuse the second copy and mine the first. Signing it again could also undo a cancellation.
-    if (nonceIs === 'given' && isPending(ordered)) return ordered;
-    if (ended === undefined) return ordered;
+    if (nonceIs === 'given' && isPending(tracked)) return tracked;
+    if (ended === undefined) return tracked;
     // A result that no caller has received also applies to this call. After it is delivered, an identical
     // call without a nonce is a second payment, and a call with a nonce gets the same result only briefly.
     const answers =
       told === undefined
         ? hash !== undefined || !this.#isOver(ended + UNHEARD_MILLIS)
         : nonceIs === 'given' && !this.#isOver(told + ECHO_MILLIS);
-    const body = answers ? this.#store.bodyOf(ordered) : undefined;
-    return body === undefined || ('error' in body && body.isByRules) ? undefined : ordered;
+    const body = answers ? this.#store.bodyOf(tracked) : undefined;
+    return body === undefined || ('error' in body && body.isByRules) ? undefined : tracked;
   }
 
   /**
@@ -113,8 +113,8 @@ export class Repeats {
   }
 
   async #withoutNonce(call: Call, node: ChainNode): Promise<Verdict> {
-    const orders = this.#store.ofPayment(call).filter(mayPay);
-    const filled = orders.filter(({ head }) => head.nonceIs !== 'given');
+    const transactions = this.#store.ofPayment(call).filter(mayPay);
+    const filled = transactions.filter(({ head }) => head.nonceIs !== 'given');
     const attempts = this.#lastAttempts(call).filter((each) => !call.isCancellation || filled.includes(each));
     const late = [...filled, ...attempts].findLast((each) => this.#isLate(each));
     if (late !== undefined && isPendingOrPaid(late)) throw maybeUnheard(late);
@@ -135,8 +135,8 @@ export class Repeats {
 
   async #withNonce(call: Call, nonce: bigint, node: ChainNode): Promise<Verdict> {
     const next = await countOf(node, call.from, 'latest');
-    const orders = this.#store.ofPayment(call);
-    const same = orders.filter(({ head }) => BigInt(head.nonce) === nonce);
+    const transactions = this.#store.ofPayment(call);
+    const same = transactions.filter(({ head }) => BigInt(head.nonce) === nonce);
     const earlier = same.findLast(mayPay);
     if (nonce < next && earlier !== undefined) {
       await this.#explain(earlier, node);
@@ -158,11 +158,11 @@ export class Repeats {
     }
     // Also detect the rerun of a payment that is still waiting. A rerun takes a different nonce if a lower
     // nonce has become free, or if another payment also holds the nonce of the waiting one.
-    const isShared = ({ head }: OrderedTransaction): boolean =>
+    const isShared = ({ head }: TrackedTransaction): boolean =>
       this.#store
         .withNonce(accountOf(head), BigInt(head.nonce))
         .some((each) => holdsNonce(each) && each.head.payment !== head.payment);
-    const waiting = orders
+    const waiting = transactions
       .filter((each) => isOpen(each) && each.head.nonceIs === 'given')
       .find(
         (each) =>
@@ -176,24 +176,24 @@ export class Repeats {
    * For each nonce at which the node refused this payment, returns the transaction that represents all
    * attempts with that nonce. That is the last attempt that was not refused, or else the last attempt.
    */
-  #lastAttempts(payment: Payment): OrderedTransaction[] {
-    const orders = this.#store.ofPayment(payment).filter(mayPay);
-    const nonces = new Set(orders.filter(wasRefused).map(({ head }) => head.nonce));
+  #lastAttempts(payment: Payment): TrackedTransaction[] {
+    const transactions = this.#store.ofPayment(payment).filter(mayPay);
+    const nonces = new Set(transactions.filter(wasRefused).map(({ head }) => head.nonce));
     // Keep only the nonces whose first attempt was refused. A refusal after an accepted transaction concerns
     // a speed-up, and leaves no doubt about the payment itself.
     return [...nonces]
-      .map((nonce) => orders.filter(({ head }) => head.nonce === nonce))
+      .map((nonce) => transactions.filter(({ head }) => head.nonce === nonce))
       .filter(([first]) => wasRefused(first!))
       .map((all) => all.findLast((each) => !wasRefused(each)) ?? all.at(-1)!);
   }
 
   /**
-   * Finds out which transaction has used the nonce of `ordered`. Throws `UNDECIDED` if `ordered` was refused
+   * Finds out which transaction has used the nonce of `tracked`. Throws `UNDECIDED` if `tracked` was refused
    * and the node cannot say whether it was mined anyway.
    */
-  async #explain(ordered: OrderedTransaction, node: ChainNode): Promise<void> {
-    await this.#settle(ordered, node);
-    if (isUnexplained(ordered)) throw mayHaveBeenMined(ordered);
+  async #explain(tracked: TrackedTransaction, node: ChainNode): Promise<void> {
+    await this.#settle(tracked, node);
+    if (isUnexplained(tracked)) throw mayHaveBeenMined(tracked);
   }
 
   /**
@@ -201,7 +201,7 @@ export class Repeats {
    * refused, so the retry takes the same nonce, and the chain mines at most one of the two. Returns undefined
    * if the chain has already used that nonce.
    */
-  async #nonceOfRetry(refused: OrderedTransaction, node: ChainNode): Promise<bigint | undefined> {
+  async #nonceOfRetry(refused: TrackedTransaction, node: ChainNode): Promise<bigint | undefined> {
     const { head } = refused;
     const nonce = BigInt(head.nonce);
     // Query `pending` before `latest`. In the opposite order, a transaction that is mined between the two
@@ -225,7 +225,7 @@ export class Repeats {
     call: Payment,
     nonce: bigint,
     message: Uint8Array,
-  ): Promise<OrderedTransaction | undefined> {
+  ): Promise<TrackedTransaction | undefined> {
     const same = this.#store
       .ofPayment(call)
       .filter((each) => BigInt(each.head.nonce) === nonce && mayPay(each));
@@ -267,20 +267,20 @@ export class Repeats {
    * Records that a transaction's result was written to a caller, `millis` after the call arrived. `isHash`
    * says whether the result was a hash rather than an error.
    */
-  told(ordered: OrderedTransaction, isHash: boolean, millis: number): void {
-    const { told, late, nonce } = ordered.head;
+  told(tracked: TrackedTransaction, isHash: boolean, millis: number): void {
+    const { told, late, nonce } = tracked.head;
     const isLate = isHash && millis > PROMPT_MILLIS;
     const now = boundsOf(this.#clock).latest;
-    if (told === undefined) this.#store.change(ordered, { told: now, late: isLate || undefined });
-    else if (late && !isLate) this.#store.change(ordered, { late: undefined });
+    if (told === undefined) this.#store.change(tracked, { told: now, late: isLate || undefined });
+    else if (late && !isLate) this.#store.change(tracked, { late: undefined });
     if (!isHash) return;
     // The hash also resolves the refused attempts of the same payment, so mark them as delivered. Do not mark
     // the original of a speed-up, because its own caller may still retry.
-    for (const each of this.#store.withNonce(accountOf(ordered.head), BigInt(nonce)))
+    for (const each of this.#store.withNonce(accountOf(tracked.head), BigInt(nonce)))
       if (
         wasRefused(each) &&
         each.head.told === undefined &&
-        this.#store.ofPayment(ordered.head).includes(each)
+        this.#store.ofPayment(tracked.head).includes(each)
       )
         this.#store.change(each, { told: now });
   }
@@ -299,7 +299,7 @@ export class Repeats {
     return told === undefined && ended !== undefined && this.#isOver(ended + UNHEARD_MILLIS);
   }
 
-  #isLate({ head }: OrderedTransaction): boolean {
+  #isLate({ head }: TrackedTransaction): boolean {
     return head.late === true && !this.#isOver(head.told! + UNHEARD_MILLIS);
   }
 
@@ -308,16 +308,16 @@ export class Repeats {
   }
 }
 
-const wasRefused = ({ head }: OrderedTransaction): boolean => head.refusal !== undefined;
+const wasRefused = ({ head }: TrackedTransaction): boolean => head.refusal !== undefined;
 
-const isPendingOrPaid = (ordered: OrderedTransaction): boolean =>
-  isPending(ordered) || paidBy(ordered.head) !== undefined;
+const isPendingOrPaid = (tracked: TrackedTransaction): boolean =>
+  isPending(tracked) || paidBy(tracked.head) !== undefined;
 
 /** Whether the transaction has made its payment or may still make it, and no caller has received the hash. */
-const isUnresolved = (ordered: OrderedTransaction): boolean =>
-  isOpen(ordered) || isUnexplained(ordered) || (ordered.head.told === undefined && isPendingOrPaid(ordered));
+const isUnresolved = (tracked: TrackedTransaction): boolean =>
+  isOpen(tracked) || isUnexplained(tracked) || (tracked.head.told === undefined && isPendingOrPaid(tracked));
 
-const maybeUnheard = ({ request, head }: OrderedTransaction): RequestError =>
+const maybeUnheard = ({ request, head }: TrackedTransaction): RequestError =>
   new RequestError(
     request,
     failureOf(head) ?? {
@@ -327,28 +327,28 @@ const maybeUnheard = ({ request, head }: OrderedTransaction): RequestError =>
     },
   );
 
-const stillWaiting = ({ request, head }: OrderedTransaction): RequestError =>
+const stillWaiting = ({ request, head }: TrackedTransaction): RequestError =>
   new RequestError(request, {
     code: 'UNDECIDED',
     message: `the request ${request} for an equal payment is still open, with the nonce ${head.nonce}`,
     hint: 'wait for that request, or cancel it and repeat this call',
   });
 
-const goesOnElsewhere = ({ request, head }: OrderedTransaction, why: string): RequestError =>
+const goesOnElsewhere = ({ request, head }: TrackedTransaction, why: string): RequestError =>
   new RequestError(request, {
     code: 'UNDECIDED',
     message: `the request ${request} for an equal payment ${paidBy(head) ? `has made the transaction ${paidBy(head)}` : `goes on with the nonce ${head.nonce}`}, and ${why}`,
     hint: 'do not pay in another way: the outcome of that request is that of your payment',
   });
 
-const mayHaveBeenMined = ({ request, head }: OrderedTransaction): RequestError =>
+const mayHaveBeenMined = ({ request, head }: TrackedTransaction): RequestError =>
   new RequestError(request, {
     code: 'UNDECIDED',
     message: `the node has refused the equal transaction ${head.hash}, and does not say which transaction has used its nonce ${head.nonce}`,
     hint: 'repeat this call later; if the error stays, look up that nonce in a block explorer, and pay in another way only if it was used for something else',
   });
 
-const mayBeMined = ({ request, head }: OrderedTransaction, why: string): RequestError =>
+const mayBeMined = ({ request, head }: TrackedTransaction, why: string): RequestError =>
   new RequestError(request, {
     code: 'UNDECIDED',
     message: `the node has refused the equal transaction ${head.hash}, which may still be mined, and ${why}`,

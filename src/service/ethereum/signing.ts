@@ -6,7 +6,7 @@ import { finisherOf } from '../../content/signed.js';
 import { fromHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type MpcErrorDetails } from '../../core/errors.js';
 import { signatureOf } from '../../crypto/signatures/described.js';
-import type { Order } from '../clients/clients.js';
+import type { CallParams } from '../clients/clients.js';
 import { resultOfDurable } from '../durable.js';
 import type { PublicParts } from '../parts.js';
 import type { Account, EthereumKind } from './accounts.js';
@@ -54,11 +54,11 @@ export const stillQueued = (
     true,
   );
 
-export const signingOrder = (
+export const signCallParams = (
   { key, path }: Pick<Account, 'key' | 'path'>,
   kind: EthereumKind,
   message: Uint8Array,
-): Order => ({ key, items: [{ kind, message: Buffer.from(message).toString('base64'), path }] });
+): CallParams => ({ key, items: [{ kind, message: Buffer.from(message).toString('base64'), path }] });
 
 export interface Signing {
   /** The id of the request, and the name of its client. */

@@ -1,21 +1,21 @@
 /** Finds the transaction that blocks an account, for the outbox's alert. */
 import { behindText } from '../../core/sent-transaction.js';
-import type { OrderedTransaction } from './transaction-store.js';
+import type { TrackedTransaction } from './transaction-store.js';
 
 interface Stuck {
-  readonly ordered: OrderedTransaction;
+  readonly ordered: TrackedTransaction;
   /**
    * The transactions that are blocked by a nonce gap, which is a lower nonce for which the daemon has nothing
    * to send.
    */
-  readonly afterGap: readonly OrderedTransaction[];
+  readonly afterGap: readonly TrackedTransaction[];
 }
 
 /**
  * Finds the transaction with the lowest nonce after a gap or, if there is no gap, the lowest nonce overall.
  * `unmined` must be sorted oldest first.
  */
-export function lowestOf(unmined: readonly OrderedTransaction[]): Stuck | undefined {
+export function lowestOf(unmined: readonly TrackedTransaction[]): Stuck | undefined {
   // For each nonce consider only the newest transaction, because only that one is sent. If the alert named an
   // older one, speeding it up would undo its replacement.
   const newest = new Map(unmined.map((each) => [Number(each.head.nonce), each]));
@@ -30,7 +30,7 @@ export function lowestOf(unmined: readonly OrderedTransaction[]): Stuck | undefi
  * reason.
  */
 export function stuckText(
-  { behind, head, nodeError }: OrderedTransaction,
+  { behind, head, nodeError }: TrackedTransaction,
   nodeFailure: string | undefined,
 ): string {
   if (nodeFailure !== undefined) return `is not known to be mined: ${nodeFailure}`;

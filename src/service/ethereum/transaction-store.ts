@@ -112,7 +112,7 @@ export const storedSchema = z.strictObject({
 /**
  * The in-memory state of one transaction that a client has submitted. Only `head` is stored in the journal.
  */
-export class OrderedTransaction {
+export class TrackedTransaction {
   behind: SentTransaction['behind'];
   nodeError: string | undefined;
   expiry: Disposable | undefined;
@@ -158,12 +158,12 @@ const nonceOf = (head: Head): string => `${accountOf(head)} ${head.nonce}`;
 type PaymentFields = Pick<Head, 'owner' | 'chain' | 'from' | 'payment'>;
 const paymentOf = (head: PaymentFields): string => `${head.owner} ${accountOf(head)} ${head.payment}`;
 
-type Index = Map<string, Set<OrderedTransaction>>;
+type Index = Map<string, Set<TrackedTransaction>>;
 
-function setIn(index: Index, key: string, ordered: OrderedTransaction, isMember: boolean): void {
+function setIn(index: Index, key: string, tracked: TrackedTransaction, isMember: boolean): void {
   const all = index.get(key) ?? new Set();
-  if (isMember) index.set(key, all.add(ordered));
-  else if (all.delete(ordered) && all.size === 0) index.delete(key);
+  if (isMember) index.set(key, all.add(tracked));
+  else if (all.delete(tracked) && all.size === 0) index.delete(key);
 }
 
 export class TransactionStore {
@@ -176,8 +176,8 @@ export class TransactionStore {
    * expired.
    */
   readonly #outcomes: Table<SentTransaction>;
-  readonly #byName = new Map<string, OrderedTransaction>();
-  readonly #byRequest = new Map<string, OrderedTransaction>();
+  readonly #byName = new Map<string, TrackedTransaction>();
+  readonly #byRequest = new Map<string, TrackedTransaction>();
   readonly #byAccount: Index = new Map();
   readonly #active: Index = new Map();
   readonly #byNonce: Index = new Map();
@@ -190,7 +190,7 @@ export class TransactionStore {
     this.#outcomes = context.journal.table('ethereum outcomes', transactionField);
     for (const id of this.#table.keys()) {
       const head = this.#table.get(id)?.head;
-      if (head !== undefined) this.#track(this.#index(new OrderedTransaction(id, head)));
+      if (head !== undefined) this.#track(this.#index(new TrackedTransaction(id, head)));
     }
     // Upgrade the refused transactions of version 0.4.0, which did not watch them and let their entries
     // expire.
@@ -198,31 +198,31 @@ export class TransactionStore {
       this.advance(each, 'refused', { refusal: this.#outcomes.getIfIntact(each.request)?.nodeError ?? '' });
   }
 
-  get all(): OrderedTransaction[] {
+  get all(): TrackedTransaction[] {
     return [...this.#byAccount.values()].flatMap((all) => [...all]);
   }
 
-  ofRequest(id: string): OrderedTransaction | undefined {
+  ofRequest(id: string): TrackedTransaction | undefined {
     return this.#byRequest.get(id);
   }
 
   /** Returns the `transaction` field that is shown for the request `id`. */
   describe(id: string): SentTransaction | undefined {
-    const ordered = this.ofRequest(id);
-    if (ordered === undefined || !isWatched(ordered)) return this.#outcomes.getIfIntact(id);
-    const { head, behind, nodeError } = ordered;
-    return isPending(ordered)
+    const tracked = this.ofRequest(id);
+    if (tracked === undefined || !isWatched(tracked)) return this.#outcomes.getIfIntact(id);
+    const { head, behind, nodeError } = tracked;
+    return isPending(tracked)
       ? { ...summaryOf(head), stopped: head.stopped, behind, nodeError }
       : outcomeOf(head);
   }
 
   /** Returns the latest transaction whose call has the hash `name`. */
-  named(name: string): OrderedTransaction | undefined {
+  named(name: string): TrackedTransaction | undefined {
     return this.#byName.get(name);
   }
 
   /** Returns all transactions of an account, oldest first. */
-  of(account: string): OrderedTransaction[] {
+  of(account: string): TrackedTransaction[] {
     return [...(this.#byAccount.get(account) ?? [])];
   }
 
@@ -230,37 +230,37 @@ export class TransactionStore {
    * Returns the account's transactions whose nonce is not known to be used. On a busy account, these are far
    * fewer than all its transactions.
    */
-  activeOf(account: string): OrderedTransaction[] {
+  activeOf(account: string): TrackedTransaction[] {
     return [...(this.#active.get(account) ?? [])];
   }
 
   /** Returns the account's transactions with this nonce, oldest first. */
-  withNonce(account: string, nonce: bigint): OrderedTransaction[] {
+  withNonce(account: string, nonce: bigint): TrackedTransaction[] {
     return [...(this.#byNonce.get(`${account} ${nonce}`) ?? [])];
   }
 
   /** Returns a client's `eth_sendTransaction` transactions for the same payment, oldest first. */
-  ofPayment(payment: PaymentFields): OrderedTransaction[] {
+  ofPayment(payment: PaymentFields): TrackedTransaction[] {
     return [...(this.#byPayment.get(paymentOf(payment)) ?? [])];
   }
 
   /** Returns the transactions marked `late` whose own hash, or whose replacement's hash, is `hash`. */
-  lateWithHash(hash: string): OrderedTransaction[] {
+  lateWithHash(hash: string): TrackedTransaction[] {
     return [...(this.#lateByHash.get(hash) ?? [])];
   }
 
   /** Reads a transaction's body from the journal. Returns undefined if the entry has expired. */
-  bodyOf({ id }: OrderedTransaction): Body | undefined {
+  bodyOf({ id }: TrackedTransaction): Body | undefined {
     return this.#table.get(id)?.body;
   }
 
-  add(head: Head, message: Uint8Array): OrderedTransaction {
+  add(head: Head, message: Uint8Array): TrackedTransaction {
     this.#table.put(head.idempotencyKey, { head, body: { message } });
-    return this.#index(new OrderedTransaction(head.idempotencyKey, head));
+    return this.#index(new TrackedTransaction(head.idempotencyKey, head));
   }
 
   /** Returns the signed transaction in hex. It is stored only while the outbox watches the transaction. */
-  signedOf({ id }: OrderedTransaction): string | undefined {
+  signedOf({ id }: TrackedTransaction): string | undefined {
     return this.#table.get(id)?.signed;
   }
 
@@ -269,41 +269,41 @@ export class TransactionStore {
    * supply all of its content. Otherwise a failed read could prevent a newly created signing request from
    * being linked to its transaction.
    */
-  change(ordered: OrderedTransaction, fields: Partial<Head>, body?: Body, signed?: string): void {
-    const head = { ...ordered.head, ...fields };
+  change(tracked: TrackedTransaction, fields: Partial<Head>, body?: Body, signed?: string): void {
+    const head = { ...tracked.head, ...fields };
     const isComplete = body !== undefined && (signed !== undefined || !isWatched({ head }));
-    const stored = isComplete && this.#table.has(ordered.id) ? { body, signed } : this.#table.get(ordered.id);
+    const stored = isComplete && this.#table.has(tracked.id) ? { body, signed } : this.#table.get(tracked.id);
     if (stored === undefined) return;
     const kept = isWatched({ head }) ? (signed ?? stored.signed) : undefined;
-    this.#table.put(ordered.id, { head, body: body ?? stored.body, signed: kept }, this.#keptUntil(head));
-    const isNews = head.state !== ordered.head.state || head.replacedBy !== ordered.head.replacedBy;
-    this.#byRequest.delete(ordered.request);
-    if (head.nonce !== ordered.head.nonce) setIn(this.#byNonce, nonceOf(ordered.head), ordered, false);
-    this.#placeLate(ordered, false);
-    ordered.head = head;
-    this.#place(ordered, true);
-    this.#track(ordered);
+    this.#table.put(tracked.id, { head, body: body ?? stored.body, signed: kept }, this.#keptUntil(head));
+    const isNews = head.state !== tracked.head.state || head.replacedBy !== tracked.head.replacedBy;
+    this.#byRequest.delete(tracked.request);
+    if (head.nonce !== tracked.head.nonce) setIn(this.#byNonce, nonceOf(tracked.head), tracked, false);
+    this.#placeLate(tracked, false);
+    tracked.head = head;
+    this.#place(tracked, true);
+    this.#track(tracked);
     if (isNews && head.state !== undefined)
-      this.#context.record({ event: 'transaction', request: ordered.request, transaction: summaryOf(head) });
-    ordered.news.changed();
+      this.#context.record({ event: 'transaction', request: tracked.request, transaction: summaryOf(head) });
+    tracked.news.changed();
   }
 
   /**
    * Moves a transaction in the outbox to `state`, and stores the hash or error that callers get in that
    * state.
    */
-  advance(ordered: OrderedTransaction, state: TransactionState, fields: Partial<Head> = {}): void {
-    if (state === ordered.head.state && Object.keys(fields).length === 0) return;
-    const { request } = ordered;
-    const head = { ...ordered.head, ...fields, state };
+  advance(tracked: TrackedTransaction, state: TransactionState, fields: Partial<Head> = {}): void {
+    if (state === tracked.head.state && Object.keys(fields).length === 0) return;
+    const { request } = tracked;
+    const head = { ...tracked.head, ...fields, state };
     // A refused transaction has been mined after all, but its caller has only seen the refusal. Mark the
     // result as undelivered, so that the next equal call gets the hash. This is unnecessary if a retry
     // exists, because the retry reports the payment.
     if (
-      ordered.head.state === 'refused' &&
-      !paidBy(ordered.head) &&
+      tracked.head.state === 'refused' &&
+      !paidBy(tracked.head) &&
       paidBy(head) &&
-      !this.#isRetried(ordered)
+      !this.#isRetried(tracked)
     )
       [head.told, head.ended] = [undefined, undefined];
     const error = failureOf(head);
@@ -311,13 +311,13 @@ export class TransactionStore {
       this.#outcomes.put(request, outcomeOf(head), this.#now + this.#context.settings.keepResultsMillis);
     const body =
       error === undefined ? { result: head.replacedBy ?? head.hash! } : { request, error, isByRules: false };
-    this.change(ordered, { ...head, ended: head.ended ?? this.#now }, body);
+    this.change(tracked, { ...head, ended: head.ended ?? this.#now }, body);
   }
 
-  #isRetried(ordered: OrderedTransaction): boolean {
-    const { head } = ordered;
+  #isRetried(tracked: TrackedTransaction): boolean {
+    const { head } = tracked;
     return (
-      this.ofPayment(head).findLast((each) => each.head.nonce === head.nonce && mayPay(each)) !== ordered
+      this.ofPayment(head).findLast((each) => each.head.nonce === head.nonce && mayPay(each)) !== tracked
     );
   }
 
@@ -325,55 +325,55 @@ export class TransactionStore {
    * Stops sending a transaction. If it was never sent to a node, it becomes `withdrawn`, either immediately
    * or once it is signed.
    */
-  stop(ordered: OrderedTransaction): void {
-    const { head } = ordered;
+  stop(tracked: TrackedTransaction): void {
+    const { head } = tracked;
     const rivals = this.withNonce(accountOf(head), BigInt(head.nonce));
     // If this transaction was sent, also stop the older transactions that it was meant to replace.
-    const older = head.offered && !head.stopped ? rivals.slice(0, rivals.indexOf(ordered)) : [];
+    const older = head.offered && !head.stopped ? rivals.slice(0, rivals.indexOf(tracked)) : [];
     for (const each of older.filter(isPending)) this.stop(each);
-    if (ordered.head.state === 'queued' && !ordered.head.offered) this.advance(ordered, 'withdrawn');
-    else this.change(ordered, { stopped: true });
+    if (tracked.head.state === 'queued' && !tracked.head.offered) this.advance(tracked, 'withdrawn');
+    else this.change(tracked, { stopped: true });
   }
 
   /**
    * Stops watching a transaction if it is older than the `keepResults` setting. Called when the nonce is used
    * but the node cannot say by which transaction.
    */
-  abandonIfOld(ordered: OrderedTransaction): void {
-    if (boundsOf(this.#context.clock).settled > ordered.head.since + this.#context.settings.keepResultsMillis)
-      this.advance(ordered, ordered.head.state!, { final: true, stopped: true });
+  abandonIfOld(tracked: TrackedTransaction): void {
+    if (boundsOf(this.#context.clock).settled > tracked.head.since + this.#context.settings.keepResultsMillis)
+      this.advance(tracked, tracked.head.state!, { final: true, stopped: true });
   }
 
   /** Removes a transaction for which no signing request was created. */
-  remove(ordered: OrderedTransaction): void {
-    this.#table.delete(ordered.id);
-    this.#forget(ordered);
+  remove(tracked: TrackedTransaction): void {
+    this.#table.delete(tracked.id);
+    this.#forget(tracked);
   }
 
-  #index(ordered: OrderedTransaction): OrderedTransaction {
-    this.#byName.set(ordered.head.name, ordered);
-    this.#place(ordered, true);
-    return ordered;
+  #index(tracked: TrackedTransaction): TrackedTransaction {
+    this.#byName.set(tracked.head.name, tracked);
+    this.#place(tracked, true);
+    return tracked;
   }
 
-  #place(ordered: OrderedTransaction, isKept: boolean): void {
-    const account = accountOf(ordered.head);
-    setIn(this.#byAccount, account, ordered, isKept);
+  #place(tracked: TrackedTransaction, isKept: boolean): void {
+    const account = accountOf(tracked.head);
+    setIn(this.#byAccount, account, tracked, isKept);
     setIn(
       this.#active,
       account,
-      ordered,
-      isKept && (isOpen(ordered) || isPending(ordered) || isUnexplained(ordered)),
+      tracked,
+      isKept && (isOpen(tracked) || isPending(tracked) || isUnexplained(tracked)),
     );
-    setIn(this.#byNonce, nonceOf(ordered.head), ordered, isKept);
-    setIn(this.#byPayment, paymentOf(ordered.head), ordered, isKept && ordered.head.sends);
-    this.#placeLate(ordered, isKept);
+    setIn(this.#byNonce, nonceOf(tracked.head), tracked, isKept);
+    setIn(this.#byPayment, paymentOf(tracked.head), tracked, isKept && tracked.head.sends);
+    this.#placeLate(tracked, isKept);
   }
 
-  #placeLate(ordered: OrderedTransaction, isKept: boolean): void {
-    const { late, hash, replacedBy } = ordered.head;
+  #placeLate(tracked: TrackedTransaction, isKept: boolean): void {
+    const { late, hash, replacedBy } = tracked.head;
     for (const each of late ? [hash, replacedBy] : [])
-      if (each !== undefined) setIn(this.#lateByHash, each, ordered, isKept);
+      if (each !== undefined) setIn(this.#lateByHash, each, tracked, isKept);
   }
 
   #keptUntil(head: Head): number | undefined {
@@ -386,12 +386,12 @@ export class TransactionStore {
   }
 
   /** Keeps the transaction in memory for as long as the journal has its entry. */
-  #track(ordered: OrderedTransaction): void {
-    this.#byRequest.set(ordered.request, ordered);
-    ordered.expiry?.[Symbol.dispose]();
-    if (this.#keptUntil(ordered.head) === undefined) return;
-    ordered.expiry = this.#context.clock.after(KEPT_MILLIS, () =>
-      this.#table.has(ordered.id) ? this.#track(ordered) : this.#forget(ordered),
+  #track(tracked: TrackedTransaction): void {
+    this.#byRequest.set(tracked.request, tracked);
+    tracked.expiry?.[Symbol.dispose]();
+    if (this.#keptUntil(tracked.head) === undefined) return;
+    tracked.expiry = this.#context.clock.after(KEPT_MILLIS, () =>
+      this.#table.has(tracked.id) ? this.#track(tracked) : this.#forget(tracked),
     );
   }
 
@@ -399,41 +399,41 @@ export class TransactionStore {
     return boundsOf(this.#context.clock).latest;
   }
 
-  #forget(ordered: OrderedTransaction): void {
-    const { name } = ordered.head;
-    if (this.#byName.get(name) === ordered) this.#byName.delete(name);
-    this.#byRequest.delete(ordered.request);
-    this.#place(ordered, false);
+  #forget(tracked: TrackedTransaction): void {
+    const { name } = tracked.head;
+    if (this.#byName.get(name) === tracked) this.#byName.delete(name);
+    this.#byRequest.delete(tracked.request);
+    this.#place(tracked, false);
   }
 }
 
-export const isOpen = ({ head }: OrderedTransaction): boolean => head.ended === undefined;
+export const isOpen = ({ head }: TrackedTransaction): boolean => head.ended === undefined;
 
 /** Whether the transaction is in the outbox, and its nonce is not known to be used. */
-export const isPending = ({ head }: Pick<OrderedTransaction, 'head'>): boolean =>
+export const isPending = ({ head }: Pick<TrackedTransaction, 'head'>): boolean =>
   !head.final && (head.state === 'queued' || head.state === 'sent');
 
 /** Whether the transaction is in the outbox. */
-export const isWatched = ({ head: { state, final } }: Pick<OrderedTransaction, 'head'>): boolean =>
+export const isWatched = ({ head: { state, final } }: Pick<TrackedTransaction, 'head'>): boolean =>
   !final && state !== undefined && state !== 'withdrawn';
 
 /**
  * Whether the node refused the transaction, and no transaction is known to have used its nonce. The node may
  * have kept the transaction, so it may still be mined.
  */
-export const isUnexplained = ({ head }: OrderedTransaction): boolean =>
+export const isUnexplained = ({ head }: TrackedTransaction): boolean =>
   head.state === 'refused' && !head.final && head.block === undefined;
 
 /** Whether the transaction reserves its nonce, so that other payments do not get it. */
-export const holdsNonce = (ordered: OrderedTransaction): boolean =>
-  isOpen(ordered) || (isWatched(ordered) && !isUnexplained(ordered));
+export const holdsNonce = (tracked: TrackedTransaction): boolean =>
+  isOpen(tracked) || (isWatched(tracked) && !isUnexplained(tracked));
 
 /**
  * Whether the transaction could cause, or could have caused, a payment. That is the case if it is still open,
  * if it may have been sent to a node, or if the same payment was mined with different fees.
  */
-export const mayPay = (ordered: OrderedTransaction): boolean =>
-  isOpen(ordered) || ordered.head.offered === true || ordered.head.spedUp === true;
+export const mayPay = (tracked: TrackedTransaction): boolean =>
+  isOpen(tracked) || tracked.head.offered === true || tracked.head.spedUp === true;
 
 /**
  * Returns the hash of the mined transaction that made this payment: either the transaction itself, or the

@@ -32,11 +32,11 @@ import { successorKey, turnToEnd } from '../successors.js';
 import type { Account } from './accounts.js';
 import type { ChainNode, SharedNode } from './chain-node.js';
 import { countOf } from './chain-queries.js';
-import { feesOf, gasOf, nodeFor, type TransactionOrder } from './fill.js';
+import { feesOf, gasOf, nodeFor, type TransactionParams } from './fill.js';
 import { checkReplacement, freeNonce, giveHeadStart } from './nonces.js';
 import { type NonceUse, Outbox, TICK_MILLIS } from './outbox.js';
 import { type Payment, Repeats, type Verdict } from './repeats.js';
-import { RequestError, signedBy, signingOrder, stillOpen, stillQueued } from './signing.js';
+import { RequestError, signCallParams, signedBy, stillOpen, stillQueued } from './signing.js';
 import {
   accountOf,
   failureOf,
@@ -44,7 +44,7 @@ import {
   isOpen,
   isPending,
   isWatched,
-  type OrderedTransaction,
+  type TrackedTransaction,
   type TransactionStore,
   transactionsOf,
 } from './transaction-store.js';
@@ -85,7 +85,7 @@ export class Transactions {
   readonly #store: TransactionStore;
   readonly #repeats: Repeats;
   /** The transactions whose signing request is still being created, by the hash of their call. */
-  readonly #beginning = new Map<string, Promise<OrderedTransaction>>();
+  readonly #beginning = new Map<string, Promise<TrackedTransaction>>();
   /** One lock per account, so that only one transaction at a time chooses a nonce. */
   readonly #turns = new Map<string, Semaphore>();
   readonly #outboxes = new Map<string, Outbox>();
@@ -100,26 +100,26 @@ export class Transactions {
     this.#repeats = new Repeats(this.#store, this.#service.context.clock, ({ head }, node) =>
       this.#outboxOf(head).settle(BigInt(head.nonce), node),
     );
-    for (const ordered of this.#store.all) this.#resume(ordered);
+    for (const tracked of this.#store.all) this.#resume(tracked);
   }
 
-  #resume(ordered: OrderedTransaction): void {
-    const { owner, idempotencyKey, sends, hash, state, offered } = ordered.head;
-    if (state === undefined && (isOpen(ordered) || (sends && hash !== undefined))) {
+  #resume(tracked: TrackedTransaction): void {
+    const { owner, idempotencyKey, sends, hash, state, offered } = tracked.head;
+    if (state === undefined && (isOpen(tracked) || (sends && hash !== undefined))) {
       const durable = this.#service.daemon.durable.repeated(owner, { idempotencyKey });
       // Restore the request id, and upgrade entries from version 0.3.0. That version sent a transaction as
       // soon as it was signed, so a completed request counts as offered. It stored only the hash once a node
       // had the transaction.
       if (durable !== undefined)
-        this.#store.change(ordered, {
+        this.#store.change(tracked, {
           request: durable.id,
           offered: offered ?? durable.state === 'done',
           state: hash === undefined ? undefined : 'sent',
         });
     }
-    if (!isOpen(ordered)) this.#watch(ordered);
-    else if (ordered.request === '') this.#store.remove(ordered);
-    else this.#follow(ordered);
+    if (!isOpen(tracked)) this.#watch(tracked);
+    else if (tracked.request === '') this.#store.remove(tracked);
+    else this.#follow(tracked);
   }
 
   /**
@@ -127,17 +127,17 @@ export class Transactions {
    * the transaction. Otherwise returns the signed transaction. Once a signing request exists, errors are
    * thrown as {@link RequestError}.
    */
-  async order(caller: Caller, account: Account, order: TransactionOrder, sends: boolean): Promise<string> {
+  async submit(caller: Caller, account: Account, params: TransactionParams, sends: boolean): Promise<string> {
     const { accessKeyId: owner } = caller.session.client;
-    const [from, { key, path }, { chain }] = [account.address.toLowerCase(), account, order];
-    const name = hashOf([owner, from, sends, order]);
-    const payment = hashOf([order.to, order.value, order.data, order.authorizationList]);
+    const [from, { key, path }, { chain }] = [account.address.toLowerCase(), account, params];
+    const name = hashOf([owner, from, sends, params]);
+    const payment = hashOf([params.to, params.value, params.data, params.authorizationList]);
     const asked: Asked = { owner, name, chain, from, key, path, sends, payment };
-    if (sends && order.nonce === undefined) this.#checkBatch(caller, name);
+    if (sends && params.nonce === undefined) this.#checkBatch(caller, name);
     try {
       let same = this.#beginning.get(name) ?? this.#repeats.named(name);
       if (same === undefined) {
-        same = this.#begin(asked, order, caller.arrived).finally(() => this.#beginning.delete(name));
+        same = this.#begin(asked, params, caller.arrived).finally(() => this.#beginning.delete(name));
         this.#beginning.set(name, same);
       }
       return await this.#endOf(await same, caller);
@@ -147,7 +147,7 @@ export class Transactions {
           ? cause
           : afterStorageFailure(cause, this.#store.named(name)?.head.request);
       throw sends && error instanceof MpcError
-        ? this.#repeats.afterRefusal(asked, order.nonce, error)
+        ? this.#repeats.afterRefusal(asked, params.nonce, error)
         : error;
     }
   }
@@ -164,9 +164,9 @@ export class Transactions {
    */
   nextNonce(node: ChainNode, from: string, pending: bigint, keys: readonly string[]): Promise<bigint> {
     const account = accountOf({ chain: node.chain, from: from.toLowerCase() });
-    const counts = ({ head }: OrderedTransaction): boolean =>
+    const counts = ({ head }: TrackedTransaction): boolean =>
       keys.includes(head.key) && (head.nonceIs !== 'given' || head.state !== undefined);
-    const withNonce = (nonce: bigint): OrderedTransaction[] =>
+    const withNonce = (nonce: bigint): TrackedTransaction[] =>
       this.#store.withNonce(account, nonce).filter(counts);
     return freeNonce(node, pending, withNonce, this.#service.context.clock);
   }
@@ -188,29 +188,29 @@ export class Transactions {
     this.#batches.set(caller, names.add(name));
   }
 
-  async #endOf(ordered: OrderedTransaction, { signal, arrived, whenTold }: Caller): Promise<string> {
-    const { trouble } = ordered;
-    const isUndecided = (): boolean => isPending(ordered) && ordered.head.stopped === true;
-    await ordered.news
-      .until(() => !isOpen(ordered) || isUndecided() || ordered.trouble !== trouble, signal)
+  async #endOf(tracked: TrackedTransaction, { signal, arrived, whenTold }: Caller): Promise<string> {
+    const { trouble } = tracked;
+    const isUndecided = (): boolean => isPending(tracked) && tracked.head.stopped === true;
+    await tracked.news
+      .until(() => !isOpen(tracked) || isUndecided() || tracked.trouble !== trouble, signal)
       .catch(() => {});
-    const { request, head, behind } = ordered;
+    const { request, head, behind } = tracked;
     // Sending was stopped, but a node may have the transaction. Equal calls get this error until the nonce is
     // used, so that an application that retries does not pay twice.
     if (isUndecided()) throw new RequestError(request, failureOf(head)!);
     if (head.ended === undefined) {
       if (head.state === undefined) throw stillOpen(request);
       if (behind !== undefined) throw stillQueued(request, head, `it ${behindText(behind)}`);
-      throw ordered.trouble ?? stillQueued(request, head, 'no node has it yet');
+      throw tracked.trouble ?? stillQueued(request, head, 'no node has it yet');
     }
-    const body = this.#store.bodyOf(ordered);
+    const body = this.#store.bodyOf(tracked);
     const { clock, synced } = this.#service.context;
     const isHash = head.sends && body !== undefined && 'result' in body;
     await synced();
     whenTold(() => {
       // Mark the result as delivered only if it has not changed. A refused transaction can be mined while the
       // response waits for the other calls of its batch.
-      if (ordered.head.ended === head.ended) this.#repeats.told(ordered, isHash, clock.millis() - arrived);
+      if (tracked.head.ended === head.ended) this.#repeats.told(tracked, isHash, clock.millis() - arrived);
     });
     if (body === undefined || 'message' in body) throw notKept();
     if ('error' in body) throw new RequestError(body.request, body.error);
@@ -223,15 +223,15 @@ export class Transactions {
     return body.result;
   }
 
-  async #begin(asked: Asked, order: TransactionOrder, arrived: number): Promise<OrderedTransaction> {
+  async #begin(asked: Asked, params: TransactionParams, arrived: number): Promise<TrackedTransaction> {
     const { clock, signal } = this.#service.context;
     const { owner, chain, from, sends } = asked;
     const { nodeOf, most } = this.#options;
     const [node, account] = [nodeOf(chain), accountOf(asked)];
     using _turn = await this.#turnOf(account);
-    const isCancellation = order.to?.toLowerCase() === from && order.value === 0n && order.data === '0x';
-    const { earlier, nonce: fixed = order.nonce }: Verdict = sends
-      ? await this.#repeats.judge({ ...asked, arrived, isCancellation }, order.nonce, nodeFor('nonce', node))
+    const isCancellation = params.to?.toLowerCase() === from && params.value === 0n && params.data === '0x';
+    const { earlier, nonce: fixed = params.nonce }: Verdict = sends
+      ? await this.#repeats.judge({ ...asked, arrived, isCancellation }, params.nonce, nodeFor('nonce', node))
       : {};
     if (earlier !== undefined) return earlier;
     const all = this.#store.activeOf(account);
@@ -239,15 +239,15 @@ export class Transactions {
       throw new MpcError('UNREACHABLE', `the client has ${most} open transactions of this account`, {
         hint: 'ask again when some have ended, or cancel some',
       });
-    if (sends && order.nonce !== undefined)
-      checkReplacement(asked, isCancellation, this.#store.withNonce(account, order.nonce));
+    if (sends && params.nonce !== undefined)
+      checkReplacement(asked, isCancellation, this.#store.withNonce(account, params.nonce));
     if (fixed === undefined) await giveHeadStart(all, clock, signal);
     const [nonce, gas, fees] = await Promise.all([
       fixed ?? this.#freeNonce(nodeFor('nonce', node), asked),
-      gasOf(order, from, node),
-      feesOf(order, node),
+      gasOf(params, from, node),
+      feesOf(params, node),
     ]);
-    const message = await unsignedTransaction({ ...order, nonce, gas, fees });
+    const message = await unsignedTransaction({ ...params, nonce, gas, fees });
     const refused = sends ? await this.#repeats.refusedAlike(asked, nonce, message) : undefined;
     if (
       refused !== undefined &&
@@ -258,8 +258,8 @@ export class Transactions {
     // delegation signed by the sender is valid with only one transaction nonce. And the retry of a refused
     // transaction must keep the nonce of that transaction.
     const nonceIs =
-      order.nonce !== undefined ? 'given' : order.type === 4 || fixed !== undefined ? 'filled' : 'movable';
-    const ordered = this.#store.add(
+      params.nonce !== undefined ? 'given' : params.type === 4 || fixed !== undefined ? 'filled' : 'movable';
+    const tracked = this.#store.add(
       {
         ...asked,
         nonce: String(nonce),
@@ -270,21 +270,21 @@ export class Transactions {
       },
       message,
     );
-    ordered.arrived = arrived;
+    tracked.arrived = arrived;
     try {
-      await this.#ask(ordered, message);
+      await this.#ask(tracked, message);
     } catch (error) {
       // Keep the entry after `UNDECIDED`. That error means that storage has failed, and the request may still
       // be found at the next start.
-      if (asMpcError(error).code !== 'UNDECIDED') this.#store.remove(ordered);
+      if (asMpcError(error).code !== 'UNDECIDED') this.#store.remove(tracked);
       throw error;
     }
-    this.#follow(ordered);
-    return ordered;
+    this.#follow(tracked);
+    return tracked;
   }
 
   async #freeNonce(node: ChainNode, account: Pick<Head, 'chain' | 'from'>): Promise<bigint> {
-    const withNonce = (nonce: bigint): OrderedTransaction[] =>
+    const withNonce = (nonce: bigint): TrackedTransaction[] =>
       this.#store.withNonce(accountOf(account), nonce);
     return await freeNonce(
       node,
@@ -294,69 +294,69 @@ export class Transactions {
     );
   }
 
-  async #ask(ordered: OrderedTransaction, message: Uint8Array, timeout?: number): Promise<void> {
-    const { owner, idempotencyKey, key, path, predecessors } = ordered.head;
-    const order = {
-      ...signingOrder({ key, path }, 'ethereum', message),
+  async #ask(tracked: TrackedTransaction, message: Uint8Array, timeout?: number): Promise<void> {
+    const { owner, idempotencyKey, key, path, predecessors } = tracked.head;
+    const params = {
+      ...signCallParams({ key, path }, 'ethereum', message),
       idempotencyKey,
       detach: true,
       timeout,
     };
-    const { id } = await this.#sessionOf(owner).signInPlaceOf(predecessors, order);
-    this.#store.change(ordered, { request: id }, { message });
+    const { id } = await this.#sessionOf(owner).signInPlaceOf(predecessors, params);
+    this.#store.change(tracked, { request: id }, { message });
   }
 
   /** Drives a transaction to its result in the background, unless the daemon stops first. */
-  #follow(ordered: OrderedTransaction): void {
+  #follow(tracked: TrackedTransaction): void {
     const { signal } = this.#service.context;
     // Create the account's outbox before signing, because the outbox detects when the chain uses the nonce of
     // a waiting request.
-    if (this.#options.nodeOf(ordered.head.chain) !== undefined) this.#outboxOf(ordered.head);
-    this.#carryOut(ordered).catch(
+    if (this.#options.nodeOf(tracked.head.chain) !== undefined) this.#outboxOf(tracked.head);
+    this.#carryOut(tracked).catch(
       (cause: unknown) => signal.aborted || this.#options.warn(asMpcError(cause)),
     );
   }
 
-  async #carryOut(ordered: OrderedTransaction, tries = 3): Promise<void> {
+  async #carryOut(tracked: TrackedTransaction, tries = 3): Promise<void> {
     const { clock, signal } = this.#service.context;
     try {
-      if (ordered.head.state === undefined) await this.#sign(ordered);
+      if (tracked.head.state === undefined) await this.#sign(tracked);
     } catch (cause) {
       signal.throwIfAborted();
-      if (!isOpen(ordered)) return;
+      if (!isOpen(tracked)) return;
       // The error may be only a failed read of the journal. That must not drop a payment that is signed or
       // may still be signed, so try again in those cases.
       const { durable } = this.#service.daemon;
-      const isWaiting = durable.isOpen(ordered.request);
-      const isSigned = durable.entry(ordered.request)?.state === 'done';
-      if (!isWaiting && (!isSigned || tries === 1)) return await this.#fail(ordered, asMpcError(cause));
+      const isWaiting = durable.isOpen(tracked.request);
+      const isSigned = durable.entry(tracked.request)?.state === 'done';
+      if (!isWaiting && (!isSigned || tries === 1)) return await this.#fail(tracked, asMpcError(cause));
       await pause(clock, TICK_MILLIS, signal);
-      return await this.#carryOut(ordered, isWaiting ? tries : tries - 1);
+      return await this.#carryOut(tracked, isWaiting ? tries : tries - 1);
     }
-    this.#watch(ordered);
-    while (isOpen(ordered)) await ordered.news.next();
-    if (ordered.head.state === 'refused' || ordered.head.state === 'withdrawn')
-      await this.#closeGap(ordered.head);
+    this.#watch(tracked);
+    while (isOpen(tracked)) await tracked.news.next();
+    if (tracked.head.state === 'refused' || tracked.head.state === 'withdrawn')
+      await this.#closeGap(tracked.head);
   }
 
-  async #sign(ordered: OrderedTransaction): Promise<void> {
-    const signed = await this.#signed(ordered);
+  async #sign(tracked: TrackedTransaction): Promise<void> {
+    const signed = await this.#signed(tracked);
     const hash = await transactionHash(signed);
-    if (ordered.head.sends) this.#store.change(ordered, { hash, state: 'queued' }, { result: hash }, signed);
-    else this.#store.change(ordered, { ended: this.#now, hash }, { result: signed });
+    if (tracked.head.sends) this.#store.change(tracked, { hash, state: 'queued' }, { result: hash }, signed);
+    else this.#store.change(tracked, { ended: this.#now, hash }, { result: signed });
   }
 
   /** Hands a signed transaction to the outbox of its account. */
-  #watch(ordered: OrderedTransaction): void {
-    if (isPending(ordered) && ordered.head.stopped) this.#store.stop(ordered);
-    if (isWatched(ordered)) this.#outboxOf(ordered.head).wake();
+  #watch(tracked: TrackedTransaction): void {
+    if (isPending(tracked) && tracked.head.stopped) this.#store.stop(tracked);
+    if (isWatched(tracked)) this.#outboxOf(tracked.head).wake();
   }
 
   #outboxOf({ chain, from }: Head): Outbox {
     const account = accountOf({ chain, from });
     const { nodeOf, warn } = this.#options;
-    const overtaken = (ordered: OrderedTransaction, use: NonceUse): Promise<void> =>
-      this.#overtaken(ordered, use);
+    const overtaken = (tracked: TrackedTransaction, use: NonceUse): Promise<void> =>
+      this.#overtaken(tracked, use);
     const emptied = (): void => void this.#outboxes.delete(account);
     const outbox =
       this.#outboxes.get(account) ??
@@ -365,22 +365,22 @@ export class Transactions {
     return outbox;
   }
 
-  async #signed(ordered: OrderedTransaction): Promise<string> {
+  async #signed(tracked: TrackedTransaction): Promise<string> {
     for (;;) {
-      const { request } = ordered;
-      const client = this.#service.clients.withId(ordered.head.owner)?.name ?? 'removed';
-      const signing = { request, client, kind: 'ethereum', message: this.#messageOf(ordered) } as const;
+      const { request } = tracked;
+      const client = this.#service.clients.withId(tracked.head.owner)?.name ?? 'removed';
+      const signing = { request, client, kind: 'ethereum', message: this.#messageOf(tracked) } as const;
       try {
         return await signedBy(this.#service, signing, this.#service.context.signal);
       } catch (error) {
-        await ordered.moving;
-        if (ordered.request === request) throw error;
+        await tracked.moving;
+        if (tracked.request === request) throw error;
       }
     }
   }
 
-  async #fail(ordered: OrderedTransaction, cause: MpcError): Promise<void> {
-    const { request } = ordered;
+  async #fail(tracked: TrackedTransaction, cause: MpcError): Promise<void> {
+    const { request } = tracked;
     const durable = this.#service.daemon.durable.find(request);
     if (cause.code === 'BUG' || durable?.state === 'done') this.#options.warn(cause);
     const error = {
@@ -389,20 +389,20 @@ export class Transactions {
       hint: cause.hint,
     };
     const isByRules = durable?.end?.isByRules === true;
-    this.#store.change(ordered, { ended: this.#now }, { request, error, isByRules });
-    await this.#closeGap(ordered.head);
+    this.#store.change(tracked, { ended: this.#now }, { request, error, isByRules });
+    await this.#closeGap(tracked.head);
   }
 
   /**
    * Withdraws a waiting request at all parties, because the chain has used its nonce. If the request is
    * already being signed, it cannot be withdrawn, and the outbox handles the signed transaction.
    */
-  async #overtaken(ordered: OrderedTransaction, { nonce, hash, isSame }: NonceUse): Promise<void> {
-    const { request } = ordered;
+  async #overtaken(tracked: TrackedTransaction, { nonce, hash, isSame }: NonceUse): Promise<void> {
+    const { request } = tracked;
     const { durable } = this.#service.daemon;
-    using _ending = await turnToEnd(this.#service, ordered.head.owner, request);
+    using _ending = await turnToEnd(this.#service, tracked.head.owner, request);
     // The transaction may have been moved to another nonce during the wait above.
-    if (ordered.request !== request || BigInt(ordered.head.nonce) !== nonce || !durable.isOpen(request))
+    if (tracked.request !== request || BigInt(tracked.head.nonce) !== nonce || !durable.isOpen(request))
       return;
     const reason = `${hash === undefined ? 'another transaction' : `the transaction ${hash}`} has used its nonce ${nonce}`;
     const error = {
@@ -411,11 +411,11 @@ export class Transactions {
       hint: 'look at that transaction before you pay again',
     } as const;
     const end = (): void =>
-      hash !== undefined && isSame && ordered.head.sends
-        ? this.#store.change(ordered, { ended: this.#now, replacedBy: hash, spedUp: true }, { result: hash })
-        : this.#store.change(ordered, { ended: this.#now }, { request, error, isByRules: false });
-    ordered.moving = durable.cancel(request, reason).then(end, () => {});
-    await ordered.moving;
+      hash !== undefined && isSame && tracked.head.sends
+        ? this.#store.change(tracked, { ended: this.#now, replacedBy: hash, spedUp: true }, { result: hash })
+        : this.#store.change(tracked, { ended: this.#now }, { request, error, isByRules: false });
+    tracked.moving = durable.cancel(request, reason).then(end, () => {});
+    await tracked.moving;
   }
 
   /**
@@ -427,7 +427,7 @@ export class Transactions {
     const [node, account] = [this.#options.nodeOf(ended.chain), accountOf(ended)];
     using _turn = await this.#turnOf(account);
     const all = this.#store.activeOf(account);
-    const isWaiting = ({ request }: OrderedTransaction): boolean =>
+    const isWaiting = ({ request }: TrackedTransaction): boolean =>
       daemon.durable.isOpen(request) && daemon.durable.stateOf(daemon.durable.entry(request)!) === 'waiting';
     const [last] = all
       .filter((each) => each.head.nonceIs === 'movable' && isWaiting(each))
@@ -448,24 +448,24 @@ export class Transactions {
    * a new one is created. If the request cannot be withdrawn, it may have been signed, and the transaction is
    * not moved.
    */
-  async #move(ordered: OrderedTransaction, nonce: bigint): Promise<void> {
-    const { request, head } = ordered;
+  async #move(tracked: TrackedTransaction, nonce: bigint): Promise<void> {
+    const { request, head } = tracked;
     const reason = `it asks again with the nonce ${nonce}, which has become free`;
     try {
       await this.#service.daemon.durable.cancel(request, reason);
     } catch {
       return;
     }
-    const message = await withNonce(this.#messageOf(ordered), nonce);
+    const message = await withNonce(this.#messageOf(tracked), nonce);
     const predecessors = [...(head.predecessors ?? []), request];
     this.#store.change(
-      ordered,
+      tracked,
       { nonce: String(nonce), idempotencyKey: successorKey(request), predecessors },
       { message },
     );
     const { clock, settings } = this.#service.context;
     const left = head.since + settings.requestTimeoutMillis - boundsOf(clock).earliest;
-    await this.#ask(ordered, message, Math.min(Math.max(1, Math.round(left)), settings.requestTimeoutMillis));
+    await this.#ask(tracked, message, Math.min(Math.max(1, Math.round(left)), settings.requestTimeoutMillis));
   }
 
   async #turnOf(account: string): Promise<Disposable> {
@@ -480,8 +480,8 @@ export class Transactions {
     };
   }
 
-  #messageOf(ordered: OrderedTransaction): Uint8Array {
-    const body = this.#store.bodyOf(ordered);
+  #messageOf(tracked: TrackedTransaction): Uint8Array {
+    const body = this.#store.bodyOf(tracked);
     if (body === undefined || !('message' in body)) throw notKept();
     return body.message;
   }

@@ -184,7 +184,7 @@ export class Keystore implements Disposable {
   list(keyIds?: readonly Uint8Array[]): readonly ListedKey[] {
     return this.#files
       .list(keyIds?.map(toHex))
-      .flatMap((manifest) => inOrder(manifest) ?? [])
+      .flatMap((manifest) => storedKeyOf(manifest) ?? [])
       .toSorted((a, b) => Buffer.compare(a.keyId, b.keyId));
   }
 
@@ -205,7 +205,7 @@ export class Keystore implements Disposable {
 
   /** Returns the key, or undefined if this party has no share of it. Throws `FILE` if the key is damaged. */
   key(keyId: Uint8Array): StoredKey | undefined {
-    return inOrder(this.#files.manifest(keyId));
+    return storedKeyOf(this.#files.manifest(keyId));
   }
 
   /**
@@ -226,7 +226,7 @@ export class Keystore implements Disposable {
     // number of keys grows.
     const only = this.#files.named(text) ?? (id && this.#files.listed(id));
     const found = only ? [only] : this.#files.beginningWith(text);
-    return found.flatMap((manifest) => inOrder(manifest) ?? []);
+    return found.flatMap((manifest) => storedKeyOf(manifest) ?? []);
   }
 
   /**
@@ -555,7 +555,7 @@ const asPending = (info: SharingInfo): SharingInfo => ({ ...info, origin: 'resha
  * Converts a manifest into the key that callers see, with its sharings sorted. Returns undefined if the
  * manifest has no sharing, which happens after a crash or after this party has left the key.
  */
-function inOrder<S extends ListedSharing>(
+function storedKeyOf<S extends ListedSharing>(
   manifest: (Omit<ListedKey, 'sharings'> & { readonly sharings: readonly S[] }) | undefined,
 ) {
   if (manifest === undefined || manifest.sharings.length === 0) return undefined;

@@ -58,10 +58,10 @@ async function restart(pair: DurablePair, fields?: object): Promise<void> {
   await pair.restart(undefined, policy);
 }
 
-const orderOf = ({ kind, message }: Message) => ({
+const paramsOf = ({ kind, message }: Message) => ({
   items: [{ kind, message: Buffer.from(message).toString('base64') }],
 });
-const sign = async (pair: DurablePair, message: Message) => (await pair.ask(orderOf(message))).outcome;
+const sign = async (pair: DurablePair, message: Message) => (await pair.ask(paramsOf(message))).outcome;
 
 test('decodes payments of the multisig wallets in the approval policy, and requires other-scripts for them', async () => {
   const pair = await start();
@@ -157,7 +157,7 @@ test('a durable high-risk request is decided again after a restart, and its webh
   postEnds(pair.context.service, { debug() {}, info() {}, warn: assert.fail, error: assert.fail });
   for (const also of [[], ['deployments']] as ApproveAlsoValue[][]) {
     const { id } = await pair.sessionOf(client).ask('sign', {
-      ...orderOf(ETHEREUM['a deployment']!),
+      ...paramsOf(ETHEREUM['a deployment']!),
       idempotencyKey: `with ${also.length}`,
     });
     await until(() => pair.bob.daemon.participant.list().length === 1, 'bob has the request');

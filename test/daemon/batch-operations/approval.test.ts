@@ -242,8 +242,8 @@ test('a batch operation from a party without a share does not postpone the sched
   await until(() => batchOperation.isApproved, 'the approval');
   const service = new Service({ ...alice, approvals: alice.waiting, status: () => assert.fail() });
   const asked: object[] = [];
-  service.ask = (_name, order) => {
-    asked.push(order);
+  service.ask = (_name, params) => {
+    asked.push(params);
     return new Promise(() => {});
   };
   Object.assign(alice.context.settings, { refreshEveryMillis: 1 });

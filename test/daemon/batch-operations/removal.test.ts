@@ -32,8 +32,8 @@ const FORCE = { remove: ['dave'], lost: ['dave'] };
 const WITHOUT_ALICE = { policy: { threshold: 2, of: ['bob', 'charlie', 'dave'] } };
 
 const start = (settings: DaemonSettings = {}): Promise<Holders> => shared.start(settings, ALL);
-const remove = (holders: Holders, order: BatchOperationParams = REMOVE) =>
-  submitBatchOperation(holders.at('alice'), 'reshare-all', order);
+const remove = (holders: Holders, params: BatchOperationParams = REMOVE) =>
+  submitBatchOperation(holders.at('alice'), 'reshare-all', params);
 const idOf = ({ sharing }: Holders): string => printId(sharing.keyId);
 
 async function stop({ daemons }: Holders, self: PartyName): Promise<void> {
@@ -98,17 +98,17 @@ function gate(operation: string) {
   return { approval, open };
 }
 
-const ORDERS: Record<string, BatchOperationParams> = {
+const PARAMS: Record<string, BatchOperationParams> = {
   '--remove': REMOVE,
   '--replace': { replace: [['dave', 'charlie']] },
   '--policy': { policy: { threshold: 2, of: HOLDERS } },
 };
-for (const [flag, order] of Object.entries(ORDERS))
+for (const [flag, params] of Object.entries(PARAMS))
   test(`${flag} supersedes a sharing whose confirmation dave withholds`, async () => {
     const holders = await withInterrupted();
-    assert.equal((await remove(holders, order)).done, 1);
+    assert.equal((await remove(holders, params)).done, 1);
     await assertRemoved(holders);
-    assert.equal((await remove(holders, order)).skipped, 1);
+    assert.equal((await remove(holders, params)).skipped, 1);
   });
 
 test('--remove for one key accepts a party that appears only in an unconfirmed successor sharing', async () => {

@@ -50,13 +50,13 @@ async function start(settings: DaemonSettings = {}, intercept?: Intercept) {
   return { daemons, sharing, key: printId(sharing.keyId), alice, bob };
 }
 
-const orderAt = ({ context }: TestDaemon) =>
+const signRequestAt = ({ context }: TestDaemon) =>
   sign.requestOf({ items: [{ message: Uint8Array.of(1) }] }, { ...context, client: undefined });
 
 test('a frozen party signs nothing, even after a restart, until its operator lifts the freeze', async () => {
   const { daemons, sharing, bob } = await start();
   freeze(bob);
-  assert.throws(() => orderAt(bob), { code: 'REJECTED', message: FROZEN_AT_BOB });
+  assert.throws(() => signRequestAt(bob), { code: 'REJECTED', message: FROZEN_AT_BOB });
   await daemons.restart('bob');
   const error = await failure(ask(daemons, 'alice', sharing));
   assert.equal(error.code, 'REJECTED');
@@ -91,7 +91,7 @@ test('a freeze stops a running request with a ready presignature at the gate', a
 
 test('all parties show the freeze and who can still sign, and initiators avoid the frozen party', async () => {
   const { daemons, alice, bob } = await start();
-  assert.deepEqual(orderAt(alice).quorum, ['alice', 'bob']);
+  assert.deepEqual(signRequestAt(alice).quorum, ['alice', 'bob']);
   const one = {
     operators: ['bob'],
     people: [],
@@ -101,7 +101,7 @@ test('all parties show the freeze and who can still sign, and initiators avoid t
   };
   assert.deepEqual(freeze(bob).frozen, one);
   assert.deepEqual(await until(() => shownAt(alice), 'the freeze at alice'), one);
-  assert.deepEqual(orderAt(alice).quorum, ['alice', 'charlie']);
+  assert.deepEqual(signRequestAt(alice).quorum, ['alice', 'charlie']);
 
   const charlie = await daemons.restart('charlie');
   await until(() => shownAt(charlie), 'the freeze at charlie after its restart');
@@ -109,7 +109,7 @@ test('all parties show the freeze and who can still sign, and initiators avoid t
   freeze(charlie, false);
   freeze(bob, false);
   await until(() => shownAt(alice) === undefined, 'the liftings at alice');
-  assert.deepEqual(orderAt(alice).quorum, ['alice', 'bob']);
+  assert.deepEqual(signRequestAt(alice).quorum, ['alice', 'bob']);
 });
 
 test("a client's call succeeds when repeated after the unfreeze, and a client cannot freeze or unfreeze", async () => {

@@ -74,9 +74,9 @@ test('a party that its operator has frozen refuses a resharing that would bypass
   const key = printId(holders.sharing.keyId);
   const { context, keystore } = holders.at('bob');
   context.keys.freezer.freeze(key, new Date());
-  const isAllowed = (order: object): boolean => {
+  const isAllowed = (params: object): boolean => {
     try {
-      checkResharing(keystore, reshare.requestOf(order, holders.at('alice').context));
+      checkResharing(keystore, reshare.requestOf(params, holders.at('alice').context));
       return true;
     } catch (error) {
       assert.match(

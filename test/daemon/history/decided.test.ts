@@ -45,9 +45,9 @@ const sign = ({ daemon }: TestDaemon, sharing: Sharing, ...messages: Buffer[]) =
     nobody(),
   );
 
-async function run<N extends CommandName>(at: TestDaemon, name: N, order: object) {
+async function run<N extends CommandName>(at: TestDaemon, name: N, params: object) {
   const parts = { ...at, approvals: at.waiting, status: () => assert.fail(), consoleLink: undefined };
-  const result = await runCommand(parts, name, order, nobody());
+  const result = await runCommand(parts, name, params, nobody());
   COMMANDS[name].result.parse(result);
   return result;
 }

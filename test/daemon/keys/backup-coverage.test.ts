@@ -35,8 +35,8 @@ writeFileSync(to, publicKey.export({ type: 'spki', format: 'pem' }));
 let files = 0;
 async function backUp(daemons: Daemons, self: PartyName): Promise<void> {
   const { context, daemon, keystore } = daemons.at(self);
-  const order = { backup: { to: readFileSync(to, 'utf8'), file: join(folder, `${self}-${files++}`) } };
-  await createBackup(order, context);
+  const params = { backup: { to: readFileSync(to, 'utf8'), file: join(folder, `${self}-${files++}`) } };
+  await createBackup(params, context);
   daemon.keyChanged(keystore.list()[0]!.keyId);
 }
 

@@ -65,8 +65,8 @@ test('after a refresh that a peer asked for, status, event and audit log say who
   const bob = await daemons.start('bob', { backup: { to, folder } });
   const charlie = await daemons.start('charlie');
   const { keyId } = sharing;
-  const order = { backup: { to: readFileSync(to, 'utf8'), file: join(folder, 'charlie.backup') } };
-  await createBackup(order, charlie.context);
+  const params = { backup: { to: readFileSync(to, 'utf8'), file: join(folder, 'charlie.backup') } };
+  await createBackup(params, charlie.context);
   const backedUp = ({ keystore }: TestDaemon) => describeKey(keystore.key(keyId)!).backedUp !== undefined;
   await until(() => [bob, charlie].every(backedUp), 'the backup at the start');
   await daemons.start('alice');

@@ -23,13 +23,13 @@ after(() => shared[Symbol.dispose]());
 
 const staleAt = ({ daemon }: TestDaemon) => daemon.epochs.stale(99).map(({ party, epoch }) => [party, epoch]);
 
-async function operate<N extends 'sign' | 'reshare'>(started: TestDaemon, name: N, order: object) {
+async function operate<N extends 'sign' | 'reshare'>(started: TestDaemon, name: N, params: object) {
   const service = new Service({
     ...started,
     approvals: started.waiting,
     status: () => assert.fail('not asked'),
   });
-  return await (await service.ask(name, order, { ...nobody(), authorise: (whole) => whole })).outcome;
+  return await (await service.ask(name, params, { ...nobody(), authorise: (whole) => whole })).outcome;
 }
 
 /** Signs a message at this daemon, which chooses the quorum. */

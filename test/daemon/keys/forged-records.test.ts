@@ -208,8 +208,8 @@ type Reshare = Extract<Request, { operation: 'reshare' }>;
  * Applies `change` to an honest resharing request from bob, and returns alice's reason for refusing the
  * result.
  */
-function refusalOf(holders: Holders, change: (honest: Reshare) => Partial<Reshare>, order = {}): string {
-  const honest = holders.request('bob', 'reshare', order) as Reshare;
+function refusalOf(holders: Holders, change: (honest: Reshare) => Partial<Reshare>, params = {}): string {
+  const honest = holders.request('bob', 'reshare', params) as Reshare;
   try {
     operationOf('reshare').participants({ ...honest, ...change(honest) }, holders.at('alice').context);
     return 'none';
@@ -232,7 +232,7 @@ test('refuses to reshare a record that differs from the stored one, even if the 
 
 test('refuses a resharing whose lists of parties are inconsistent', async () => {
   const holders = await key.start({}, [...HOLDERS, 'dave']);
-  const order = { policy: { and: ['alice', 'dave'] } };
+  const params = { policy: { and: ['alice', 'dave'] } };
   for (const change of [
     { holders: ['alice'], newcomers: [{ party: 'dave', fingerprint: '' }] },
     { holders: [...HOLDERS, 'dave'], newcomers: [] },
@@ -241,12 +241,12 @@ test('refuses a resharing whose lists of parties are inconsistent', async () => 
     { newcomers: [] },
   ])
     assert.match(
-      refusalOf(holders, () => change, order),
+      refusalOf(holders, () => change, params),
       /do not fit together/,
       JSON.stringify(change),
     );
   assert.match(
-    refusalOf(holders, ({ parties }) => ({ parties: [...parties, 'erin'] }), order),
+    refusalOf(holders, ({ parties }) => ({ parties: [...parties, 'erin'] }), params),
     /erin are not in/,
   );
 });
@@ -254,9 +254,9 @@ test('refuses a resharing whose lists of parties are inconsistent', async () => 
 test('refuses to give new holders key attributes that allow more than those of a current holder', async () => {
   const holders = await key.start({}, [...HOLDERS, 'dave']);
   const { keyId } = holders.sharing;
-  const order = { policy: { and: ['alice', 'dave'] } };
+  const params = { policy: { and: ['alice', 'dave'] } };
   const withAttributes = (change: Partial<Reshare['terms']>): string =>
-    refusalOf(holders, ({ terms: attributes }) => ({ terms: { ...attributes, ...change } }), order);
+    refusalOf(holders, ({ terms: attributes }) => ({ terms: { ...attributes, ...change } }), params);
   const set = (change: object): void =>
     holders.at('alice').keystore.changeAttributes(keyId, { ...holders.key('alice')!.terms, ...change });
   const other = /^alice has different attributes for the key/;

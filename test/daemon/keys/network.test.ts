@@ -132,7 +132,7 @@ test('a client chooses the network over HTTPS, and the SDK reports it', async ()
   const { accessKeyId, secretAccessKey } = client;
   const ca = readFileSync(join(daemons.cwd, 'certs/rootCA.pem'), 'utf8');
   const url = `https://localhost:${port}`;
-  const order = { name: 'shop', curve: 'secp256k1', kinds: ['bitcoin', 'bitcoin-message'], policy: TWO };
+  const params = { name: 'shop', curve: 'secp256k1', kinds: ['bitcoin', 'bitcoin-message'], policy: TWO };
   const keygen = (more: object) =>
     new Promise<number | undefined>((resolve, reject) => {
       const headers = { authorization: `Bearer ${accessKeyId}.${secretAccessKey}` };
@@ -140,7 +140,7 @@ test('a client chooses the network over HTTPS, and the SDK reports it', async ()
         resolve(answer.resume().statusCode),
       )
         .on('error', reject)
-        .end(JSON.stringify({ ...order, ...more }));
+        .end(JSON.stringify({ ...params, ...more }));
     });
   assert.equal(await keygen({ network: 'testnet5' }), 400);
   assert.equal(await keygen({ network: 'signet', curve: 'P-256', kinds: ['text'] }), 400);

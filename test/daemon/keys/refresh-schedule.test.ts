@@ -48,11 +48,11 @@ async function start(scheduled: readonly PartyName[], approval: Approval = alway
       scheduled.includes(self) ? { ...settings, refreshEveryMillis: 30 * DAY } : settings,
     );
     const service = new Service({ ...started, approvals: started.waiting, status: () => assert.fail() });
-    const order = service.ask.bind(service);
+    const params = service.ask.bind(service);
     service.ask = (...asked) => {
       state.asked += 1;
       state.open += 1;
-      const made = order(...asked);
+      const made = params(...asked);
       void made
         .then(({ outcome }) => outcome)
         .catch(() => {})

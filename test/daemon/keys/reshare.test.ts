@@ -7,7 +7,7 @@ import { after, describe, test } from 'node:test';
 import type { MpcError, PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { type OrderOf, operationOf, type Request } from '#src/party/operations/table.js';
+import { operationOf, type ParamsOf, type Request } from '#src/party/operations/table.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import type { SharingInfo } from '#src/storage/keystore/keystore.js';
@@ -60,11 +60,11 @@ async function start(
   return { daemons, sharing };
 }
 
-const contentOf = (daemons: Daemons, self: PartyName, order: OrderOf<'reshare'>): Request =>
-  operationOf('reshare').requestOf(order, { ...daemons.at(self).context, client: undefined });
+const contentOf = (daemons: Daemons, self: PartyName, params: ParamsOf<'reshare'>): Request =>
+  operationOf('reshare').requestOf(params, { ...daemons.at(self).context, client: undefined });
 
-async function reshare(daemons: Daemons, self: PartyName, order: OrderOf<'reshare'>): Promise<Sharing> {
-  const { sharing } = await daemons.at(self).daemon.ask(contentOf(daemons, self, order), nobody());
+async function reshare(daemons: Daemons, self: PartyName, params: ParamsOf<'reshare'>): Promise<Sharing> {
+  const { sharing } = await daemons.at(self).daemon.ask(contentOf(daemons, self, params), nobody());
   await settled();
   return sharing!;
 }
@@ -119,12 +119,12 @@ test('refuses a resharing if the absent holders form a quorum, unless they are d
   const { daemons, sharing } = await start();
   const two = await reshare(daemons, 'alice', { policy: { threshold: 2, of: HOLDERS } });
   for (const self of ['charlie', 'dave']) daemons.kill(self);
-  const order = { policy: { and: ['alice', 'erin'] } };
-  const { message, hint } = await failure(reshare(daemons, 'alice', order));
+  const params = { policy: { and: ['alice', 'erin'] } };
+  const { message, hint } = await failure(reshare(daemons, 'alice', params));
   assert.match(message, /charlie, dave are not here, and could use their shares of epoch 1/);
   assert.match(hint ?? '', /--lost/);
   assert.deepEqual(held(daemons, sharing, ['alice', 'bob', 'erin']), ['alice 1', 'bob 1']);
-  const then = await reshare(daemons, 'alice', { ...order, lost: ['charlie', 'dave'] });
+  const then = await reshare(daemons, 'alice', { ...params, lost: ['charlie', 'dave'] });
   assert.ok(then.epoch > two.epoch);
   assertSigned(sharing, await ask(daemons, 'alice', then, { quorum: ['alice', 'erin'] }));
 });

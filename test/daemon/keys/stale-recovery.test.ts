@@ -159,20 +159,20 @@ test('backs up no share to a recovery key that may have been replaced, until the
     backup: { to: join(keys, 'a'), folder: configured },
   });
   assert.match(again.daemon.backups.problems().join(), /may have been replaced/);
-  const order = { recipient: fingerprint(A.recipient), folder: configured };
+  const params = { recipient: fingerprint(A.recipient), folder: configured };
   await until(() => again.context.isUp('bob') && folderAtBob() === 'failing', 'the second report');
   const told: PartyEvent[] = [];
   const user = { ...nobody(), emit: (event: PartyEvent) => void told.push(event) };
-  const { left } = await backUpAllAtDaemon(again as unknown as ServiceParts, order, user);
+  const { left } = await backUpAllAtDaemon(again as unknown as ServiceParts, params, user);
   assert.deepEqual(told, [
     {
       event: 'recovery-key-overruled',
       party: 'alice',
       noted: fingerprint(B.recipient),
-      recipient: order.recipient,
+      recipient: params.recipient,
     },
   ]);
-  assert.deepEqual([left, again.daemon.backups.problems(), recipients()], [[], [], [order.recipient]]);
+  assert.deepEqual([left, again.daemon.backups.problems(), recipients()], [[], [], [params.recipient]]);
   await until(() => folderAtBob() === 'ready', 'the last report');
   await holders.order('bob', 'refresh', {});
 });

@@ -18,14 +18,14 @@ for (const curve of ['Ed25519', 'BIP-340'] as const) {
   test(`${curve}: refuses a peer's request for presignatures before opening a session`, async () => {
     using payments = await key.make();
     const { daemons, sharing } = payments;
-    const order = { id: randomBytes(32), key: sharing.keyId, quorum: PARTIES, count: 1 };
-    daemons.at('alice').context.post('bob', 'presign', order);
+    const params = { id: randomBytes(32), key: sharing.keyId, quorum: PARTIES, count: 1 };
+    daemons.at('alice').context.post('bob', 'presign', params);
     const isAnswer = (name: string) => name === 'failed' || name === 'hello';
     const { frame } = await until(() => payments.sent.find((sent) => isAnswer(nameOf(sent))), 'an answer');
     assert.ok(frame.kind === 'control', 'bob has opened a session');
     const { body } = decodeControl(frame.subject, frame.body);
     const reason = `keys on ${curve} have no presignatures`;
-    assert.deepEqual(body, { id: order.id, attempt: 0, code: 'DISAGREEMENT', reason });
+    assert.deepEqual(body, { id: params.id, attempt: 0, code: 'DISAGREEMENT', reason });
     assert.equal(daemons.at('bob').context.pool.heldFor('alice'), 0);
     assert.equal((await payments.end(await payments.pay())).state, 'done');
   });

@@ -10,11 +10,11 @@ import { fromHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { Catalogue, type Entry, entryOf, labelOf } from '#src/daemon/requests/durable/catalogue.js';
 import { DurableRequests } from '#src/daemon/requests/durable/durable-requests.js';
-import { handleOrder } from '#src/endpoints/control/orders.js';
+import { handleCall } from '#src/endpoints/control/calls.js';
 import { Clients } from '#src/service/clients/clients.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import { assertAgreement, DaemonsWithKey, hasRequests, nobody } from '../../support/daemons/daemons.js';
-import { APPROVED, DurablePair, orderOf } from '../../support/daemons/durable.js';
+import { APPROVED, DurablePair, paramsOf } from '../../support/daemons/durable.js';
 import { countHeld } from '../../support/secrets/collected.js';
 import { until } from '../../support/until.js';
 
@@ -28,7 +28,7 @@ const lastEvent = (pair: DurablePair, id: string): string | undefined => pair.re
 test('a durable request continues under its id after a restart, and its result is kept for keepResults', async () => {
   const pair = await DurablePair.of(shared);
   const caller = new AbortController();
-  const { id } = await pair.ask(orderOf('pay', { detach: true, note: 'invoice 17' }), 'sign', caller.signal);
+  const { id } = await pair.ask(paramsOf('pay', { detach: true, note: 'invoice 17' }), 'sign', caller.signal);
   caller.abort(new MpcError('INTERRUPTED', 'the client has gone'));
   await pair.restart();
   assert.equal((await pair.stateOf(id)).state, 'waiting');
@@ -49,10 +49,10 @@ test('a durable request continues under its id after a restart, and its result i
 test('a detached request keeps no reference to its API call or its caller', async () => {
   const pair = await DurablePair.of(shared);
   const detach = async (): Promise<WeakRef<object>[]> => {
-    const order = { do: 'sign', ...orderOf('pay', { detach: true, timeout: 60_000 }) };
+    const params = { do: 'sign', ...paramsOf('pay', { detach: true, timeout: 60_000 }) };
     const user = { ...nobody(), emit: () => {} };
-    await handleOrder(pair.context.service, order, user);
-    return [order.items!, user.emit, user.signal].map((each) => new WeakRef(each));
+    await handleCall(pair.context.service, params, user);
+    return [params.items!, user.emit, user.signal].map((each) => new WeakRef(each));
   };
   const given = await detach();
   await hasRequests(pair.bob, 1);
@@ -64,7 +64,7 @@ test('passkey approvals still count after a restart', async () => {
   const pair = await DurablePair.of(shared, { policy });
   pair.daemons.kill('bob');
   await pair.startBob(policy);
-  const id = await pair.detach(orderOf('pay'));
+  const id = await pair.detach(paramsOf('pay'));
   pair.alice.context.statements.decide(id, decisionAt(pair.alice, 'ann', id));
   await pair.restart();
   await waitingAt(pair.bob);
@@ -90,7 +90,7 @@ test('neither the id nor the result is returned before the journal has it on dis
     letGo();
     return await answer;
   };
-  const { id, outcome } = await afterSync(pair.ask(orderOf('pay', { idempotencyKey: 'a' })));
+  const { id, outcome } = await afterSync(pair.ask(paramsOf('pay', { idempotencyKey: 'a' })));
   let isGiven = false;
   void outcome.then(() => (isGiven = true));
   pair.decide(APPROVED);
@@ -106,10 +106,10 @@ test('neither the id nor the result is returned before the journal has it on dis
 
 test("the caller's timeout ends a durable request, even after a restart", async () => {
   const pair = await DurablePair.of(shared);
-  const soon = await pair.detach(orderOf('1', { timeout: 1 }));
+  const soon = await pair.detach(paramsOf('1', { timeout: 1 }));
   const [over, later] = [
-    await pair.detach(orderOf('2', { timeout: 20_000 })),
-    await pair.detach(orderOf('3', { timeout: 50_000 })),
+    await pair.detach(paramsOf('2', { timeout: 20_000 })),
+    await pair.detach(paramsOf('3', { timeout: 50_000 })),
   ];
   assert.equal((await pair.endOf(soon)).state, 'expired');
   pair.ahead = 20_000;
@@ -147,7 +147,7 @@ test("after a restart, a refresh uses the caller's backup destination, and a cli
 
 test('a request that is not valid any more after a restart fails with the reason', async () => {
   const pair = await DurablePair.of(shared);
-  const id = await pair.detach(orderOf('pay'));
+  const id = await pair.detach(paramsOf('pay'));
   const { keystore } = pair.alice;
   const keyId = fromHex(pair.key)!;
   keystore.changeAttributes(keyId, { ...keystore.key(keyId)!.terms, kinds: ['text'] });
@@ -161,7 +161,7 @@ test('a request that is not valid any more after a restart fails with the reason
 
 test('a request that is in the journal but not in the audit log continues', async () => {
   const pair = await DurablePair.of(shared);
-  const id = await pair.detach(orderOf('pay'));
+  const id = await pair.detach(paramsOf('pay'));
   await pair.restart(() => pair.cutLog('requested'));
   pair.decide(APPROVED);
   assert.equal((await pair.endOf(id)).state, 'done');
@@ -170,7 +170,7 @@ test('a request that is in the journal but not in the audit log continues', asyn
 
 test('a final state that is in the journal but not in the audit log is recorded at startup', async () => {
   const pair = await DurablePair.of(shared);
-  const [withdrawn, signed] = [await pair.detach(orderOf('1')), await pair.detach(orderOf('2'))];
+  const [withdrawn, signed] = [await pair.detach(paramsOf('1')), await pair.detach(paramsOf('2'))];
   await pair.run('cancel', { id: withdrawn }, nobody());
   await pair.restart(() => pair.cutLog('failed'));
   assert.deepEqual(
@@ -193,7 +193,7 @@ test('a final state that is in the journal but not in the audit log is recorded 
 
 test('a request that has ended in the audit log is not resumed from an old journal', async (context) => {
   const pair = await DurablePair.of(shared);
-  const [withdrawn, signed] = [await pair.detach(orderOf('1')), await pair.detach(orderOf('2'))];
+  const [withdrawn, signed] = [await pair.detach(paramsOf('1')), await pair.detach(paramsOf('2'))];
   const setBack = pair.copyJournal();
   await pair.run('cancel', { id: withdrawn }, nobody());
   pair.decide(APPROVED);
@@ -211,7 +211,7 @@ test('a request that has ended in the audit log is not resumed from an old journ
 test('a request that is durable in the audit log but missing from the journal ends at all parties', async () => {
   const pair = await DurablePair.of(shared);
   const setBack = pair.copyJournal();
-  const id = await pair.detach(orderOf('pay'));
+  const id = await pair.detach(paramsOf('pay'));
   await hasRequests(pair.bob, 1);
   await pair.restart(setBack);
   assert.equal(lastEvent(pair, id), 'failed');
@@ -221,7 +221,7 @@ test('a request that is durable in the audit log but missing from the journal en
 
 test('listeners are notified of each result, and again at startup if a crash may have prevented that', async () => {
   const pair = await DurablePair.of(shared);
-  const [first, second] = [await pair.detach(orderOf('1')), await pair.detach(orderOf('2'))];
+  const [first, second] = [await pair.detach(paramsOf('1')), await pair.detach(paramsOf('2'))];
   const { daemon, context } = pair.alice;
   const heard: string[] = [];
   daemon.durable.onEnd(({ id, state }) => {
@@ -245,7 +245,7 @@ test('the requests of a removed client are cancelled, even after a restart or a 
   const pair = await DurablePair.of(shared);
   const ids: string[] = [];
   for (const name of ['now', 'crashed', 'stays'])
-    ids.push((await pair.sessionOf(pair.addClient(name)).ask('sign', orderOf(name, { detach: true }))).id);
+    ids.push((await pair.sessionOf(pair.addClient(name)).ask('sign', paramsOf(name, { detach: true }))).id);
   await pair.restart();
   pair.alice.clients.remove('now');
   assert.equal((await pair.endOf(ids[0]!)).error?.code, 'FORBIDDEN');
@@ -260,9 +260,9 @@ test('the requests of a removed client are cancelled, even after a restart or a 
 
 test('while requests are being resumed, repeated calls, cancellations and new requests all work', async (context) => {
   const pair = await DurablePair.of(shared);
-  const orders = ['1', '2', '3'].map((each) => orderOf(each, { idempotencyKey: each }));
+  const orders = ['1', '2', '3'].map((each) => paramsOf(each, { idempotencyKey: each }));
   const ids: string[] = [];
-  for (const order of orders) ids.push((await pair.ask(order)).id);
+  for (const params of orders) ids.push((await pair.ask(params)).id);
   await pair.restart(undefined, { resumes: false });
   const { daemon } = pair.alice;
   let release = (): void => {};
@@ -276,7 +276,7 @@ test('while requests are being resumed, repeated calls, cancellations and new re
   assert.equal(repeated.id, ids[2]);
   for (const id of ids.slice(0, 2)) await pair.run('cancel', { id }, nobody());
   pair.decide(APPROVED);
-  assert.ok((await (await pair.ask(orderOf('new'))).outcome).signatures);
+  assert.ok((await (await pair.ask(paramsOf('new'))).outcome).signatures);
   release();
   await resumed;
   assert.ok((await repeated.outcome).signatures);

@@ -24,14 +24,14 @@ import { until } from '../../support/until.js';
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
 
-const ORDERS = {
+const PARAMS = {
   keygen: { name: 'second' },
   refresh: {},
   reshare: { remove: ['charlie'] },
   terms: { name: 'renamed' },
   delete: {},
 };
-const NAMES = Object.keys(ORDERS) as (keyof typeof ORDERS)[];
+const NAMES = Object.keys(PARAMS) as (keyof typeof PARAMS)[];
 const policy = policyWith(TWO_PEOPLE, ...NAMES.map((name) => ({ name, operation: name, approvals: 2 })));
 
 async function start() {
@@ -40,9 +40,9 @@ async function start() {
   return { daemons, sharing, alice: daemons.at('alice'), bob: daemons.at('bob') };
 }
 
-function contentOf(name: keyof typeof ORDERS, { context }: TestDaemon): Request {
+function contentOf(name: keyof typeof PARAMS, { context }: TestDaemon): Request {
   const operation = operationOf(name);
-  return operation.requestOf(operation.order.parse(ORDERS[name]), context);
+  return operation.requestOf(operation.params.parse(PARAMS[name]), context);
 }
 
 const stateOf = ({ keystore }: TestDaemon): unknown =>

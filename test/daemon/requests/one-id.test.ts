@@ -187,8 +187,8 @@ test('every quorum contains the receiver', async () => {
   const alice = await daemons.start('alice');
   await daemons.start('bob');
   await daemons.start('charlie', { approval: async () => ({ decision: 'rejected', by: 'user' }) });
-  const order = { items: [{ message: randomBytes(8) }], receiver: 'charlie' };
-  const content = sign.requestOf(order, alice.context);
+  const params = { items: [{ message: randomBytes(8) }], receiver: 'charlie' };
+  const content = sign.requestOf(params, alice.context);
   assert.deepEqual([content.quorum, content.key], [['alice', 'charlie'], sharing.keyId]);
   assert.equal((await failure(alice.daemon.ask(content, nobody()))).code, 'REJECTED');
   assert.deepEqual(recordsOf(daemons, 'bob', 'requested'), []);

@@ -21,7 +21,7 @@ import {
   shareFacts,
   undecided,
 } from '../../support/daemons/daemons.js';
-import { handleLine } from '../../support/daemons/orders.js';
+import { handleLine } from '../../support/daemons/params.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
@@ -32,9 +32,9 @@ const rejecting: Approval = async () => ({ decision: 'rejected', by: 'user', rea
 async function signers(daemons: Daemons, quorum?: readonly PartyName[]): Promise<readonly string[]> {
   const approvals = new ManualApprovals();
   const context = { ...daemons.at('alice'), approvals, status: async () => ({}) as Status };
-  const order = { do: 'sign', items: [{ message: 'aGVsbG8=' }], quorum, receiver: 'all' };
+  const params = { do: 'sign', items: [{ message: 'aGVsbG8=' }], quorum, receiver: 'all' };
   const { signal } = new AbortController();
-  const result = await handleLine(context, order, { emit: () => {}, signal });
+  const result = await handleLine(context, params, { emit: () => {}, signal });
   return (result as { readonly receivers: readonly string[] }).receivers;
 }
 

@@ -128,7 +128,7 @@ test('a waiting request gets a quorum of the new holders, or ends if it names a 
   const free = alice.daemon.ask(signContent(sharing, { receiver: 'alice' }), nobody());
   await hasRequests(daemons.at('charlie'), 2);
   await alice.daemon.ask(
-    reshare.requestOf(reshare.order.parse({ remove: ['bob'] }), alice.context),
+    reshare.requestOf(reshare.params.parse({ remove: ['bob'] }), alice.context),
     nobody(),
   );
   assert.match((await fixed).message, /not a quorum|bob has no key/);
@@ -154,7 +154,7 @@ async function refusedBeforeReview(context: TestContext) {
   const id = await waitingAt(daemons.at('charlie'));
   const own = initiator.find(id)!;
   await alice.daemon.ask(
-    reshare.requestOf(reshare.order.parse({ remove: ['bob'] }), alice.context),
+    reshare.requestOf(reshare.params.parse({ remove: ['bob'] }), alice.context),
     nobody(),
   );
   await until(() => own.quorumTracker.withheld.has('bob'), 'bob refuses');

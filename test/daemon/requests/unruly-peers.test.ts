@@ -42,7 +42,7 @@ import {
   type TestDaemon,
   undecided,
 } from '../../support/daemons/daemons.js';
-import { handleLine } from '../../support/daemons/orders.js';
+import { handleLine } from '../../support/daemons/params.js';
 import { garbled, type Intercept } from '../../support/protocol/memory-network.js';
 import { itemOf } from '../../support/storage/stores.js';
 import { until } from '../../support/until.js';
@@ -269,8 +269,8 @@ describe('an approved request', () => {
   const reject = (bob: TestDaemon, id: Uint8Array) => {
     const approvals = new ManualApprovals();
     const command = { ...bob, approvals, status: async () => ({}) as Status };
-    const order = { do: 'reject', id: toHex(id), reason: 'a mistake' };
-    return handleLine(command, order, nobody());
+    const params = { do: 'reject', id: toHex(id), reason: 'a mistake' };
+    return handleLine(command, params, nobody());
   };
 
   for (const state of ['before it begins', 'while it runs'])

@@ -45,10 +45,10 @@ async function start(change: (file: PolicyFile) => unknown = () => {}, settings:
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
   const service = new Service({ ...alice, approvals: alice.waiting, status: () => ({ links: [] }) as never });
   /** Calls a route of alice's console. */
-  const call = async <T>(route: string, person?: string, order: object = {}, params = {}): Promise<T> =>
+  const call = async <T>(route: string, person?: string, input: object = {}, params = {}): Promise<T> =>
     (await ROUTES.get(route)!({
       service,
-      order: { ...order },
+      input: { ...input },
       params,
       person,
       user: nobody(),
@@ -269,7 +269,7 @@ test('with more than a hundred keys, each key appears on a page, can be found an
     alice.keystore.addSharing(share, 'keygen', undefined, { ...DEFAULT_ATTRIBUTES, name: `key-${index}` });
     alice.keystore.confirmSharing(share.sharing.keyId, share.sharing.shid);
   }
-  const list = (order: object) => call<KeysView>('GET /keys', undefined, order);
+  const list = (input: object) => call<KeysView>('GET /keys', undefined, input);
   const pages = await Promise.all([1, 2, 3, 4, 5, 6].map((page) => list({ page })));
   const keys = pages.flatMap((page) => page.keys);
   assert.equal(new Set(keys.map(({ keyId }) => keyId)).size, 106);

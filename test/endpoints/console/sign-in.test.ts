@@ -114,8 +114,8 @@ test('an unauthenticated client gets similar responses for all names, and cannot
   assert.notDeepEqual(signIn.challenge({ person: 'somebody' }).passkeys, passkeys);
   for (let count = 0; count < 1000; count += 1) signIn.challenge({ person: 'ann' });
   assert.equal(signIn.check(signed(real)).person, 'ann');
-  for (const order of [{}, { person: '' }, { person: 7 }, { person: 'a'.repeat(101) }])
-    assert.throws(() => signIn.challenge(order), { code: 'USAGE' });
+  for (const input of [{}, { person: '' }, { person: 7 }, { person: 'a'.repeat(101) }])
+    assert.throws(() => signIn.challenge(input), { code: 'USAGE' });
 });
 
 test('a new session evicts only sessions of the same approver, and sessions expire after twelve hours', () => {

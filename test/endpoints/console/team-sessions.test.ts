@@ -92,9 +92,9 @@ test('without a valid passkey, the freeze routes of the sign-in page reveal noth
     const { ticket, challenge } = (await asked.json()) as { ticket: string; challenge: string };
     const proof = { person, ...new Authenticator().sign(challenge, { origin: team.origins.bob }) };
     const freeze = { key: 'ab'.repeat(16), id: 'ab'.repeat(16), policy: 'ab'.repeat(32), ...proof };
-    for (const [path, order] of Object.entries({ keys: { ticket, ...proof }, freeze: { freeze } }))
+    for (const [path, input] of Object.entries({ keys: { ticket, ...proof }, freeze: { freeze } }))
       assert.match(
-        await (await team.call('bob', `/sign-in/${path}`, '', order)).text(),
+        await (await team.call('bob', `/sign-in/${path}`, '', input)).text(),
         /that passkey does not sign in/,
       );
   }

@@ -8,7 +8,7 @@ import { approvalOf } from '#src/daemon/approvals/approval.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import type { Outcome } from '#src/party/operations/operation.js';
-import { type OrderOf, operationOf, type Request } from '#src/party/operations/table.js';
+import { operationOf, type ParamsOf, type Request } from '#src/party/operations/table.js';
 import { makeKeyShare, makeSharing, printId, type Sharing } from '#src/protocol/key-share.js';
 import type { StoredKey } from '#src/storage/keystore/keystore.js';
 import { shareFile } from '#src/storage/keystore/manifest.js';
@@ -25,7 +25,7 @@ const PATIENCE_MILLIS = 2 * OPERATION_MILLIS;
 /** A party that has held a key for long must wait before it gets the key alone again: src/daemon/requests/key-lock.ts. */
 const REST_MILLIS = 40 * OPERATION_MILLIS;
 
-const NEW_KEY: OrderOf<'keygen'> = { kinds: ['bytes'] };
+const NEW_KEY: ParamsOf<'keygen'> = { kinds: ['bytes'] };
 
 /** What became of a user's request. */
 export interface Asked {
@@ -314,7 +314,7 @@ export class History extends Cluster {
   }
 
   #orderOf(operation: OperationName, dice: Dice): object {
-    const attributes: OrderOf<'terms'>[] = [
+    const attributes: ParamsOf<'terms'>[] = [
       { state: 'disabled' },
       { state: 'enabled' },
       { name: `name-${dice.below(3)}` },

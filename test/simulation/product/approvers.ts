@@ -117,10 +117,10 @@ export const suspend = (cluster: Cluster, site: Site, person: string, by?: strin
       () => {
         if (by === undefined) return site.command('suspend', { person, on: true });
         const user = { emit: () => {}, signal: end.signal };
-        const asked = { service, params: { name: person }, order: {}, person: by, user, check: () => {} };
+        const asked = { service, params: { name: person }, input: {}, person: by, user, check: () => {} };
         const { challenge, nonce } = suspensionChallenge(asked);
         return site.call(() =>
-          suspendByPasskey({ ...asked, order: { nonce, ...signedBy(by, site, challenge) } }),
+          suspendByPasskey({ ...asked, input: { nonce, ...signedBy(by, site, challenge) } }),
         );
       },
     ),

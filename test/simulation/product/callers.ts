@@ -64,7 +64,7 @@ export async function ask(cluster: Cluster, asked: Call): Promise<Answer> {
   });
   const items = message && [{ kind: message.kind, message: bytesOf(message).toString('base64') }];
   // As it would come over a socket, without undefined fields.
-  const order = JSON.parse(
+  const params = JSON.parse(
     JSON.stringify({ ...fields, key: key && cluster.idOf(key), items, detach: asked.isDurable || undefined }),
   );
   let id: string | undefined;
@@ -72,8 +72,8 @@ export async function ask(cluster: Cluster, asked: Call): Promise<Answer> {
   try {
     const request = await site.call<{ readonly id: string; readonly outcome: Promise<unknown> }>(
       ({ service, end }) =>
-        client?.ask(operation, order) ??
-        service.ask(operation, order, { emit: () => {}, signal: end.signal, authorise: (whole) => whole }),
+        client?.ask(operation, params) ??
+        service.ask(operation, params, { emit: () => {}, signal: end.signal, authorise: (whole) => whole }),
     );
     id = request.id;
     cluster.note({ type: 'accepted', party, call, id });

@@ -148,9 +148,9 @@ export class Site {
   }
 
   /** Runs a command as the operator. Throws `UNREACHABLE` if the daemon is down, or ends before its answer. */
-  async command<N extends CommandName>(name: N, order: object = {}): Promise<CommandResult<N>> {
+  async command<N extends CommandName>(name: N, params: object = {}): Promise<CommandResult<N>> {
     return await this.call(({ service, end }) =>
-      service.run(name, order, { emit: () => {}, signal: end.signal }),
+      service.run(name, params, { emit: () => {}, signal: end.signal }),
     );
   }
 

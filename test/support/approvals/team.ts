@@ -100,11 +100,11 @@ export class Team {
   }
 
   /** Calls a console as its page does. */
-  call(party: Party, path: string, session = '', order?: object): Promise<Response> {
+  call(party: Party, path: string, session = '', params?: object): Promise<Response> {
     return fetch(this.origins[party] + path, {
-      method: order === undefined ? 'GET' : 'POST',
+      method: params === undefined ? 'GET' : 'POST',
       headers: { authorization: `Bearer ${session}` },
-      body: order === undefined ? null : JSON.stringify(order),
+      body: params === undefined ? null : JSON.stringify(params),
     });
   }
 

@@ -17,14 +17,14 @@ import { type Daemons, nobody, type TestDaemon } from './daemons.js';
 export function submitBatchOperation(
   { context, daemon }: TestDaemon,
   name: BatchOperationName,
-  order: BatchOperationParams = {},
+  params: BatchOperationParams = {},
   emit: (event: PartyEvent) => void = () => {},
 ) {
   const requester = { ...nobody(), emit, authorise: <T>(whole: T): T => whole };
   return handleBatchOperation(
     { context, daemon } as ServiceParts,
     name,
-    { ...order, connectTimeout: 1 },
+    { ...params, connectTimeout: 1 },
     requester,
     () => {},
   );

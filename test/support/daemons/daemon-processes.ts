@@ -9,10 +9,10 @@ import type { PartyName } from '#src/core/errors.js';
 import { runCommand } from '#src/endpoints/control/client.js';
 import { requestOperation } from '#src/endpoints/control/operations.js';
 import type { ErrorEvent, EventSink } from '#src/party/events.js';
-import type { OperationName, OrderOf } from '#src/party/operations/table.js';
+import type { OperationName, ParamsOf } from '#src/party/operations/table.js';
 import type {
   CommandName,
-  CommandOrder,
+  CommandParams,
   CommandResult,
   OperationResult,
   RequestDescription,
@@ -141,18 +141,22 @@ export class DaemonProcesses {
   }
 
   /** Has the daemon of `self` carry out a command. Throws the error that it answers with. */
-  order<N extends CommandName>(self: PartyName, name: N, order: CommandOrder<N>): Promise<CommandResult<N>> {
-    return runCommand({ socket: this.socketOf(self) }, name, order);
+  order<N extends CommandName>(
+    self: PartyName,
+    name: N,
+    params: CommandParams<N>,
+  ): Promise<CommandResult<N>> {
+    return runCommand({ socket: this.socketOf(self) }, name, params);
   }
 
   /** The same for an operation, of whose progress `emit` hears. */
   request<N extends OperationName>(
     self: PartyName,
     name: N,
-    order: OrderOf<N>,
+    params: ParamsOf<N>,
     emit?: EventSink,
   ): Promise<OperationResult> {
-    return requestOperation({ socket: this.socketOf(self), emit }, name, order);
+    return requestOperation({ socket: this.socketOf(self), emit }, name, params);
   }
 
   status(self: PartyName): Promise<Status> {

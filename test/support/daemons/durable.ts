@@ -7,7 +7,7 @@ import { Condition } from '#src/core/condition.js';
 import type { Decision } from '#src/daemon/approvals/approval-request.js';
 import type { OperationName } from '#src/party/operations/table.js';
 import { printId } from '#src/protocol/key-share.js';
-import type { Client, Order, Permission } from '#src/service/clients/clients.js';
+import type { CallParams, Client, Permission } from '#src/service/clients/clients.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession, type ClientsContext } from '#src/service/clients/session.js';
 import type { Asked } from '#src/service/parts.js';
@@ -25,7 +25,7 @@ import {
 
 export const APPROVED: Decision = { decision: 'approved', by: 'user' };
 
-export const orderOf = (message: string, more: object = {}): Order => ({
+export const paramsOf = (message: string, more: object = {}): CallParams => ({
   items: [{ message: Buffer.from(message).toString('base64') }],
   ...more,
 });
@@ -114,16 +114,16 @@ export class DurablePair {
 
   /** An order of alice's operator. */
   ask<N extends OperationName = 'sign'>(
-    order: object,
+    params: object,
     name = 'sign' as N,
     signal?: AbortSignal,
   ): Promise<Asked<N>> {
-    return this.#clients.service.ask(name, order, { ...nobody(signal), authorise: (whole) => whole });
+    return this.#clients.service.ask(name, params, { ...nobody(signal), authorise: (whole) => whole });
   }
 
   /** The id of a detached order of alice's operator. */
-  async detach(order: object, name: OperationName = 'sign'): Promise<string> {
-    return (await this.ask({ ...order, detach: true }, name)).id;
+  async detach(params: object, name: OperationName = 'sign'): Promise<string> {
+    return (await this.ask({ ...params, detach: true }, name)).id;
   }
 
   run: Service['run'] = (...asked) => this.#clients.service.run(...asked);

@@ -4,7 +4,7 @@ import type { PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { Outcome } from '#src/party/operations/operation.js';
-import { type OperationName, type OrderOf, operationOf, type Request } from '#src/party/operations/table.js';
+import { type OperationName, operationOf, type ParamsOf, type Request } from '#src/party/operations/table.js';
 import { makeSharing, type Sharing } from '#src/protocol/key-share.js';
 import { decodeFrame, type Frame } from '#src/protocol/session/frames.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
@@ -52,8 +52,8 @@ export class Holders {
     return records.filter((record) => record.event === 'erased' || record.event === 'share-erased');
   }
 
-  request<N extends OperationName>(self: PartyName, name: N, order: OrderOf<N>): Request {
-    return operationOf(name).requestOf(order, { ...this.at(self).context, client: undefined });
+  request<N extends OperationName>(self: PartyName, name: N, params: ParamsOf<N>): Request {
+    return operationOf(name).requestOf(params, { ...this.at(self).context, client: undefined });
   }
 
   /** Carries out a request, and waits until it is over at all who run. */
@@ -74,8 +74,8 @@ export class Holders {
     await settled();
   }
 
-  async order<N extends OperationName>(self: PartyName, name: N, order: OrderOf<N>): Promise<Outcome> {
-    return await this.run(self, this.request(self, name, order));
+  async order<N extends OperationName>(self: PartyName, name: N, params: ParamsOf<N>): Promise<Outcome> {
+    return await this.run(self, this.request(self, name, params));
   }
 
   /** Bob keeps his message of a round from some parties, and goes away when his request has got far enough. */

@@ -114,7 +114,7 @@ export class JsonRpcEndpoint {
 
   /** Makes a call of `eth_sendTransaction` or `eth_signTransaction`. `arrived` resolves when alice has begun to answer it. */
   arrival<T>(call: () => Promise<T>): { readonly answer: Promise<T>; readonly arrived: Promise<unknown> } {
-    const ordering = mock.method(Transactions.prototype, 'order');
+    const ordering = mock.method(Transactions.prototype, 'submit');
     const arrived = until(() => ordering.mock.callCount(), 'the call arrives').finally(() =>
       ordering.mock.restore(),
     );

@@ -297,8 +297,8 @@ export async function recordBusyDaemons(daemons: DaemonProcesses, folder: string
     ['request-state', { id: rejected }],
   ] as const;
   const answers = [];
-  for (const [name, order] of orders)
-    answers.push([name, order, await daemons.order('alice', name, order)] as const);
+  for (const [name, params] of orders)
+    answers.push([name, params, await daemons.order('alice', name, params)] as const);
   const ecdsa = await cutOff(daemons, 'alice', 'ecdsa');
   await daemons.stopAll();
 

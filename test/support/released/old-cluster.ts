@@ -161,12 +161,12 @@ export class OldCluster implements Disposable {
   }
 
   /** The result or the error that the control socket of `self` gives. */
-  async try(self: Party, name: string, order: object = {}): Promise<Answer> {
-    return (await this.product.ask(self, { do: name, ...order })).findLast(({ event }) => event !== 'end');
+  async try(self: Party, name: string, params: object = {}): Promise<Answer> {
+    return (await this.product.ask(self, { do: name, ...params })).findLast(({ event }) => event !== 'end');
   }
 
-  async order(self: Party, name: string, order: object = {}): Promise<Answer> {
-    const answer = await this.try(self, name, order);
+  async order(self: Party, name: string, params: object = {}): Promise<Answer> {
+    const answer = await this.try(self, name, params);
     assert.notEqual(answer.event, 'error', `${name} at ${self}: ${answer.message}`);
     return answer;
   }

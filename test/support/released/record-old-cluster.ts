@@ -36,9 +36,9 @@ if (checkout === undefined) throw new Error('name the folder of a built checkout
 using cluster = new OldCluster(resolve(checkout));
 
 /** Alice asks. The first of `people` approves at the console of alice, the second at that of bob. */
-async function approved(name: string, order: object, ...people: (keyof typeof PEOPLE)[]): Promise<Answer> {
+async function approved(name: string, params: object, ...people: (keyof typeof PEOPLE)[]): Promise<Answer> {
   await cluster.atRest();
-  const result = cluster.order('alice', name, order);
+  const result = cluster.order('alice', name, params);
   for (const [at, person] of people.entries()) await cluster.approve(PARTIES[at]!, person, PEOPLE[person]);
   return await result;
 }

@@ -34,22 +34,22 @@ export const forgetSession = (): void => sessionStorage.removeItem(KEPT);
 export const session: { person: string | undefined } = { person: undefined };
 
 /**
- * Sends a POST with `order` as its body, or a GET if there is no `order`. Throws {@link Refusal} for an error
+ * Sends a POST with `input` as its body, or a GET if there is no `input`. Throws {@link Refusal} for an error
  * response, or the error of `fetch` if the daemon cannot be reached.
  */
 export async function fetched(
   path: string,
-  order?: object,
+  input?: object,
   signal: AbortSignal | null = null,
 ): Promise<Response> {
   const response = await fetch(path, {
     signal,
-    method: order === undefined ? 'GET' : 'POST',
+    method: input === undefined ? 'GET' : 'POST',
     headers: {
       authorization: `Bearer ${sessionStorage.getItem(KEPT) ?? ''}`,
       'content-type': 'application/json',
     },
-    body: order === undefined ? null : JSON.stringify(order),
+    body: input === undefined ? null : JSON.stringify(input),
   });
   if (response.ok) return response;
   const { code, message, hint } = await response.json();
@@ -57,5 +57,5 @@ export async function fetched(
 }
 
 /** Like {@link fetched}, but parses the response as JSON. */
-export const ask = async <T>(path: string, order?: object, signal: AbortSignal | null = null): Promise<T> =>
-  (await fetched(path, order, signal)).json();
+export const ask = async <T>(path: string, input?: object, signal: AbortSignal | null = null): Promise<T> =>
+  (await fetched(path, input, signal)).json();

@@ -109,9 +109,9 @@ const keptOf = memoized((_: PublicContext, _span: Span, _offset: number) => ({
   chart: undefined as Promise<Chart> | undefined,
 }));
 
-function signatures({ service: { context }, order }: Asked): Promise<Chart> {
+function signatures({ service: { context }, input }: Asked): Promise<Chart> {
   const { clock, store, signal } = context;
-  const query = parse(querySchema, order);
+  const query = parse(querySchema, input);
   const kept = keptOf(context, query.span, query.offset);
   const begin = clock.millis();
   if (kept.chart !== undefined && begin < kept.until) return kept.chart;

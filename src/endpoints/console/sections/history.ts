@@ -23,8 +23,8 @@ export interface Found {
 /** `after` is the id of the last request on the previous page. */
 const pageSchema = searchSchema.extend({ after: z.string().max(64).optional() });
 
-async function page({ service: { context }, order, user }: Asked): Promise<Found> {
-  const { after, ...wanted } = parse(pageSchema, order);
+async function page({ service: { context }, input, user }: Asked): Promise<Found> {
+  const { after, ...wanted } = parse(pageSchema, input);
   const rows: Row[] = [];
   const warnings: string[] = [];
   let isOnPage = after === undefined;
@@ -45,10 +45,10 @@ async function story({ service: { context }, params: { id = '' }, user }: Asked)
 }
 
 /** Streams all results of a search, in the format of `ecdsa-mpc history --csv`. */
-function csv({ service: { context }, order, check }: Asked): Download {
+function csv({ service: { context }, input, check }: Asked): Download {
   // The search needs no abort signal. Closing the window cancels the stream, which ends the search without an
   // error.
-  const entries = entriesOf(context, parse(searchSchema, order), undefined);
+  const entries = entriesOf(context, parse(searchSchema, input), undefined);
   async function* pieces(): AsyncGenerator<string> {
     let piece = CSV_HEAD;
     for await (const entry of entries) {
@@ -65,7 +65,7 @@ function csv({ service: { context }, order, check }: Asked): Download {
 
 export const HISTORY: Section = {
   routes: {
-    'GET /history': ({ service, order: { limit, ...filter }, user }) =>
+    'GET /history': ({ service, input: { limit, ...filter }, user }) =>
       service.run('history', { ...filter, limit: limit === undefined ? undefined : Number(limit) }, user),
     'GET /history/:id': ({ service, params: { id }, user }) => service.run('kept-request', { id }, user),
     'GET /history-page': page,

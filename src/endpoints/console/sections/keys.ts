@@ -107,7 +107,7 @@ const BY_NAME = new Intl.Collator('en', { numeric: true });
 async function listKeys(asked: Asked): Promise<KeysView> {
   const { service, user } = asked;
   const { store } = service.context;
-  const query = parse(querySchema, asked.order);
+  const query = parse(querySchema, asked.input);
   const find = query.find.replaceAll(/\s/g, '').toLowerCase();
   const all = store.list();
   const frozen = new Set(all.filter((key) => isFrozen(store, key)));

@@ -169,7 +169,7 @@ function edited(
 export function preview(asked: Asked): Preview {
   const { context } = asked.service;
   const remarks: string[] = [];
-  const next = edited(proposerOf(asked).policy, parse(editSchema, asked.order), context, remarks);
+  const next = edited(proposerOf(asked).policy, parse(editSchema, asked.input), context, remarks);
   context.policyApprovals.checkNext(next);
   const { fields, marks } = context.policyApprovals.readChange(next);
   return { hash: hashOfContent(next), fields, marks, remarks };
@@ -177,7 +177,7 @@ export function preview(asked: Asked): Preview {
 
 export function proposeChange(asked: Asked): Promise<{ readonly id: string }> {
   const { person, policy } = proposerOf(asked);
-  const { hash, ...edit } = asked.order;
+  const { hash, ...edit } = asked.input;
   const text = edited(policy, parse(editSchema, edit), asked.service.context, []);
   if (hashOfContent(text) !== hash)
     throw new MpcError('USAGE', 'the approval policy has changed since you previewed this change', {
@@ -188,7 +188,7 @@ export function proposeChange(asked: Asked): Promise<{ readonly id: string }> {
 
 export function proposeLifting(asked: Asked): Promise<{ readonly id: string }> {
   const { person } = proposerOf(asked);
-  return propose(asked, person, 'unfreeze', parse(z.strictObject({ key: text, id: text }), asked.order));
+  return propose(asked, person, 'unfreeze', parse(z.strictObject({ key: text, id: text }), asked.input));
 }
 
 /**
@@ -201,7 +201,7 @@ async function propose(
   { service, user }: Asked,
   person: string,
   operation: 'approvals' | 'unfreeze',
-  order: object,
+  input: object,
 ): Promise<{ readonly id: string }> {
   const { self, clock } = service.context;
   const note = noteOf(person, self);
@@ -218,7 +218,7 @@ async function propose(
   tally.underWay += 1;
   try {
     const requester = { ...user, authorise: <T>(whole: T): T => whole };
-    const { id } = await service.ask(operation, { ...order, note, detach: true }, requester);
+    const { id } = await service.ask(operation, { ...input, note, detach: true }, requester);
     return { id };
   } finally {
     tally.underWay -= 1;

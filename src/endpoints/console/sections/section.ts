@@ -6,7 +6,7 @@ import type { Service } from '../../../service/service.js';
 export interface Asked {
   readonly service: Service;
   /** The query of a GET, or the JSON body of a POST. It has not been validated. */
-  readonly order: Readonly<Record<string, unknown>>;
+  readonly input: Readonly<Record<string, unknown>>;
   /** The path parameters of the route, such as `id` for `/keys/:id`. */
   readonly params: Readonly<Record<string, string>>;
   /** The approver who has signed in with a passkey. Undefined if a sign-in link opened the session. */

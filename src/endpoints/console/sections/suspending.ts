@@ -66,11 +66,11 @@ export function suspensionChallenge({
 export async function suspend({
   service: { context },
   params,
-  order,
+  input,
   person: holder = '',
 }: Asked): Promise<object> {
   const { self, clock, statements } = context;
-  const [suspect, signed] = [parse(personField, params.name), parse(signedSchema, order)];
+  const [suspect, signed] = [parse(personField, params.name), parse(signedSchema, input)];
   const { person, nonce } = signed;
   const policy = policyOf(context);
   const refused = (why: string, hint: string): MpcError =>

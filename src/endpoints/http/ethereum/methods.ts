@@ -14,7 +14,7 @@ import { printId } from '../../../protocol/key-share.js';
 import type { ClientsContext } from '../../../service/clients/session.js';
 import { type Accounts, type Choice, type EthereumKind, keysOf } from '../../../service/ethereum/accounts.js';
 import { hexOf, numberFrom } from '../../../service/ethereum/chain-node.js';
-import { signedBy, signingOrder } from '../../../service/ethereum/signing.js';
+import { signCallParams, signedBy } from '../../../service/ethereum/signing.js';
 import type { Caller, Transactions } from '../../../service/ethereum/transactions.js';
 import { CallError, NUMBERS } from './calls.js';
 import type { HttpNode, Reader } from './node.js';
@@ -146,7 +146,7 @@ async function listAccounts(_: unknown, { accounts, caller, choice }: Scene): Pr
 async function sign(kind: EthereumKind, { from, message }: Message, scene: Scene): Promise<string> {
   const { session, signal } = scene.caller;
   const account = await scene.accounts.find(session, scene.choice, from, kind);
-  const { id } = await session.ask('sign', { ...signingOrder(account, kind, message), detach: true });
+  const { id } = await session.ask('sign', { ...signCallParams(account, kind, message), detach: true });
   return await signedBy(
     scene.context.service,
     { request: id, client: session.client.name, kind, message },
@@ -165,7 +165,7 @@ async function signTransaction(params: readonly string[], scene: Scene): Promise
 
 async function transact(params: readonly string[], scene: Scene, sends: boolean): Promise<string> {
   if (sends) nodeOf('eth_sendTransaction', scene);
-  const { from, order } = transactionIn(params, scene.chain);
+  const { from, order: transaction } = transactionIn(params, scene.chain);
   const account = await scene.accounts.find(scene.caller.session, scene.choice, from, 'ethereum');
-  return await scene.transactions.order(scene.caller, account, order, sends);
+  return await scene.transactions.submit(scene.caller, account, transaction, sends);
 }

@@ -9,7 +9,7 @@ import { MpcError } from '../../../core/errors.js';
 import { jsonOf } from '../../../core/json.js';
 import { valueIn } from '../../../core/json-parts.js';
 import { quoted } from '../../../core/untrusted.js';
-import type { TransactionOrder } from '../../../service/ethereum/fill.js';
+import type { TransactionParams } from '../../../service/ethereum/fill.js';
 
 const faulty = (what: string, hint = 'see docs/integrations/json-rpc.md'): MpcError =>
   new MpcError('USAGE', what, { hint });
@@ -170,7 +170,7 @@ const transactionType: Read<0 | 1 | 2 | 4> = (value, name) => {
 export function transactionIn(
   params: readonly string[],
   chain: number,
-): { readonly from: string; readonly order: TransactionOrder } {
+): { readonly from: string; readonly order: TransactionParams } {
   const fields = new Fields(valuesOf(params, 'transaction')[0], 'transaction');
   const filled = <T>(list: T[] | undefined): T[] | undefined => (list?.length ? list : undefined);
   const from = fields.required('from', address);
@@ -212,7 +212,7 @@ export function transactionIn(
   return { from, order: { ...given, type, accessList: given.accessList ?? (type === 1 ? [] : undefined) } };
 }
 
-function typeOf(given: Omit<TransactionOrder, 'type'>): TransactionOrder['type'] {
+function typeOf(given: Omit<TransactionParams, 'type'>): TransactionParams['type'] {
   if (given.authorizationList !== undefined) return 4;
   if ((given.maxFeePerGas ?? given.maxPriorityFeePerGas) !== undefined) return 2;
   if (given.gasPrice === undefined) return undefined;

@@ -39,8 +39,8 @@ export async function CreateKey(session: ClientSession, input: unknown, attempt:
   const curve = curveOf(members);
   checkSupported(members);
   const labels = { description: members.Description || null, tags: distinct(members.Tags ?? []) };
-  const order = { curve, kinds: kindsFor(session.client, curve) };
-  const result = await answerOnce(session, attempt, members, () => session.make(order));
+  const params = { curve, kinds: kindsFor(session.client, curve) };
+  const result = await answerOnce(session, attempt, members, () => session.make(params));
   if (result === undefined) throw waitsForApproval('the new key');
   const key = session.key(result.keyId!);
   if (key === undefined)

@@ -88,17 +88,17 @@ interface Call {
 const callsOf = memoized((_client: Client) => new Set<Call>());
 
 /**
- * Finds the request that belongs to this attempt and these parameters (`order`), or calls `ask` to create
+ * Finds the request that belongs to this attempt and these parameters (`params`), or calls `ask` to create
  * one. Returns the request's result, or undefined while it waits for approval.
  */
 export async function answerOnce(
   session: ClientSession,
   attempt: Attempt,
-  order: object,
+  params: object,
   ask: () => Promise<ClientRequest>,
 ): Promise<OperationResult | undefined> {
   const calls = callsOf(session.client);
-  const hash = hashOf(JSON.stringify(order));
+  const hash = hashOf(JSON.stringify(params));
   const find = (isWanted: (call: Call) => boolean) =>
     [...calls].find((call) => call.order === hash && isWanted(call));
   const { invocation } = attempt;
@@ -126,7 +126,7 @@ const isAbandoned = ({ state, attempt }: Call): boolean =>
 function begin(
   calls: Set<Call>,
   clock: Clock,
-  { order, attempt }: Pick<Call, 'order' | 'attempt'>,
+  { order: params, attempt }: Pick<Call, 'order' | 'attempt'>,
   ask: () => Promise<ClientRequest>,
 ): Call {
   if (calls.size >= MAX_CALLS)
@@ -134,7 +134,7 @@ function begin(
       'LimitExceededException',
       `the client has asked for ${MAX_CALLS} keys and aliases lately: ask again in ten minutes`,
     );
-  const call: Call = { order, request: ask(), attempt, state: 'waiting' };
+  const call: Call = { order: params, request: ask(), attempt, state: 'waiting' };
   calls.add(call);
   const forget = (): void => void calls.delete(call);
   const forgetLater = (): void => void clock.after(REMEMBERED_MILLIS, forget);

@@ -20,9 +20,9 @@ import type { User } from '../../service/parts.js';
 import type { CommandName, OperationResult, RequestDescription } from '../../service/schemas.js';
 import type { Service } from '../../service/service.js';
 
-type Order = Readonly<Record<string, unknown>>;
+type CallParams = Readonly<Record<string, unknown>>;
 
-const fieldsOf = (line: unknown): Order => (typeof line === 'object' ? { ...line } : {});
+const fieldsOf = (line: unknown): CallParams => (typeof line === 'object' ? { ...line } : {});
 
 /** Whether the response to the command `line` may have to wait for approval by other parties. */
 export function mayWait(line: unknown): boolean {
@@ -37,12 +37,12 @@ export const isEmergency = (line: unknown): boolean =>
  * Executes a command of the form `{ do: NAME, ...order }`. Throws `USAGE` if the command is unknown or
  * invalid. Errors of the command itself are passed on.
  */
-export async function handleOrder(service: Service, line: unknown, user: User): Promise<object> {
-  const { do: name, ...order } = fieldsOf(line);
-  if (name === 'sign' && order.message !== undefined && order.items === undefined)
-    return await signMessage(service, order, user);
-  if (typeof name === 'string' && isOperation(name)) return await operate(service, name, order, user);
-  if (typeof name === 'string' && isCommand(name)) return await run(service, name, order, user);
+export async function handleCall(service: Service, line: unknown, user: User): Promise<object> {
+  const { do: name, ...params } = fieldsOf(line);
+  if (name === 'sign' && params.message !== undefined && params.items === undefined)
+    return await signMessage(service, params, user);
+  if (typeof name === 'string' && isOperation(name)) return await operate(service, name, params, user);
+  if (typeof name === 'string' && isCommand(name)) return await run(service, name, params, user);
   const what = typeof name === 'string' ? `there is no command ${quoted(name)}` : 'do names no command';
   throw notUnderstood(what);
 }
@@ -50,31 +50,31 @@ export async function handleOrder(service: Service, line: unknown, user: User): 
 async function operate<N extends OperationName>(
   service: Service,
   name: N,
-  order: Order,
+  params: CallParams,
   user: User,
 ): Promise<OperationResult<N> | Detached> {
   // No permission check is needed: only the operator can open the control socket, and the operator may run
   // every operation.
-  const asked = await service.ask(name, order, { ...user, authorise: (whole) => whole });
+  const asked = await service.ask(name, params, { ...user, authorise: (whole) => whole });
   const { id } = asked;
-  if (order.detach === true) return await service.detached(id);
+  if (params.detach === true) return await service.detached(id);
   // A retry with the same idempotency key gets no other event that contains the request id, so send the id
   // here.
-  if (order.idempotencyKey !== undefined) user.emit({ event: 'lasting', party: service.context.self, id });
+  if (params.idempotencyKey !== undefined) user.emit({ event: 'lasting', party: service.context.self, id });
   return await asked.outcome;
 }
 
-async function run(service: Service, name: CommandName, order: Order, user: User): Promise<object> {
-  if (name === 'reject') return { ...(await service.run(name, order, user)), id: order.id };
-  if (name !== 'requests' && name !== 'request') return await service.run(name, order, user);
+async function run(service: Service, name: CommandName, params: CallParams, user: User): Promise<object> {
+  if (name === 'reject') return { ...(await service.run(name, params, user)), id: params.id };
+  if (name !== 'requests' && name !== 'request') return await service.run(name, params, user);
   // Collect the open requests first. The command waits for the disk before it returns, and a request in its
   // result may end during that wait.
-  const open = openRequests(service, order.id);
+  const open = openRequests(service, params.id);
   if (name === 'requests') {
-    const result = await service.run(name, order, user);
+    const result = await service.run(name, params, user);
     return { ...result, requests: withMessages(open, result.requests) };
   }
-  const result = await service.run(name, order, user);
+  const result = await service.run(name, params, user);
   return { ...result, request: withMessages(open, [result.request])[0] };
 }
 
@@ -84,12 +84,12 @@ async function run(service: Service, name: CommandName, order: Order, user: User
  */
 async function signMessage(
   service: Service,
-  { message, ...order }: Order,
+  { message, ...params }: CallParams,
   { emit, signal }: User,
 ): Promise<object> {
   const teller = new SignatureTeller();
   const user = { emit: teller.before(emit), signal };
-  const result = await operate(service, 'sign', { ...order, items: [{ message }] }, user);
+  const result = await operate(service, 'sign', { ...params, items: [{ message }] }, user);
   if (result.event === 'detached') return result;
   const event = teller.eventOf(result);
   if (event !== undefined) emit(event);
