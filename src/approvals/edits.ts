@@ -139,9 +139,9 @@ export const removePerson: Edit<{ readonly name: string }> = edit((policy, { nam
       throw refusal(`a rule could never be met: "${title}" names only ${name}`, 'change the rule first');
     text = without(text, ['rules', index, 'of'], of, isGone);
   }
-  const rightsOf = (person: string): string =>
+  const permissionsOf = (person: string): string =>
     `${policy.rules.map((rule) => approversOf(rule, policy).includes(person))} ${policy.people.get(person)?.asks}`;
-  const equals = [...policy.people.keys()].filter((person) => rightsOf(person) === rightsOf(name));
+  const equals = [...policy.people.keys()].filter((person) => permissionsOf(person) === permissionsOf(name));
   for (const [index, { approvals }] of [...policy.tests.entries()].reverse()) {
     if (!Object.hasOwn(approvals, name)) continue;
     const other = equals.find((person) => !Object.hasOwn(approvals, person));

@@ -138,9 +138,9 @@ test('add-client, remove-client: write an audit record without the secret to dis
     } = JSON.parse(log.trimEnd().split('\n').at(-1)!);
     return event;
   };
-  const rights = { keys: [key.keyId], kinds: ['bytes'], may: ['sign'] };
-  await carryOut('add-client', { name: 'shop', ...rights });
-  assert.deepEqual(lastRecord(), { event: 'client-added', client: 'shop', ...rights });
+  const permissions = { keys: [key.keyId], kinds: ['bytes'], may: ['sign'] };
+  await carryOut('add-client', { name: 'shop', ...permissions });
+  assert.deepEqual(lastRecord(), { event: 'client-added', client: 'shop', ...permissions });
   await carryOut('remove-client', { name: 'shop' });
   assert.deepEqual(lastRecord(), { event: 'client-removed', client: 'shop' });
 });

@@ -18,7 +18,7 @@ const EXAMPLES = `  $ ecdsa-mpc clients add shop --self alice --keys treasury --
  * The names of all client permissions. They are repeated here so that the help can list them without loading
  * the daemon's code.
  */
-export const RIGHTS: readonly string[] = Object.keys({
+export const PERMISSIONS: readonly string[] = Object.keys({
   sign: true,
   keygen: true,
   refresh: true,
@@ -29,11 +29,11 @@ export const RIGHTS: readonly string[] = Object.keys({
   reject: true,
 } satisfies Record<Permission, true>);
 
-function rightsArgument(text: string): Permission[] {
+function permissionsArgument(text: string): Permission[] {
   const names = [...new Set(namesOption(text))];
-  if (names.every((name): name is Permission => RIGHTS.includes(name))) return names;
+  if (names.every((name): name is Permission => PERMISSIONS.includes(name))) return names;
   throw new InvalidArgumentError(
-    `choose from ${RIGHTS.join(', ')}; all other commands are reserved for the operator`,
+    `choose from ${PERMISSIONS.join(', ')}; all other commands are reserved for the operator`,
   );
 }
 
@@ -60,8 +60,8 @@ export function clientsCommand(context: CommandContext): Command {
     )
     .addOption(kindsOption('all types that these keys sign'))
     .addOption(
-      new Option('--may <commands>', `permissions, separated by commas: ${RIGHTS.join(', ')}`)
-        .argParser(rightsArgument)
+      new Option('--may <commands>', `permissions, separated by commas: ${PERMISSIONS.join(', ')}`)
+        .argParser(permissionsArgument)
         .default(['sign'], 'sign'),
     )
     .option(

@@ -4,7 +4,7 @@
 import type { Argument, Command, Option } from 'commander';
 import { MESSAGE_TYPE_NAMES } from '../../content/message-type-names.js';
 import { pathOf, sharedOptionsOf, treeOf } from '../command-tree.js';
-import { RIGHTS } from '../commands/clients.js';
+import { PERMISSIONS } from '../commands/clients.js';
 import { NETWORK_NAMES } from '../options.js';
 import { TOPIC_NAMES } from '../program-help.js';
 import { STATE_NAMES } from '../state-option.js';
@@ -37,7 +37,7 @@ export interface Place {
 const WORDS: Readonly<Record<string, readonly string[]>> = {
   kinds: MESSAGE_TYPE_NAMES,
   network: NETWORK_NAMES,
-  commands: RIGHTS,
+  commands: PERMISSIONS,
   state: STATE_NAMES,
 };
 

@@ -5,7 +5,7 @@
  *
  * A new operation needs a file in this folder, a line in table.ts, and a row in config/operations.ts for
  * settings and approval rules. The compiler reports what is missing in any of the three. Clients cannot
- * request an operation until service/clients/rights.ts lists it.
+ * request an operation until service/clients/permissions.ts lists it.
  */
 import type { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';

@@ -6,7 +6,7 @@
  *
  * - This file and `clients-file.ts` store the clients.
  * - `session.ts` has the actions that endpoints perform for an authenticated client.
- * - `rights.ts` and `paths.ts` check permissions, and `view.ts` limits what a client can see.
+ * - `permissions.ts` and `paths.ts` check permissions, and `view.ts` limits what a client can see.
  * - `requests.ts` recognises repeated calls, and `quota.ts` limits the memory that a client can use.
  *
  * Clients are stored in the state folder, encrypted like shares. The daemon must store each client's secret

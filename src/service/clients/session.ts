@@ -31,6 +31,7 @@ import { DurableClientRequest } from './durable-request.js';
 import { identifyKind } from './identify.js';
 import { KeyLabels } from './key-labels.js';
 import { checkPaths } from './paths.js';
+import { answerCommand, checkNaming, checkPermission, permitted } from './permissions.js';
 import {
   type Announced,
   type Announcements,
@@ -38,7 +39,6 @@ import {
   type ClientRequests,
   repeatable,
 } from './requests.js';
-import { answerCommand, checkNaming, checkRight, permitted } from './rights.js';
 import { ClientView } from './view.js';
 
 /**
@@ -157,7 +157,7 @@ export class ClientSession {
    * `keygen`, with which it could learn the same from an error.
    */
   isNameTaken(name: string): boolean {
-    checkRight(this.client, 'keygen');
+    checkPermission(this.client, 'keygen');
     return this.#store.list().some(({ terms: attributes }) => attributes.name === name);
   }
 
@@ -266,7 +266,7 @@ export class ClientSession {
    * if the message has no type that the key signs.
    */
   async identify(key: StoredKey, message: Uint8Array): Promise<Announced> {
-    checkRight(this.client, 'sign');
+    checkPermission(this.client, 'sign');
     const { kinds } = key.terms;
     if (kinds.includes('digest'))
       return { item: { kind: 'digest', message: base64(messageDigest(message)) }, index: 0 };

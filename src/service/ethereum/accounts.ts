@@ -11,7 +11,7 @@ import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { allowsKind, forbidden } from '../clients/clients.js';
 import { checkSigner } from '../clients/paths.js';
-import { checkRight } from '../clients/rights.js';
+import { checkPermission } from '../clients/permissions.js';
 import type { ClientSession } from '../clients/session.js';
 import type { CommandResult } from '../schemas.js';
 
@@ -147,7 +147,7 @@ const kindsOf = ({ client }: ClientSession, { keyId, terms: attributes }: Listed
  * Throws `FORBIDDEN` if the client has no Ethereum key.
  */
 export function keysOf(session: ClientSession, wanted: readonly string[] = []): ListedKey[] {
-  checkRight(session.client, 'sign');
+  checkPermission(session.client, 'sign');
   const all = session.keys.filter((key) => kindsOf(session, key).length > 0);
   if (all.length === 0)
     throw forbidden(

@@ -53,14 +53,14 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a client approves at any path',
     ...ofClients,
-    file: 'service/clients/rights',
+    file: 'service/clients/permissions',
     edits: [['checkPaths(client, valid.messages);', '']],
     named: 'approves only',
   },
   {
     name: 'a client approves grave readings',
     ...ofClients,
-    file: 'service/clients/rights',
+    file: 'service/clients/permissions',
     edits: [['why !== undefined', 'false']],
     named: 'approves only',
   },

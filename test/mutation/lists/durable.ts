@@ -103,14 +103,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a client gives commands about the lasting request of another',
-    file: 'service/clients/rights',
+    file: 'service/clients/permissions',
     edits: [['entry(id)?.owner === client.accessKeyId', 'entry(id) !== undefined']],
     test: HTTPS,
     named: 'for its client alone',
   },
   {
     name: 'a client cancels the open request of another',
-    file: 'service/clients/rights',
+    file: 'service/clients/permissions',
     edits: [['request.facts.client === view.client.name', 'request !== undefined']],
     test: HTTPS,
     named: 'a client cancels its request',

@@ -18,14 +18,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a client names a key that it was given',
-    file: 'service/clients/rights',
+    file: 'service/clients/permissions',
     edits: [['!hasMade(client, keyId)', 'false']],
     test: 'endpoints/kms',
     named: 'a client makes a key, names it once',
   },
   {
     name: 'a client renames its key',
-    file: 'service/clients/rights',
+    file: 'service/clients/permissions',
     edits: [['terms.name !== null', 'false']],
     test: 'endpoints/kms',
     named: 'a client makes a key, names it once',

@@ -7,7 +7,7 @@ import { checkKinds, type MessageTypeName } from '../../../content/content.js';
 import { MpcError } from '../../../core/errors.js';
 import type { CurveName } from '../../../crypto/curve/curve.js';
 import type { Client } from '../../../service/clients/clients.js';
-import { checkRight } from '../../../service/clients/rights.js';
+import { checkPermission } from '../../../service/clients/permissions.js';
 import type { ClientSession } from '../../../service/clients/session.js';
 import { isKeyName } from '../../../storage/keystore/attributes.js';
 import { KmsError, waitsForApproval } from './errors.js';
@@ -34,7 +34,7 @@ const CREATE_KEY = {
 type KeyMembers = z.output<z.ZodObject<typeof CREATE_KEY>>;
 
 export async function CreateKey(session: ClientSession, input: unknown, attempt: Attempt): Promise<object> {
-  checkRight(session.client, 'keygen');
+  checkPermission(session.client, 'keygen');
   const members = membersOf(CREATE_KEY, input);
   const curve = curveOf(members);
   checkSupported(members);
@@ -112,7 +112,7 @@ const CREATE_ALIAS = {
 };
 
 export async function CreateAlias(session: ClientSession, input: unknown, attempt: Attempt): Promise<object> {
-  checkRight(session.client, 'keygen');
+  checkPermission(session.client, 'keygen');
   const { AliasName, TargetKeyId } = membersOf(CREATE_ALIAS, input);
   const [, name = ''] = /^alias\/(.*)$/.exec(AliasName) ?? [];
   if (!isKeyName(name))

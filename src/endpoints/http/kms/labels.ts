@@ -1,7 +1,7 @@
 /** The KMS commands that change the description and tags of a key. The size limits are the same as in AWS. */
 import { z } from 'zod';
 import type { Labels } from '../../../service/clients/key-labels.js';
-import { checkRight } from '../../../service/clients/rights.js';
+import { checkPermission } from '../../../service/clients/permissions.js';
 import type { ClientSession } from '../../../service/clients/session.js';
 import { KmsError } from './errors.js';
 import { membersOf } from './input.js';
@@ -29,7 +29,7 @@ const changing =
     change: (members: z.output<z.ZodObject<S>>, tags: Tags) => Partial<Labels>,
   ) =>
   async (session: ClientSession, input: unknown, attempt: Attempt): Promise<object> => {
-    checkRight(session.client, 'keygen');
+    checkPermission(session.client, 'keygen');
     const key = keyNamed(session, membersOf({ KeyId: keyIdMember }, input).KeyId);
     checkKept(key);
     await attempt.checkFresh();

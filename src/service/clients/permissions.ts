@@ -30,12 +30,12 @@ import type { ClientView, Run } from './view.js';
 /** Marks a command or operation that only the operator can use. */
 const NEVER = undefined;
 
-interface Right {
+interface PermissionRule {
   /** The permission that the client needs. */
   readonly needs: Permission | 'nothing';
 }
 
-interface OperationRight extends Right {
+interface OperationPermission extends PermissionRule {
   /**
    * Returns the call as it will be executed, with the full id of its key. Throws if the client may not make
    * the call.
@@ -45,7 +45,7 @@ interface OperationRight extends Right {
 
 type RunAny = <N extends CommandName>(name: N, params: object) => Promise<CommandResult<N>>;
 
-interface CommandRight<N extends CommandName> extends Right {
+interface CommandPermission<N extends CommandName> extends PermissionRule {
   /** Returns the result for the client. Throws if the client may not make the call. */
   readonly answer: (
     view: ClientView,
@@ -54,7 +54,7 @@ interface CommandRight<N extends CommandName> extends Right {
   ) => CommandResult<N> | Promise<CommandResult<N>>;
 }
 
-const OPERATION_RIGHTS: { readonly [N in OperationName]?: OperationRight | typeof NEVER } = {
+const OPERATION_PERMISSIONS: { readonly [N in OperationName]?: OperationPermission | typeof NEVER } = {
   // The default is `NEVER`. The only key attribute that a client can change is the name of a key that has
   // none yet: see `checkNaming`.
   ...Object.fromEntries(OPERATION_NAMES.map((name) => [name, NEVER])),
@@ -64,7 +64,7 @@ const OPERATION_RIGHTS: { readonly [N in OperationName]?: OperationRight | typeo
   refresh: { needs: 'refresh', params: refreshing },
 };
 
-const COMMAND_RIGHTS: { readonly [N in CommandName]: CommandRight<N> | typeof NEVER } = {
+const COMMAND_PERMISSIONS: { readonly [N in CommandName]: CommandPermission<N> | typeof NEVER } = {
   keys: { needs: 'nothing', answer: listKeys },
   'public-key': {
     needs: 'nothing',
@@ -108,22 +108,22 @@ const COMMAND_RIGHTS: { readonly [N in CommandName]: CommandRight<N> | typeof NE
 
 /** Whether the command or operation `name` can be made available to a client at all. */
 export const isForClients = (name: string): boolean =>
-  Object.entries({ ...OPERATION_RIGHTS, ...COMMAND_RIGHTS }).some(
-    ([each, right]) => each === name && right !== NEVER,
+  Object.entries({ ...OPERATION_PERMISSIONS, ...COMMAND_PERMISSIONS }).some(
+    ([each, permission]) => each === name && permission !== NEVER,
   );
 
 /**
- * Returns `right`, the entry for `name` in one of the permission tables. Throws `FORBIDDEN` unless the client
+ * Returns `permission`, the entry for `name` in one of the permission tables. Throws `FORBIDDEN` unless the client
  * has the permission that the entry requires.
  */
-function granted<R extends Right>(right: R | typeof NEVER, client: Client, name: string): R {
-  if (right === NEVER)
+function granted<R extends PermissionRule>(permission: R | typeof NEVER, client: Client, name: string): R {
+  if (permission === NEVER)
     throw forbidden(
       client,
       name,
       'only the operator can use this command; no client can be given this permission',
     );
-  if (right.needs === 'nothing' || client.may.includes(right.needs)) return right;
+  if (permission.needs === 'nothing' || client.may.includes(permission.needs)) return permission;
   throw forbidden(client, name);
 }
 
@@ -132,11 +132,11 @@ function granted<R extends Right>(right: R | typeof NEVER, client: Client, name:
  * if the client lacks a permission, and `USAGE` if the key is not one of the client's keys.
  */
 export const permitted = (view: ClientView, operation: OperationName, asked: CallParams): CallParams =>
-  granted(OPERATION_RIGHTS[operation], view.client, operation).params(view, asked);
+  granted(OPERATION_PERMISSIONS[operation], view.client, operation).params(view, asked);
 
 /** Throws `FORBIDDEN` unless the client has the permission for this operation. */
-export const checkRight = (client: Client, operation: OperationName): void =>
-  void granted(OPERATION_RIGHTS[operation], client, operation);
+export const checkPermission = (client: Client, operation: OperationName): void =>
+  void granted(OPERATION_PERMISSIONS[operation], client, operation);
 
 /**
  * Throws `FORBIDDEN` unless the client may name the key. In AWS KMS, a key is created first and named later.
@@ -144,7 +144,7 @@ export const checkRight = (client: Client, operation: OperationName): void =>
  * evaluate this like any other change of key attributes.
  */
 export function checkNaming(client: Client, { keyId, terms: attributes }: ListedKey): void {
-  checkRight(client, 'keygen');
+  checkPermission(client, 'keygen');
   const hint = 'the operator can name the key: ecdsa-mpc keys terms KEY --name NAME';
   if (!hasMade(client, keyId)) throw forbidden(client, 'name a key that it has not created', hint);
   if (attributes.name !== null) throw forbidden(client, `give the key ${attributes.name} another name`, hint);
@@ -164,7 +164,7 @@ export async function answerCommand(
   if (!isCommand(command))
     throw forbidden(client, printable(command, 80), 'there is no such command: see GET /v1/openapi.json');
   const answer = <N extends CommandName>(name: N) =>
-    granted<CommandRight<N>>(COMMAND_RIGHTS[name], client, name).answer(view, asked, (params) =>
+    granted<CommandPermission<N>>(COMMAND_PERMISSIONS[name], client, name).answer(view, asked, (params) =>
       run(name, params),
     );
   return await answer(command);
@@ -197,7 +197,7 @@ function signing(view: ClientView, asked: CallParams): CallParams {
  */
 function refreshing(view: ClientView, { backup, ...asked }: CallParams): CallParams {
   if (backup !== undefined) {
-    granted(COMMAND_RIGHTS.backup, view.client, 'backup');
+    granted(COMMAND_PERMISSIONS.backup, view.client, 'backup');
     checkBackup(view, backup);
   }
   return onOwnKey(view, asked);
