@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Help } from 'commander';
 import { z } from 'zod';
-import { approvalPolicySchema, personSchema, ruleSchema, testSchema } from '../dist/approvals/policy.js';
+import { approvalPolicySchema, approverSchema, ruleSchema, testSchema } from '../dist/approvals/policy.js';
 import { buildProgram } from '../dist/cli/program.js';
 import { clusterSchema } from '../dist/config/cluster.js';
 import { OPERATION_NAMES } from '../dist/config/operations.js';
@@ -216,7 +216,7 @@ const PAGES = {
   'develop/control-socket.md': { orders },
   'approvals/approvers.md': {
     file: () => fieldTable(approvalPolicySchema, ['tokens', 'rules', 'tests']),
-    people: () => fieldTable(personSchema),
+    people: () => fieldTable(approverSchema),
   },
   'approvals/rules.md': {
     grave,

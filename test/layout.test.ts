@@ -121,7 +121,7 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'JSON that may have a field twice',
     /JSON\.parse\(|\.json\(\)/,
     // One reads what the page has written. The other cuts an ABI out of a file, and people read what the daemon makes of it.
-    'endpoints/console/page/people.ts',
+    'endpoints/console/page/approvers.ts',
     'endpoints/console/page/proposals.ts',
     // These look for such fields, or read a text that has been looked through.
     'core/json.ts',

@@ -4,8 +4,8 @@
  * party can enrol its own passkey under an approver's name.
  */
 import { MpcError, type PartyName } from '../core/errors.js';
+import { enrolmentId } from './enrolments.js';
 import { readApprovalPolicy } from './flaws.js';
-import { enrolmentId } from './people.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
 
 /** A newly enrolled passkey, as a daemon lists it. */

@@ -12,14 +12,14 @@ import { invariant, MpcError, type PartyName } from '../core/errors.js';
 import { signedTimeField } from '../core/time-fields.js';
 import { hash } from '../core/transcript.js';
 import { quoted } from '../core/untrusted.js';
-import { personalApproval, personalDecision } from '../storage/audit/record.js';
+import { passkeyApproval, passkeyDecision } from '../storage/audit/record.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
 
 /**
  * An approval in the form in which it is sent and stored. Binary fields are base64url unless documented
  * otherwise.
  */
-export interface PersonalApproval {
+export interface PasskeyApproval {
   readonly person: string;
   readonly decision: 'approved' | 'rejected';
   /** The time at which the approval expires, in milliseconds since 1970. */
@@ -39,21 +39,21 @@ export interface PersonalApproval {
  * The schema of an approval. It uses the fields of the audit log, so that every accepted approval can be
  * recorded.
  */
-export const personalApprovalSchema: z.ZodType<PersonalApproval> = z.strictObject(personalApproval);
+export const passkeyApprovalSchema: z.ZodType<PasskeyApproval> = z.strictObject(passkeyApproval);
 
 /** The schema of an approval, or of a rejection with its reason. */
-export const personalDecisionSchema: z.ZodType<PersonalApproval> = z.strictObject(personalDecision);
+export const passkeyDecisionSchema: z.ZodType<PasskeyApproval> = z.strictObject(passkeyDecision);
 
 /**
  * This schema and the next are for approvals and decisions received from peers and consoles. They also limit
  * `until` to the year 9999, while stored values may be later.
  */
-export const receivedApprovalSchema: z.ZodType<PersonalApproval> = z.strictObject({
-  ...personalApproval,
+export const receivedApprovalSchema: z.ZodType<PasskeyApproval> = z.strictObject({
+  ...passkeyApproval,
   until: signedTimeField,
 });
-export const receivedDecisionSchema: z.ZodType<PersonalApproval> = z.strictObject({
-  ...personalDecision,
+export const receivedDecisionSchema: z.ZodType<PasskeyApproval> = z.strictObject({
+  ...passkeyDecision,
   until: signedTimeField,
 });
 
@@ -70,7 +70,7 @@ export const MAX_LIFTINGS = 64;
  */
 export function approvalChallenge(
   id: string,
-  { decision, until, policy, reason }: Pick<PersonalApproval, 'decision' | 'until' | 'policy' | 'reason'>,
+  { decision, until, policy, reason }: Pick<PasskeyApproval, 'decision' | 'until' | 'policy' | 'reason'>,
   liftings: readonly string[] = [],
 ): Uint8Array {
   const [request, file] = [fromHex(id), fromHex(policy)];
@@ -85,7 +85,7 @@ export function approvalChallenge(
  * Returns the lifting ids in the challenge of an approval. Throws `FORBIDDEN` if the client data cannot be
  * parsed.
  */
-export function liftingsIn(approval: PersonalApproval): readonly string[] {
+export function liftingsIn(approval: PasskeyApproval): readonly string[] {
   const { challenge } = readClientData(approval.person, bytesOf(approval, 'clientData'));
   const ids = Buffer.from(typeof challenge === 'string' ? challenge : '', 'base64url').subarray(32);
   return toHex(ids).match(new RegExp(`.{${2 * LIFTING_ID_BYTES}}`, 'g')) ?? [];
@@ -95,10 +95,10 @@ export function liftingsIn(approval: PersonalApproval): readonly string[] {
  * Verifies an approval of the request `id`, and returns the party at whose console it was given. The expiry
  * (`until`) is not checked here. Throws `FORBIDDEN` with the reason if the approval is invalid.
  */
-export function checkPersonalApproval(
+export function checkPasskeyApproval(
   policy: ApprovalPolicy,
   id: string,
-  approval: PersonalApproval,
+  approval: PasskeyApproval,
 ): PartyName {
   const { person } = approval;
   passkeyOf(policy, approval);
@@ -109,7 +109,7 @@ export function checkPersonalApproval(
 }
 
 /** A WebAuthn assertion: the response of a passkey and a browser to a challenge. */
-export type Assertion = Pick<PersonalApproval, 'person' | 'credential' | Encoded>;
+export type Assertion = Pick<PasskeyApproval, 'person' | 'credential' | Encoded>;
 
 function passkeyOf({ people }: ApprovalPolicy, { person, credential }: Assertion): Passkey {
   const passkey = people.get(person)?.passkeys.find((each) => each.id === credential);
@@ -120,7 +120,7 @@ function passkeyOf({ people }: ApprovalPolicy, { person, credential }: Assertion
 
 /**
  * Verifies that the approver has signed `challenge` at a console. Returns and throws like
- * {@link checkPersonalApproval}.
+ * {@link checkPasskeyApproval}.
  */
 export function checkAssertion(
   policy: ApprovalPolicy,
@@ -145,10 +145,10 @@ export function checkAssertion(
 /**
  * Verifies a rejection of the request `id` against the passkeys in `policy`. A rejection is final. It is
  * valid whichever policy hash it contains, because the parties activate a new policy at different moments.
- * Returns and throws like {@link checkPersonalApproval}.
+ * Returns and throws like {@link checkPasskeyApproval}.
  */
-export const checkRejection = (policy: ApprovalPolicy, id: string, rejection: PersonalApproval): PartyName =>
-  checkPersonalApproval({ ...policy, hash: rejection.policy }, id, rejection);
+export const checkRejection = (policy: ApprovalPolicy, id: string, rejection: PasskeyApproval): PartyName =>
+  checkPasskeyApproval({ ...policy, hash: rejection.policy }, id, rejection);
 
 /** The error for a passkey assertion that fails verification. */
 export class InvalidAssertion extends MpcError {

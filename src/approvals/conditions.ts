@@ -32,7 +32,7 @@ import {
   ofEach,
   oneText,
 } from './condition.js';
-import { hoursSchema, keyName, oneOf, partyName, personName, purpose, text } from './fields.js';
+import { approverName, hoursSchema, keyName, oneOf, partyName, purpose, text } from './fields.js';
 import { claimedHost, host } from './host-conditions.js';
 import { messageKind } from './kind-condition.js';
 import { days, minutes } from './lifetimes.js';
@@ -51,7 +51,7 @@ export const REQUEST_CONDITIONS = {
     covers: coversTexts,
   }),
   client: condition({
-    schema: oneOf(personName)
+    schema: oneOf(approverName)
       .optional()
       .describe('API clients of these parties that may submit the request; requires `from`'),
     refusals: (wanted, { request }) => mustBeOne('client', request.client, wanted),

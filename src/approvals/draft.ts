@@ -14,7 +14,7 @@ export interface NewPasskey {
   readonly passkey: Passkey;
 }
 
-const USUAL_PEOPLE = 2;
+const DEFAULT_APPROVALS = 2;
 
 /**
  * The conditions that both payment rules share. `@own` is allowed because a payment to the key itself is the
@@ -38,7 +38,7 @@ const SIGN_RULES = [
     ...{ ...PAYMENT, kind: 'bitcoin', asset: 'BTC' },
     ...{ amount: '0.05', perDay: '0.25', fee: '0.001', feesPerDay: '0.005' },
   },
-].map((rule) => ({ ...rule, approvals: USUAL_PEOPLE }));
+].map((rule) => ({ ...rule, approvals: DEFAULT_APPROVALS }));
 
 const headOf = (consoles: ReadonlyMap<PartyName, string>) => ({
   version: 1,

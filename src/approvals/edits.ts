@@ -87,7 +87,7 @@ const without = <T>(text: string, path: Path, items: readonly T[], isGone: (item
 
 // Approvers
 
-export interface NewPerson {
+export interface NewApprover {
   readonly name: string;
   /** The passkeys that the approver has enrolled. */
   readonly passkeys: readonly Passkey[];
@@ -100,7 +100,7 @@ export interface NewPerson {
  * Adds an approver. If the approver already exists, the new passkeys, groups and parties are added to the
  * existing ones.
  */
-export const addPerson: Edit<NewPerson> = edit((policy, { name, passkeys, groups = [], asks = [] }) => {
+export const addApprover: Edit<NewApprover> = edit((policy, { name, passkeys, groups = [], asks = [] }) => {
   const known = policy.people.get(name);
   const keys = passkeys
     .filter(({ id }) => !known?.passkeys.some((old) => old.id === id))
@@ -126,7 +126,7 @@ export const addPerson: Edit<NewPerson> = edit((policy, { name, passkeys, groups
  * Removes an approver, also from groups and rules. In each test that names the approver, another approver
  * with the same permissions is substituted. If there is no such approver, the test is removed.
  */
-export const removePerson: Edit<{ readonly name: string }> = edit((policy, { name }) => {
+export const removeApprover: Edit<{ readonly name: string }> = edit((policy, { name }) => {
   if (!policy.people.has(name))
     throw refusal(`there is no approver ${show(name)}`, listing('approvers', policy.people.keys()));
   let text = removeAt(policy.text, ['people', name]);

@@ -13,7 +13,7 @@ import { isKeyName } from '../storage/keystore/attributes.js';
 export const textField = (isFit: (text: string) => boolean, error: string, hint: string) =>
   z.string().refine(isFit, rule(error, hint));
 
-export const personName = textField(
+export const approverName = textField(
   (text) => /^[a-z][a-z0-9-]{0,39}$/.test(text),
   'is not a name',
   'use up to 40 lower-case letters, digits and hyphens, a letter first',

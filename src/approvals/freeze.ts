@@ -7,19 +7,19 @@ import { z } from 'zod';
 import { fromHex } from '../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../core/errors.js';
 import { hash } from '../core/transcript.js';
-import { gateRecords, personalAssertion, request, shortId } from '../storage/audit/fields.js';
+import { gateRecords, passkeyAssertion, request, shortId } from '../storage/audit/fields.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
 import { hashOfContent, requestId } from '../storage/audit/request-id.js';
 import {
   checkAssertion,
-  checkPersonalApproval,
+  checkPasskeyApproval,
   InvalidAssertion,
-  personalApprovalSchema,
+  passkeyApprovalSchema,
 } from './assertion.js';
 import type { ApprovalPolicy } from './policy.js';
 import type { Given } from './rules.js';
 
-const { person, ...assertion } = personalAssertion;
+const { person, ...assertion } = passkeyAssertion;
 
 /**
  * The fields that identify a freeze. They include the approver, so that nobody can get another approver's
@@ -32,8 +32,8 @@ export type FreezeName = z.output<typeof freezeNameSchema>;
  * A freeze in the form in which it is sent and stored. `policy` is the hash of the approval policy under
  * which the approver signed it.
  */
-export const personalFreezeSchema = freezeNameSchema.extend(assertion);
-export type PersonalFreeze = z.output<typeof personalFreezeSchema>;
+export const approverFreezeSchema = freezeNameSchema.extend(assertion);
+export type ApproverFreeze = z.output<typeof approverFreezeSchema>;
 
 /** A lifting: the request that lifted a freeze, together with its approvals. */
 export const liftingSchema = freezeNameSchema.extend({
@@ -41,7 +41,7 @@ export const liftingSchema = freezeNameSchema.extend({
   nonce: shortId,
   client: request.client.unwrap().nullable(),
   noteHash: assertion.policy.nullable(),
-  approvals: z.array(personalApprovalSchema).min(1).max(64),
+  approvals: z.array(passkeyApprovalSchema).min(1).max(64),
   /** Liftings from version 0.3 have no gate records. */
   gateRecords: gateRecords.exactOptional(),
 });
@@ -54,7 +54,7 @@ export function freezeChallenge({
   key,
   policy,
   id,
-}: Pick<PersonalFreeze, 'key' | 'policy' | 'id'>): Uint8Array {
+}: Pick<ApproverFreeze, 'key' | 'policy' | 'id'>): Uint8Array {
   const fields = [key, policy, id].flatMap((each) => fromHex(each) ?? []);
   invariant(fields.length === 3, 'a freeze names no key, no file or no id');
   return hash('freeze', fields);
@@ -64,7 +64,7 @@ export function freezeChallenge({
  * Verifies a freeze against the passkeys in `policy`. The freeze may contain the hash of any policy, because
  * a freeze survives policy changes. Throws `FORBIDDEN` with the reason if the freeze is invalid.
  */
-export function checkFreeze(policy: ApprovalPolicy, freeze: PersonalFreeze): void {
+export function checkFreeze(policy: ApprovalPolicy, freeze: ApproverFreeze): void {
   try {
     checkAssertion(policy, freeze, freezeChallenge(freeze));
   } catch (error) {
@@ -107,7 +107,7 @@ export function approvalsOf(policy: ApprovalPolicy, lifting: Lifting): readonly 
   return lifting.approvals.flatMap((approval) => {
     if (approval.decision !== 'approved') return [];
     const console = unlessForbidden(() =>
-      checkPersonalApproval({ ...policy, hash: approval.policy }, id, approval),
+      checkPasskeyApproval({ ...policy, hash: approval.policy }, id, approval),
     );
     const { person, until } = approval;
     return console === undefined ? [] : [{ person, console, until, policy: approval.policy }];
@@ -129,7 +129,7 @@ export function unlessForbidden<T>(check: () => T): T | undefined {
  * lists the peers whose reports it relies on.
  */
 export const freezeRecord = (
-  { id, ...signed }: PersonalFreeze,
+  { id, ...signed }: ApproverFreeze,
   parties?: readonly PartyName[],
 ): AuditEventOf<'freeze'> => ({
   event: 'freeze',

@@ -19,9 +19,9 @@ import { listFaults, namedItemSchema, namesIn, textsIn } from './lists.js';
 import {
   type ApprovalPolicy,
   approvalPolicySchema,
+  approverSchema,
   MAX_POLICY_BYTES,
   passkeySchema,
-  personSchema,
   ruleSchema,
   testRequestSchema,
   testSchema,
@@ -33,7 +33,8 @@ const words: FileWords = {
   fieldsAt: (path) => {
     const [field, , part, passkey] = path;
     if (field === undefined) return Object.keys(approvalPolicySchema.shape);
-    if (field === 'people') return Object.keys((passkey === undefined ? personSchema : passkeySchema).shape);
+    if (field === 'people')
+      return Object.keys((passkey === undefined ? approverSchema : passkeySchema).shape);
     if (field === 'next') return ['rpId', 'consoles'];
     if (field === 'lists') return Object.keys(namedItemSchema.shape);
     if (field === 'tests') return Object.keys((part === undefined ? testSchema : testRequestSchema).shape);

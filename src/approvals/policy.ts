@@ -10,7 +10,7 @@
  * - Evaluation of a request: rules.ts, with the table of conditions in conditions.ts. parts.ts and
  *   division.ts handle inner calls.
  * - Daily limits: spending.ts, spend-entries.ts and replacements.ts.
- * - Passkeys: assertion.ts verifies approvals, freeze.ts verifies freezes, and people.ts tracks enrolments.
+ * - Passkeys: assertion.ts verifies approvals, freeze.ts verifies freezes, and enrolments.ts tracks enrolments.
  * - Policy changes: draft.ts, edits.ts and move.ts create them. changes.ts and sentences.ts describe them in
  *   words.
  * - Offline verification of audit logs: recorded-approvals.ts, recorded-conditions.ts and
@@ -33,6 +33,7 @@ import {
 } from './conditions.js';
 import {
   amount,
+  approverName,
   base64url,
   count,
   hexHash,
@@ -40,7 +41,6 @@ import {
   kindName,
   oneOf,
   partyName,
-  personName,
   text,
   textField,
   title,
@@ -64,7 +64,7 @@ export const passkeySchema = z.strictObject({
   key: base64url.describe('public key: SubjectPublicKeyInfo, DER in base64url'),
 });
 
-export const personSchema = z.strictObject({
+export const approverSchema = z.strictObject({
   passkeys: z
     .array(passkeySchema)
     .min(1)
@@ -106,7 +106,7 @@ export const ruleSchema = z.strictObject({
 export const testRequestSchema = z.strictObject({
   operation: z.enum(RULE_OPERATIONS),
   from: partyName,
-  client: personName.optional(),
+  client: approverName.optional(),
   key: keyName.optional(),
   /** The new name that the request gives the key. */
   name: textField(
@@ -131,7 +131,7 @@ export const testSchema = z.strictObject({
     'the sample request: `operation`, `from` and other fields named as in rules, plus `grave` (risk flags) and `signer` (the key’s address)',
   ),
   approvals: z
-    .record(personName, oneOf(partyName))
+    .record(approverName, oneOf(partyName))
     .default({})
     .describe('approvals so far, as approver and console: `{"ann": "alice"}`'),
   at: z.iso
@@ -166,13 +166,13 @@ export const approvalPolicySchema = z.strictObject({
     .describe(
       '`rpId` and `consoles` to which the consoles are moving. Approvers can enrol there, but not approve',
     ),
-  people: z.record(personName, personSchema).describe('approvers, by name'),
+  people: z.record(approverName, approverSchema).describe('approvers, by name'),
   groups: z
-    .record(personName, z.array(personName).max(1000))
+    .record(approverName, z.array(approverName).max(1000))
     .default({})
     .describe('named groups of approvers; rules refer to a group as `@name`'),
   lists: z
-    .record(personName, z.array(listItem).max(5000))
+    .record(approverName, z.array(listItem).max(5000))
     .default({})
     .describe(
       'named allowlists of addresses or other values; rules refer to a list as `@name`. An address can have a ' +
@@ -188,7 +188,7 @@ export const approvalPolicySchema = z.strictObject({
 });
 
 export type Passkey = Readonly<z.output<typeof passkeySchema>>;
-export type Person = Readonly<z.output<typeof personSchema>>;
+export type Approver = Readonly<z.output<typeof approverSchema>>;
 /**
  * A rule, which grants a permission. Each condition that the rule has must hold for every message of a
  * request.
@@ -213,7 +213,7 @@ export interface ApprovalPolicy extends Catalog {
   readonly consoles: ReadonlyMap<PartyName, string>;
   /** The domain and addresses to which the consoles are moving. See move.ts. */
   readonly next?: Site | undefined;
-  readonly people: ReadonlyMap<string, Person>;
+  readonly people: ReadonlyMap<string, Approver>;
   readonly groups: ReadonlyMap<string, readonly string[]>;
   readonly lists: ReadonlyMap<string, readonly string[]>;
   /** The label that approvers see next to each listed address. The keys are normalised by `plainAddress`. */

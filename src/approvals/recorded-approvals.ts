@@ -5,12 +5,12 @@
  * claim.
  */
 
-import { isBatchOperation, isForPeopleOnly, ruleOperationOf } from '../config/operations.js';
+import { isBatchOperation, isForApproversOnly, ruleOperationOf } from '../config/operations.js';
 import { asMpcError, type PartyName } from '../core/errors.js';
 import { isInBatchOperation } from '../storage/audit/batch-merkle-tree.js';
 import type { AuditEventOf, AuditRecord } from '../storage/audit/record.js';
 import { RecordedIds } from '../storage/audit/recorded-ids.js';
-import { checkPersonalApproval, checkRejection, liftingsIn, type PersonalApproval } from './assertion.js';
+import { checkPasskeyApproval, checkRejection, liftingsIn, type PasskeyApproval } from './assertion.js';
 import { guardedNames } from './key-names.js';
 import { parseAcceptedPolicy } from './parse.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
@@ -20,12 +20,12 @@ import { judgeApprovals, type RuleJudgement, withNames } from './rules.js';
 import { titled } from './wording.js';
 
 /** An approval from the log that has been verified. */
-interface Given extends Pick<PersonalApproval, 'person' | 'until' | 'policy'> {
+interface Given extends Pick<PasskeyApproval, 'person' | 'until' | 'policy'> {
   readonly console: PartyName;
   readonly liftings: readonly string[];
 }
 
-function holds(policy: ApprovalPolicy, id: string, rejection: PersonalApproval): boolean {
+function holds(policy: ApprovalPolicy, id: string, rejection: PasskeyApproval): boolean {
   try {
     checkRejection(policy, id, rejection);
     return true;
@@ -195,7 +195,7 @@ export class RecordedApprovals {
    * daemon verifies a rejection against its own policy, which may differ from the one that the rejection
    * names.
    */
-  #isRejection(id: string, decided: PersonalApproval): boolean {
+  #isRejection(id: string, decided: PasskeyApproval): boolean {
     return (
       decided.decision === 'rejected' && [...this.#policies.values()].some((each) => holds(each, id, decided))
     );
@@ -218,7 +218,7 @@ export class RecordedApprovals {
       return this.#isWhole
         ? `has a decision of ${person} that no approval policy of the log proves`
         : undefined;
-    const console = checkPersonalApproval(policy, id, approval);
+    const console = checkPasskeyApproval(policy, id, approval);
     open?.given.push({ person, until, policy: hash, console, liftings: liftingsIn(approval) });
     return undefined;
   }
@@ -275,7 +275,7 @@ export class RecordedApprovals {
     open: Open | undefined,
   ): string | undefined {
     if (by !== 'policy')
-      return open && (open.needsPolicy || isForPeopleOnly(open.request.operation)) && hasId(open)
+      return open && (open.needsPolicy || isForApproversOnly(open.request.operation)) && hasId(open)
         ? `approves ${id} by ${by}, while the approval policy decides`
         : undefined;
     const policy = this.#policy;
@@ -336,7 +336,7 @@ export class RecordedApprovals {
       .filter(({ decision }) => decision === 'approved')
       .map((approval) => ({
         person: approval.person,
-        console: checkPersonalApproval(before, request, approval),
+        console: checkPasskeyApproval(before, request, approval),
       }));
     const isAllowed = before.rules.some(
       (rule) =>

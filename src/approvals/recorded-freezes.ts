@@ -1,6 +1,6 @@
 /** Verifies offline the audit records of approvers' freezes and of their liftings. */
 import type { AuditRecord } from '../storage/audit/record.js';
-import { approvalsOf, checkFreeze, liftingSchema, personalFreezeSchema, requestIdOf } from './freeze.js';
+import { approvalsOf, approverFreezeSchema, checkFreeze, liftingSchema, requestIdOf } from './freeze.js';
 import type { ApprovalPolicy } from './policy.js';
 import { judgeApprovals } from './rules.js';
 
@@ -25,7 +25,7 @@ export function faultOfFreeze(
 function faultOfSignature(inForce: ApprovalPolicy, record: Of<'freeze'>): string | undefined {
   const { key, freeze: id, person, policy, credential, authenticatorData, clientData, signature } = record;
   const signed = { key, id, person, policy, credential, authenticatorData, clientData, signature };
-  const { data: freeze } = personalFreezeSchema.safeParse(signed);
+  const { data: freeze } = approverFreezeSchema.safeParse(signed);
   if (freeze === undefined) return 'is the freeze of a person, and lacks the signature';
   checkFreeze(inForce, freeze);
   return undefined;

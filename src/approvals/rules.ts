@@ -131,7 +131,7 @@ export function judge(
   };
   const met = policy.rules
     .filter((rule) => isEmpty(refusals(rule, asked)))
-    .map((rule): Verdict => ({ rule, ...judgePeople(rule, asked) }));
+    .map((rule): Verdict => ({ rule, ...judgeApprovers(rule, asked) }));
   // The reasons of the other rules are computed only on demand. Finding them costs more than the decision
   // itself, and few callers need them for an approved request.
   const explained = (): Verdict[] =>
@@ -333,11 +333,11 @@ function lackOfAllow(rule: Rule, asked: Case): Explanation | undefined {
 function judgeBy(rule: Rule, asked: Case): RuleJudgement {
   const refused = explain(rule, refusals(rule, asked));
   if (refused.failures.length > 0) return refusing(lackOfAllow(rule, asked) ?? refused);
-  return judgePeople(rule, asked);
+  return judgeApprovers(rule, asked);
 }
 
 /** Returns the verdict of a rule whose conditions hold, which depends only on the approvals. */
-function judgePeople(rule: Rule, asked: Case): RuleJudgement {
+function judgeApprovers(rule: Rule, asked: Case): RuleJudgement {
   const own = judgeApprovals(rule, asked);
   const names = guardedNames(asked.policy, rule, asked.request.names);
   if (names.length === 0) return own;
@@ -393,10 +393,10 @@ export function judgeApprovals(
   const counted = given.filter(({ person }) => able.includes(person));
   const people = new Set(counted.map(({ person }) => person));
   const places = new Set(counted.map((each) => each.console));
-  const morePeople = approvals - people.size;
+  const moreApprovers = approvals - people.size;
   const morePlaces = consoles - places.size;
   const isIndependent = independent(counted) >= Math.min(approvals, consoles);
-  if (morePeople <= 0 && morePlaces <= 0 && isIndependent)
+  if (moreApprovers <= 0 && morePlaces <= 0 && isIndependent)
     return { state: 'allows', reasons: [], people: [], approvers: approvals === 0 ? [] : [...people] };
 
   const who = rule.of === undefined ? '' : ` of ${rule.of.join(', ')}`;
@@ -409,7 +409,7 @@ export function judgeApprovals(
         : `${person} does not count: this approver operates ${request.from}`,
     );
   const refuse = (why: string) => ({ state: 'refuses', reasons: [why, ...excluded], people: [] }) as const;
-  if (others.length < morePeople)
+  if (others.length < moreApprovers)
     return refuse(`the rule needs ${approvals} approvals${who}, and only ${able.length} can be given`);
   if (policy.consoles.size < consoles)
     return refuse(`the rule needs ${consoles} consoles, and there are ${policy.consoles.size}`);
@@ -418,7 +418,7 @@ export function judgeApprovals(
     return refuse(`the rule needs ${consoles} consoles, and the request is shown at only ${showing.length}`);
 
   const reasons: string[] = [];
-  if (morePeople > 0) reasons.push(`waits for ${morePeople} more${who}: ${others.join(', ')}`);
+  if (moreApprovers > 0) reasons.push(`waits for ${moreApprovers} more${who}: ${others.join(', ')}`);
   if (morePlaces > 0 && places.size > 0)
     reasons.push(`waits for an approval at a console other than that of ${[...places].join(', ')}`);
   if (reasons.length === 0)
@@ -426,8 +426,8 @@ export function judgeApprovals(
   return {
     state: 'waits',
     reasons: [...reasons, ...excluded],
-    ...(morePeople > 0 && { missing: { approvals: morePeople, people: others, reason: reasons[0]! } }),
-    people: morePeople > 0 ? others : able,
+    ...(moreApprovers > 0 && { missing: { approvals: moreApprovers, people: others, reason: reasons[0]! } }),
+    people: moreApprovers > 0 ? others : able,
   };
 }
 

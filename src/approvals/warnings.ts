@@ -14,39 +14,39 @@ import type { ApprovalPolicy, Rule } from './policy.js';
 import { startWarningsOf } from './start-warnings.js';
 import { titled, word } from './wording.js';
 
-export const NO_PEOPLE = 'people is empty: nobody can approve anything';
+export const NO_APPROVERS = 'people is empty: nobody can approve anything';
 
 /**
  * Yields the warnings for a policy, as sentences without full stops. This function is fast enough to run on
  * any policy that a peer proposes.
  */
 export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
-  const hasPeople = policy.people.size > 0;
-  if (!hasPeople) yield NO_PEOPLE;
+  const hasApprovers = policy.people.size > 0;
+  if (!hasApprovers) yield NO_APPROVERS;
   yield* startWarningsOf(policy);
   yield* namesakes([...policy.people.keys()]);
   const people = new Map(policy.rules.map((rule) => [rule, new Set(approversOf(rule, policy))]));
   for (const rule of policy.rules) {
     const warnings = [
       // The first policy has no approvers and no recipients yet, so do not warn that its rules cannot be met.
-      ...(hasPeople || rule.approvals === 0 ? warningsOfUnmet(rule, policy) : []),
+      ...(hasApprovers || rule.approvals === 0 ? warningsOfUnmet(rule, policy) : []),
       ...warningsOfPayments(rule, policy),
       ...warningsOfCalls(rule, policy),
       ...warningsOfSsh(rule),
       ...warningsOfPatterns(rule, policy),
       ...warningsOfAuthority(rule),
       ...warningsOfAttestations(rule, policy),
-      ...warningsWithoutPeople(rule),
-      ...(hasPeople ? [...warningsOfBypass(rule, policy), ...warningsOfOneConsole(rule)] : []),
+      ...warningsWithoutApprovers(rule),
+      ...(hasApprovers ? [...warningsOfBypass(rule, policy), ...warningsOfOneConsole(rule)] : []),
     ];
     for (const warning of warnings) yield `${titled(rule.name)} ${warning}`;
     const wider = policy.rules.find(
-      (other) => other !== rule && (hasPeople || other.approvals === 0) && isWithin(rule, other, people),
+      (other) => other !== rule && (hasApprovers || other.approvals === 0) && isWithin(rule, other, people),
     );
     if (wider !== undefined)
       yield `${titled(rule.name)} is redundant: ${titled(wider.name)} allows the same requests with no more approvals`;
   }
-  if (hasPeople) yield* warningsOfChanges(policy);
+  if (hasApprovers) yield* warningsOfChanges(policy);
 }
 
 /** Warns about approver names that look alike. */
@@ -166,7 +166,7 @@ function* warningsOfPatterns(rule: Rule, { lists }: ApprovalPolicy): Generator<s
   }
 }
 
-function* warningsWithoutPeople(rule: Rule): Generator<string> {
+function* warningsWithoutApprovers(rule: Rule): Generator<string> {
   const { operation, approvals, asset, perDay } = rule;
   if (approvals > 0) return;
   const { unseen } = OPERATION_ROWS[operation];

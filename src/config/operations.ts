@@ -138,12 +138,12 @@ export const ruleOperationOf = (operation: string): string =>
   OPERATION_ROWS[operation as OperationName]?.judgedAs ?? operation;
 
 /** Whether approvers decide on the operation in every approval mode. */
-export const isForPeopleOnly = (operation: string): boolean =>
+export const isForApproversOnly = (operation: string): boolean =>
   OPERATION_ROWS[operation as OperationName]?.judgedAs === 'approvals';
 
 /** Whether the operation is a batch operation, in which one approval covers many requests. */
 export const isBatchOperation = (operation: string): operation is 'refresh-all' | 'reshare-all' =>
-  ruleOperationOf(operation) !== operation && !isForPeopleOnly(operation);
+  ruleOperationOf(operation) !== operation && !isForApproversOnly(operation);
 
 export const RULE_OPERATIONS = OPERATION_NAMES.filter(
   (name): name is RuleOperation => ruleOperationOf(name) === name,

@@ -6,8 +6,8 @@
 
 import { z } from 'zod';
 import { receivedApprovalSchema } from '../approvals/assertion.js';
+import { firstUse } from '../approvals/enrolments.js';
 import { gateRecordsSchema } from '../approvals/gate-records.js';
-import { firstUse } from '../approvals/people.js';
 import { bytesField, compiled, decodeAs, encodeAs, encodePlain, UndecodableError } from '../core/codec.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';

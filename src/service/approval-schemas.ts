@@ -4,8 +4,8 @@
  */
 
 import { z } from 'zod';
+import { approverField, firstUse, passkeyField } from '../approvals/approver-fields.js';
 import { receivedDecisionSchema } from '../approvals/assertion.js';
-import { firstUse, passkeyField, personField } from '../approvals/people-fields.js';
 import { requestIdField as id } from './durable-schemas.js';
 import { earlierRejections } from './history-schemas.js';
 
@@ -185,7 +185,7 @@ export const APPROVAL_COMMANDS = {
    */
   suspend: {
     params: z.strictObject({
-      person: personField,
+      person: approverField,
       on: z.boolean(),
       /**
        * Only with `on: false`: the peers whose future suspensions of this approver are also ignored at this

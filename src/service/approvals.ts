@@ -1,6 +1,6 @@
 /** Implements the commands for the approval policy and for the decisions of approvers. */
 
-import { checkPersonalApproval } from '../approvals/assertion.js';
+import { checkPasskeyApproval } from '../approvals/assertion.js';
 import { partiesOf } from '../config/cluster.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
@@ -129,7 +129,7 @@ export function giveApproval(
   // The approval of a suspended approver can never count, so it is verified but not stored. The command still
   // succeeds, because applications expect the state of the request rather than an error.
   if (request && policy && statements.suspended.has(approval.person))
-    checkPersonalApproval(policy, id, approval);
+    checkPasskeyApproval(policy, id, approval);
   else statements.decide(id, approval);
   const decision =
     request === undefined || statements.decisions.rejectionOf(id)

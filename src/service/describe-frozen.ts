@@ -19,7 +19,7 @@ export function describeFrozen(store: PublicStore, stored: StoredKey): FrozenDes
     operators: at.filter((name) =>
       isSelf(name) ? freezes.byOperator(key) !== undefined : freezes.isByPeer(name, key),
     ),
-    people: freezes.byPeople(key).map(({ freeze: { person, id }, since }) => ({ person, id, since })),
+    people: freezes.byApprovers(key).map(({ freeze: { person, id }, since }) => ({ person, id, since })),
     at,
     others,
     othersCanSign: isSatisfied(policy, new Set(others)),

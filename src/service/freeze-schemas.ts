@@ -3,7 +3,7 @@
  * in `schemas.ts`.
  */
 import { z } from 'zod';
-import { personalFreezeSchema } from '../approvals/freeze.js';
+import { approverFreezeSchema } from '../approvals/freeze.js';
 import { keyField } from '../party/operations/fields.js';
 
 const party = z.string();
@@ -50,5 +50,5 @@ export const FREEZE_COMMANDS = {
     result: result('frozen').extend({ lifted: z.boolean().optional() }),
   },
   /** Submits a freeze that an approver has signed with a passkey. */
-  'give-freeze': { params: z.strictObject({ freeze: personalFreezeSchema }), result: result('freeze-given') },
+  'give-freeze': { params: z.strictObject({ freeze: approverFreezeSchema }), result: result('freeze-given') },
 } as const;

@@ -4,7 +4,7 @@
  */
 
 import { z } from 'zod';
-import { personField } from '../approvals/people-fields.js';
+import { approverField } from '../approvals/approver-fields.js';
 import { markSchema } from '../content/mark-schema.js';
 import { backupField } from '../party/backups/backup-field.js';
 import { keyField } from '../party/operations/fields.js';
@@ -203,7 +203,7 @@ export const COMMANDS = {
   ...historyCommands(id, messageDescription),
   /** Creates a single-use sign-in link for the console, or an invitation for `person` to enrol a passkey. */
   console: {
-    params: z.strictObject({ person: personField.optional() }),
+    params: z.strictObject({ person: approverField.optional() }),
     result: z.strictObject({ event: z.literal('console'), party, link: z.string() }),
   },
   /** Lists the applications that may use the daemon over the network. */

@@ -16,8 +16,8 @@ export function waitsFor(
   const listed = findRequest(daemon, self, id);
   if (listed === undefined) throw notOpen();
   const { valid, waitingFor, keyTakenBy } = listed;
-  const isForPeople = valid !== undefined && policyApprovals.waitsForPeople(valid);
-  const verdicts = isForPeople ? policyApprovals.judge(approvalRequest(valid)).verdicts : [];
+  const isForApprovers = valid !== undefined && policyApprovals.waitsForPeople(valid);
+  const verdicts = isForApprovers ? policyApprovals.judge(approvalRequest(valid)).verdicts : [];
   return {
     event: 'waits-for',
     party: self,
@@ -28,7 +28,7 @@ export function waitsFor(
     parties: waitingFor.map((name) => ({
       name,
       up: name === self || isUp(name),
-      hasPolicy: name === self ? isForPeople : Boolean(daemon.exchange.greetingOf(name)?.policy),
+      hasPolicy: name === self ? isForApprovers : Boolean(daemon.exchange.greetingOf(name)?.policy),
     })),
     keyTakenBy,
   };

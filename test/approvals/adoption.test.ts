@@ -7,8 +7,8 @@ import {
   passkeysOf,
   sortOffers,
 } from '#src/approvals/adoption.js';
+import { enrolmentId } from '#src/approvals/enrolments.js';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
-import { enrolmentId } from '#src/approvals/people.js';
 import { Authenticator, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 
 const enrolled = (person: string, { passkey }: Authenticator, confirmedAt = ['bob']): Enrolled => ({

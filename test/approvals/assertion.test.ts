@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
   approvalChallenge,
-  checkPersonalApproval,
-  type PersonalApproval,
-  personalApprovalSchema,
+  checkPasskeyApproval,
+  type PasskeyApproval,
+  passkeyApprovalSchema,
 } from '#src/approvals/assertion.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import {
@@ -24,12 +24,12 @@ const decided = {
   policy: policy.hash,
 } as const;
 
-const approve = (ceremony: Partial<Ceremony> = {}, by = PEOPLE.ann, what = {}): PersonalApproval =>
+const approve = (ceremony: Partial<Ceremony> = {}, by = PEOPLE.ann, what = {}): PasskeyApproval =>
   by.approve(ID, { ...decided, ...what }, { origin: CONSOLES.alice, ...ceremony });
 
-function refused(approval: PersonalApproval, reason: RegExp, id = ID, under = policy): void {
+function refused(approval: PasskeyApproval, reason: RegExp, id = ID, under = policy): void {
   assert.throws(
-    () => checkPersonalApproval(under, id, approval),
+    () => checkPasskeyApproval(under, id, approval),
     (error: Error & { code?: string }) => {
       assert.equal(error.code, 'FORBIDDEN');
       assert.match(error.message, reason);
@@ -42,11 +42,11 @@ function refused(approval: PersonalApproval, reason: RegExp, id = ID, under = po
 test('accepts a passkey of each algorithm, and identifies the console by its origin', () => {
   for (const [person, authenticator] of Object.entries(PEOPLE)) {
     const approval = approve({ origin: CONSOLES.bob }, authenticator, { person });
-    assert.equal(checkPersonalApproval(policy, ID, approval), 'bob');
-    assert.deepEqual(personalApprovalSchema.parse(approval), approval);
+    assert.equal(checkPasskeyApproval(policy, ID, approval), 'bob');
+    assert.deepEqual(passkeyApprovalSchema.parse(approval), approval);
   }
   const rejection = approve({}, PEOPLE.ann, { decision: 'rejected' });
-  assert.equal(checkPersonalApproval(policy, ID, rejection), 'alice');
+  assert.equal(checkPasskeyApproval(policy, ID, rejection), 'alice');
 });
 
 test('an approval is valid for only one request, decision, expiry and approval policy', () => {
@@ -95,7 +95,7 @@ test("rejects an assertion that was not requested by a console's own page", () =
   refused(approve({ clientData: { type: 'webauthn.create' } }), /has used the passkey for something else/);
   // Browsers may omit `crossOrigin`, and may add unknown fields.
   const added = { crossOrigin: undefined, 'other keys': 'can be added here' };
-  assert.equal(checkPersonalApproval(policy, ID, approve({ clientData: added })), 'alice');
+  assert.equal(checkPasskeyApproval(policy, ID, approve({ clientData: added })), 'alice');
 });
 
 test('requires the right domain, user presence and user verification in the authenticator data', () => {
@@ -106,9 +106,9 @@ test('requires the right domain, user presence and user verification in the auth
   refused(approve({ flags: 0x45 }), /authenticatorData that cannot be read/);
   refused(approve({ flags: 0x85 }), /authenticatorData that cannot be read/);
   refused(approve({ extensions: Buffer.from('a0', 'hex') }), /authenticatorData that cannot be read/);
-  assert.equal(checkPersonalApproval(policy, ID, approve({ flags: 0x1d })), 'alice');
+  assert.equal(checkPasskeyApproval(policy, ID, approve({ flags: 0x1d })), 'alice');
   const extended = approve({ flags: 0x85, extensions: Buffer.from('a0', 'hex') });
-  assert.equal(checkPersonalApproval(policy, ID, extended), 'alice');
+  assert.equal(checkPasskeyApproval(policy, ID, extended), 'alice');
 });
 
 test('rejects non-canonical encodings of an approval', () => {
@@ -162,6 +162,6 @@ test('the schema rejects an approval with oversized, invalid or unknown fields',
     { ...approval, more: 1 },
     { ...approval, until: -1 },
   ])
-    assert.equal(personalApprovalSchema.safeParse(other).success, false);
+    assert.equal(passkeyApprovalSchema.safeParse(other).success, false);
   assert.equal(approvalChallenge(ID, decided).length, 32);
 });

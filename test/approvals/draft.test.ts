@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { firstDraft, nextDraft } from '#src/approvals/draft.js';
-import { addPayee, addPerson } from '#src/approvals/edits.js';
+import { addApprover, addPayee } from '#src/approvals/edits.js';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { warningsOf } from '#src/approvals/warnings.js';
@@ -66,7 +66,7 @@ test('the first draft copies the catalog of the cluster file', () => {
 test('the first draft has no warnings, and allows no payment beyond its limits', () => {
   let text = firstDraft(new Map(Object.entries(CONSOLES)), {});
   for (const [name, { passkey }] of Object.entries(PEOPLE))
-    text = addPerson(text, { name, passkeys: [passkey] }, 'draft');
+    text = addApprover(text, { name, passkeys: [passkey] }, 'draft');
   assert.deepEqual([...warningsOf(read(text))], []);
 
   const everybody = { ann: 'alice', bea: 'bob', cleo: 'charlie' };

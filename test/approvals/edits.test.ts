@@ -34,7 +34,11 @@ const fileWith = (more: object = {}): string =>
 test('a change followed by its reverse restores the text, including its layout', () => {
   const text = fileWith({ tokens: [], contracts: [] }).replace('"rpId": ', '"rpId"  :  ');
   const pairs = [
-    [edits.addPerson(text, { name: 'dora', ...person(), groups: ['@treasury'] }), edits.removePerson, 'dora'],
+    [
+      edits.addApprover(text, { name: 'dora', ...person(), groups: ['@treasury'] }),
+      edits.removeApprover,
+      'dora',
+    ],
     [edits.addToken(text, USDC), edits.removeToken, 'usdc'],
     [edits.addContract(text, VAULT), edits.removeContract, OTHER.toLowerCase()],
     [
@@ -57,40 +61,40 @@ test('a change followed by its reverse restores the text, including its layout',
 test('adding an existing approver adds new passkeys and groups without duplicates', () => {
   const text = fileWith({ groups: { treasury: ['ann', 'bea'] } });
   const next = read(
-    edits.addPerson(text, { name: 'cleo', ...person(), groups: ['treasury'], asks: ['bob'] }),
+    edits.addApprover(text, { name: 'cleo', ...person(), groups: ['treasury'], asks: ['bob'] }),
   );
   assert.deepEqual(next.groups.get('treasury'), ['ann', 'bea', 'cleo']);
   assert.equal(next.people.get('cleo')?.passkeys.length, 2);
   assert.deepEqual(next.people.get('cleo')?.asks, ['bob']);
   const { passkeys } = next.people.get('ann')!;
   assert.throws(
-    () => edits.addPerson(text, { name: 'ann', passkeys }),
+    () => edits.addApprover(text, { name: 'ann', passkeys }),
     /ann is in the approval policy already/,
   );
-  assert.throws(() => edits.addPerson(text, { name: 'dora', passkeys }), /belongs to a passkey of ann/);
-  assert.throws(() => edits.addPerson(text, { name: 'dora', passkeys: [] }), /"dora" has no passkey/);
-  assert.throws(() => edits.addPerson(text, { name: 'dora', ...person(), groups: ['x'] }), /no group "x"/);
-  assert.throws(() => edits.addPerson(text, { name: 'dora', ...person(), asks: ['x'] }), /no party "x"/);
-  assert.throws(() => edits.addPerson(text, { name: 'Dora', ...person() }), /is not a name/);
+  assert.throws(() => edits.addApprover(text, { name: 'dora', passkeys }), /belongs to a passkey of ann/);
+  assert.throws(() => edits.addApprover(text, { name: 'dora', passkeys: [] }), /"dora" has no passkey/);
+  assert.throws(() => edits.addApprover(text, { name: 'dora', ...person(), groups: ['x'] }), /no group "x"/);
+  assert.throws(() => edits.addApprover(text, { name: 'dora', ...person(), asks: ['x'] }), /no party "x"/);
+  assert.throws(() => edits.addApprover(text, { name: 'Dora', ...person() }), /is not a name/);
 });
 
 test('rejects a removal that would make a rule impossible to satisfy or lock the policy', () => {
-  const two = edits.removePerson(fileWith(), { name: 'cleo' });
+  const two = edits.removeApprover(fileWith(), { name: 'cleo' });
   assert.throws(
-    () => edits.removePerson(two, { name: 'bea' }),
+    () => edits.removeApprover(two, { name: 'bea' }),
     /nobody could change the approval policy again: "changes" needs 2 approvers, but only 1 could approve/,
   );
   assert.throws(() => edits.removeParty(two, { name: 'bob' }), /"changes" needs 2 consoles/);
   const remove =
     (rule: object, more = {}) =>
     () =>
-      edits.removePerson(fileWith({ rules: [{ ...PAY, ...rule }, CHANGES], ...more }), { name: 'ann' });
+      edits.removeApprover(fileWith({ rules: [{ ...PAY, ...rule }, CHANGES], ...more }), { name: 'ann' });
   assert.throws(remove({ approvals: 3 }), /a rule could never be met: "pay" needs 3 approvers/);
   assert.throws(remove({ approvals: 1, of: 'ann' }), /"pay" names only ann/);
   const people = { ann: person(), bea: { ...person(), asks: 'alice' }, cleo: person() };
   assert.throws(remove({ from: 'alice' }, { people }), /"pay" needs 2 approvers, but only 1 could approve/);
   assert.deepEqual(read(remove({ approvals: 1, of: ['ann', 'bea'] })()).rules[0]?.of, ['bea']);
-  assert.throws(() => edits.removePerson(two, { name: 'zoe' }), {
+  assert.throws(() => edits.removeApprover(two, { name: 'zoe' }), {
     message: 'there is no approver "zoe"',
     hint: 'the approval policy has these approvers: ann, bea',
   });
@@ -109,7 +113,7 @@ test("removing an approver substitutes an approver with the same permissions in 
     { name: 'one', request, approvals: { ann: 'alice' }, expect: 'waiting' },
     { name: 'all', request, approvals: { ann: 'alice', bea: 'bob', cleo: 'bob' }, expect: 'approved' },
   ];
-  const next = read(edits.removePerson(fileWith({ tests }), { name: 'ann' }));
+  const next = read(edits.removeApprover(fileWith({ tests }), { name: 'ann' }));
   assert.deepEqual(
     next.tests.map(({ name, approvals }) => [name, approvals]),
     [['one', { bea: ['alice'] }]],

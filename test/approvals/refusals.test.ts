@@ -6,7 +6,7 @@ import { type Given, type JudgedRequest, type Judgement, judge } from '#src/appr
 import { BriefNarrator } from '#src/cli/brief-narrator.js';
 import { MpcError } from '#src/core/errors.js';
 import {
-  personRefusal,
+  approverRefusal,
   policyRefusal,
   type Refusal,
   refusalError,
@@ -82,7 +82,7 @@ test('the hint depends on the type of a refusal, and never on its text', () => {
 });
 
 test('an approver’s reason stays legible, and is printed once', () => {
-  const refusal = personRefusal({ person: 'bea', reason: 'Wrong amount – it’s 0.09 €\u202e\x9b' });
+  const refusal = approverRefusal({ person: 'bea', reason: 'Wrong amount – it’s 0.09 €\u202e\x9b' });
   assert.equal(
     errorOf(refusal, 'alice').message,
     'rejected by bea: "Wrong amount – it’s 0.09 €\\u{202e}\\u{9b}"',

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import type { PersonalApproval } from '#src/approvals/assertion.js';
+import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import { auditFiles } from '#src/storage/audit/log.js';
@@ -64,7 +64,7 @@ const identity = {
 const id = requestId(identity);
 const request = { id, made: madeOf(nonce), ...identity, keyName: 'treasury' };
 
-function decisionOf(person: keyof typeof PEOPLE, more: Partial<PersonalApproval> = {}): PersonalApproval {
+function decisionOf(person: keyof typeof PEOPLE, more: Partial<PasskeyApproval> = {}): PasskeyApproval {
   const decided = { person, decision: 'approved', until: 2 ** 45, policy: POLICY.policy, ...more } as const;
   return PEOPLE[person].approve(id, decided, { origin: person === 'ann' ? CONSOLES.alice : CONSOLES.bob });
 }

@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { enrolmentId } from '#src/approvals/people.js';
+import { enrolmentId } from '#src/approvals/enrolments.js';
 import { freePort } from '../network/node.js';
 import { PEOPLE, policyFile } from '../support/approvals/approvals.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { People } from '#src/approvals/people.js';
+import { Enrolments } from '#src/approvals/enrolments.js';
 import { Spending } from '#src/approvals/spending.js';
 import { installBundle } from '#src/certificates/bundle.js';
 import { parseJson } from '#src/cli/options.js';
@@ -30,7 +30,7 @@ const READERS: Readonly<Record<string, readonly [code: string, read: (path: stri
   'alice.bundle': ['CONFIG', (path) => installBundle(join(folder, 'cluster.json'), path)],
   'trustees.json': ['FILE', readRecipientText],
   'wallet.json': ['FILE', (path) => readPrivateKey(path, undefined)],
-  'people.json': ['FILE', () => new People({ self: 'alice' }, folderOnDisk(folder))],
+  'people.json': ['FILE', () => new Enrolments({ self: 'alice' }, folderOnDisk(folder))],
   'spending.json': ['FILE', () => new Spending(folderOnDisk(folder))],
   'keystore.json': ['FILE', (path) => parseHeader(Buffer.from(TEXT), path)],
 };

@@ -30,7 +30,7 @@ const PARTIES = ['alice', 'bob', 'charlie'];
 const shared = new DaemonsWithKey(PARTIES, 2);
 after(() => shared[Symbol.dispose]());
 
-const peopleChecker = () => new RecordedApprovals();
+const approverChecker = () => new RecordedApprovals();
 const logOf = (daemons: Daemons, self: PartyName): string => join(daemons.homes.folderOf(self), AUDIT_FILE);
 
 /**
@@ -95,7 +95,7 @@ test('each party records notes and decoded fields only if its settings say so, e
     (
       await verifyLogs(
         PARTIES.map((self) => logOf(daemons, self)),
-        { peopleChecker },
+        { peopleChecker: approverChecker },
       )
     ).faults,
     [],
@@ -167,7 +167,12 @@ test('daemons continue audit logs from version 0.2, and the approvals in them ar
   await atRest(daemons);
   daemons.linesOf('alice');
   const records = daemons.linesOf('bob').map((line): AuditRecord => JSON.parse(line));
-  const { faults, missing, signatures, logs: reports } = await verifyLogs(logs, { peopleChecker });
+  const {
+    faults,
+    missing,
+    signatures,
+    logs: reports,
+  } = await verifyLogs(logs, { peopleChecker: approverChecker });
   assert.deepEqual([faults, missing, signatures?.confirmed, reports[1]?.olderRequests], [[], [], 2, 5]);
 
   const decisions = records.slice(0, old).filter((record) => record.event === 'approval');
@@ -185,6 +190,9 @@ test('daemons continue audit logs from version 0.2, and the approvals in them ar
         return Buffer.from(made.line).toString();
       });
       const path = putLog(daemons.homes.folderOf('bob'), lines, 'forged');
-      assert.equal((await verifyLogs([path], { peopleChecker })).faults[0]?.line, decision.n);
+      assert.equal(
+        (await verifyLogs([path], { peopleChecker: approverChecker })).faults[0]?.line,
+        decision.n,
+      );
     }
 });

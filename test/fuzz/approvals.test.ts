@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { checkPersonalApproval, personalApprovalSchema } from '#src/approvals/assertion.js';
+import { checkPasskeyApproval, passkeyApprovalSchema } from '#src/approvals/assertion.js';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { judge } from '#src/approvals/rules.js';
@@ -70,13 +70,13 @@ test('a spoiled approval is refused', () => {
   const id = '5a'.repeat(32);
   const decided = { person: 'ann', decision: 'approved', until: 9, policy: policy.hash } as const;
   const approval = PEOPLE.ann.approve(id, decided, { origin: CONSOLES.alice });
-  assert.equal(checkPersonalApproval(policy, id, approval), 'alice');
+  assert.equal(checkPasskeyApproval(policy, id, approval), 'alice');
   fc.assert(
     fc.property(spoiledData<unknown>(fc.constant(approval), values), (spoiled) => {
-      const parsed = personalApprovalSchema.safeParse(spoiled);
+      const parsed = passkeyApprovalSchema.safeParse(spoiled);
       if (!parsed.success) return;
       const party = unlessRefused(
-        () => checkPersonalApproval(policy, id, parsed.data),
+        () => checkPasskeyApproval(policy, id, parsed.data),
         refusalWith('FORBIDDEN'),
       );
       if (party !== undefined) assert.deepEqual(parsed.data, approval);

@@ -7,7 +7,7 @@ import { MpcError } from '#src/core/errors.js';
 import { entriesIn, fieldsIn } from '#src/core/json-parts.js';
 import { callsIn, errorAnswer, MAX_BATCH, resultAnswer } from '#src/endpoints/http/ethereum/calls.js';
 import {
-  personalSignIn,
+  passkeySignIn,
   signIn,
   transactionIn,
   typedDataIn,
@@ -49,7 +49,7 @@ async function readers(params: readonly string[]): Promise<number> {
     });
   };
   let taken = 0;
-  for (const read of [transaction, signIn, personalSignIn, () => typedDataIn(params, 1)])
+  for (const read of [transaction, signIn, passkeySignIn, () => typedDataIn(params, 1)])
     try {
       await read(params);
       taken += 1;

@@ -29,7 +29,15 @@ export class Run {
   #cued: readonly Step[] = [];
 
   constructor(plan: Plan, disks: ReadonlyMap<PartyName, Disk>, told = false) {
-    const { parties, threshold, presignatures, hasRealSessions, hasPeople, resumeMillis = 0, seed } = plan;
+    const {
+      parties,
+      threshold,
+      presignatures,
+      hasRealSessions,
+      hasPeople: hasApprovers,
+      resumeMillis = 0,
+      seed,
+    } = plan;
     this.plan = plan;
     const key = [...(disks.get(parties[0]!)?.files.keys() ?? [])]
       .find((name) => name.endsWith('.key'))
@@ -48,7 +56,8 @@ export class Run {
       watcher: this.#watcher(),
       fatal: (self: PartyName, error: Error) => this.faults.push(`${self} cannot go on: ${error.stack}`),
     };
-    const diskOf = (self: PartyName) => (hasPeople ? withApprovalPolicy(disks.get(self)!) : disks.get(self));
+    const diskOf = (self: PartyName) =>
+      hasApprovers ? withApprovalPolicy(disks.get(self)!) : disks.get(self);
     this.machines = new Map(parties.map((self) => [self, new Machine({ ...options, self }, diskOf(self))]));
     this.liar = new Liar(world.dice, parties);
     const rounds = new RoundWatch(plan.liar, this.faults);

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { peopleSchema } from '#src/approvals/people.js';
+import { peopleSchema } from '#src/approvals/enrolments.js';
 import { approvalPolicySchema } from '#src/approvals/policy.js';
 import { spendingSchema } from '#src/approvals/spending.js';
 import { bundleSchema } from '#src/certificates/bundle.js';

@@ -6,7 +6,7 @@
 import { readApprovalPolicy } from '../../approvals/flaws.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { summaryOf } from '../../approvals/summary.js';
-import { NO_PEOPLE, warningsOf } from '../../approvals/warnings.js';
+import { NO_APPROVERS, warningsOf } from '../../approvals/warnings.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { readText } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
@@ -18,7 +18,7 @@ export async function checkFile(file: string, options: SharedOptions): Promise<v
   const { hash, previous, tests } = policy;
   // Do not warn that the first policy has no approvers: they can enrol only after a policy is installed.
   const isFirst = previous === null && policy.people.size === 0;
-  const warnings = [...warningsOf(policy)].filter((each) => !(isFirst && each === NO_PEOPLE));
+  const warnings = [...warningsOf(policy)].filter((each) => !(isFirst && each === NO_APPROVERS));
   if (options.json)
     return printJson({ event: 'approvals-check', hash, previous, tests: tests.length, warnings });
   printLine(`hash ${hash}, ${tests.length === 1 ? '1 test passes' : `${tests.length} tests pass`}`);

@@ -78,21 +78,21 @@ const commandOf =
   (what: C, options: EditOptions, context: CommandContext): Promise<void> =>
     change(options, context, (text) => edit(text, what, 'draft'));
 
-export const removePerson = commandOf(edits.removePerson);
+export const removeApprover = commandOf(edits.removeApprover);
 export const addPayee = commandOf(edits.addPayee);
 export const removePayee = commandOf(edits.removePayee);
 export const addToken = commandOf<Token>(edits.addToken);
 export const removeToken = commandOf(edits.removeToken);
 export const removeParty = commandOf(edits.removeParty);
 
-export interface PersonOptions extends EditOptions {
+export interface ApproverOptions extends EditOptions {
   readonly group?: string[];
   readonly asks?: string[];
   /** Prefixes of the fingerprints of the passkeys to add. */
   readonly passkey?: string[];
 }
 
-export const addPerson = (name: string, options: PersonOptions, context: CommandContext): Promise<void> =>
+export const addApprover = (name: string, options: ApproverOptions, context: CommandContext): Promise<void> =>
   change(options, context, (text, known) => {
     const { group: groups, asks, passkey: chosen = [] } = options;
     if (known === undefined) throw noDaemon(requireSelf(options));
@@ -104,7 +104,7 @@ export const addPerson = (name: string, options: PersonOptions, context: Command
     checkChosen(chosen, enrolled);
     if (wantsPasskey && enrolled.length === 0) throw notEnrolled(name, known, isKnown);
     const passkeys = enrolled.map(({ passkey }) => passkey);
-    return edits.addPerson(text, { name, passkeys, groups, asks }, 'draft');
+    return edits.addApprover(text, { name, passkeys, groups, asks }, 'draft');
   });
 
 function notEnrolled(name: string, { hash, enrolments, nextEnrolments }: Known, isKnown: boolean): MpcError {
@@ -156,7 +156,7 @@ export const addParty = (
 
 export const moveConsoles = (
   addresses: readonly string[],
-  options: PersonOptions & { readonly finish?: boolean; readonly cancel?: boolean },
+  options: ApproverOptions & { readonly finish?: boolean; readonly cancel?: boolean },
   context: CommandContext,
 ): Promise<void> =>
   change(options, context, async (text, known) => {

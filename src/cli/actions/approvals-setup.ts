@@ -14,8 +14,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { checkChosen, fingerprintsIn, type Offer, passkeysOf, sortOffers } from '../../approvals/adoption.js';
 import { passkeyDomain, unusableConsole } from '../../approvals/console-addresses.js';
 import { enrolmentDraft } from '../../approvals/draft.js';
-import { addPerson } from '../../approvals/edits.js';
-import { personName } from '../../approvals/fields.js';
+import { addApprover } from '../../approvals/edits.js';
+import { approverName } from '../../approvals/fields.js';
 import { readApprovalPolicy } from '../../approvals/flaws.js';
 import { setAt } from '../../approvals/json-edits.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
@@ -130,13 +130,13 @@ class Setup {
     await requireConsole(options, this.context, policy);
     try {
       if (isAuthor) await this.#ask('offer-approvals', { text: policy.text });
-      const { hash, rules } = await this.#withoutPeople();
+      const { hash, rules } = await this.#withoutApprovers();
       if (rules.length > 0)
         this.#tell(`warning: the following replaces the rules in force, those of ${hash}`);
       await this.#agree(policy);
       // Check again, because another policy may have been installed while the command waited for the
       // operator's answer.
-      await this.#withoutPeople();
+      await this.#withoutApprovers();
       await this.#ask('install-approvals', { text: policy.text });
     } finally {
       // Withdraw the offer even after Ctrl-C, which needs a new signal. Errors are ignored, because a daemon
@@ -153,7 +153,7 @@ class Setup {
    * after everybody has enrolled.
    */
   #checkNames({ people, groups, rules }: ApprovalPolicy): void {
-    const wrong = this.names.find((name) => !personName.safeParse(name).success);
+    const wrong = this.names.find((name) => !approverName.safeParse(name).success);
     if (wrong !== undefined)
       throw new MpcError('USAGE', `${show(wrong)} is not a valid approver name`, {
         hint: 'use up to 40 lower-case letters, digits and hyphens, a letter first',
@@ -198,7 +198,7 @@ class Setup {
     for (const [party, origin] of Object.entries(known.consoles))
       text = setAt(text, ['consoles', party], origin);
     for (const { person, passkey } of enrolled)
-      text = addPerson(text, { name: person, passkeys: [passkey], groups }, 'draft');
+      text = addApprover(text, { name: person, passkeys: [passkey], groups }, 'draft');
     const { fit, doubts } = sortOffers([{ peer: this.#self, text }], known.enrolments);
     if (fit[0] !== undefined) return fit[0];
     throw new MpcError('USAGE', doubts.join(), {
@@ -236,7 +236,7 @@ class Setup {
    * Returns the daemon's report on its approval policy. Throws `USAGE` if the active policy has approvers,
    * because this command must not replace such a policy.
    */
-  async #withoutPeople(): Promise<Known> {
+  async #withoutApprovers(): Promise<Known> {
     const known = await this.#ask('approval-policy', {});
     if (known.people.length === 0) return known;
     throw new MpcError('USAGE', `${this.#self} has got an approval policy meanwhile`, {
@@ -251,7 +251,7 @@ class Setup {
   async #until<T>(look: (known: Known) => Promise<T | undefined>): Promise<T> {
     const { signal } = this.context;
     for (;;) {
-      const known = await this.#withoutPeople();
+      const known = await this.#withoutApprovers();
       if (!this.#isSettled && (await this.#settleAddresses(known))) continue;
       for (const { person, offeredAt, confirmedAt } of known.enrolments)
         if (

@@ -45,7 +45,7 @@ export async function showFile(options: SharedOptions, context: CommandContext):
     if (ignored.length > 0) tell(`ignored: suspensions of ${name} by ${ignored.join(', ')}`);
 }
 
-export async function suspendPerson(
+export async function suspendApprover(
   person: string,
   options: SuspendOptions,
   context: CommandContext,

@@ -14,9 +14,9 @@ import { auditFiles } from '../../storage/audit/log.js';
 import type { AuditEventOf, AuditRecord } from '../../storage/audit/record.js';
 import {
   type Approved,
+  type ApproverChecker,
   type Fault,
   type LogReport,
-  type PeopleChecker,
   type Verdict,
   verifyLogs,
 } from '../../storage/audit/verify.js';
@@ -48,14 +48,14 @@ function logFiles(files: readonly string[], options: SharedOptions): readonly st
 
 /** Verifies audit logs, including the approvers' signatures that they contain. */
 export const verifyFiles: typeof verifyLogs = (paths, options) => {
-  const peopleChecker = (): PeopleChecker => {
+  const approverChecker = (): ApproverChecker => {
     const approvals = new RecordedApprovals();
     return { faultOf: (record) => approvals.faultOf(record) ?? faultOfGateRecords(record) };
   };
   // Limit heap growth, because this command may share the machine with the daemon. By default, V8 lets the
   // heap grow to four times the live data.
   setFlagsFromString('--heap-growing-percent=50');
-  return verifyLogs(paths, { ...options, peopleChecker });
+  return verifyLogs(paths, { ...options, peopleChecker: approverChecker });
 };
 
 export const placeOf = ({ file, line }: Fault): string =>

@@ -193,11 +193,17 @@ const contentLines = ({ contents, more, cut }: RequestDescription): string[] => 
   ...(more === undefined ? [] : [`  - and ${more} more: \`ecdsa-mpc requests ID\` shows all`]),
 ];
 
-function stateText({ state, waitingFor, until, keyTakenBy, waitsForPeople }: RequestDescription): string {
+function stateText({
+  state,
+  waitingFor,
+  until,
+  keyTakenBy,
+  waitsForPeople: waitsForApprovers,
+}: RequestDescription): string {
   if (until !== undefined) return `approved until ${until}`;
   if (keyTakenBy !== undefined) return `approved, waits until the request ${keyTakenBy} is done with the key`;
   if (state !== 'waiting') return state;
-  return waitsForPeople ? 'waits for approvers at the consoles' : `waits for ${names(waitingFor)}`;
+  return waitsForApprovers ? 'waits for approvers at the consoles' : `waits for ${names(waitingFor)}`;
 }
 
 const names = (parties: readonly PartyName[]): string => parties.join(', ');

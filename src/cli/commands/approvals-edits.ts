@@ -92,7 +92,7 @@ export function setupCommand(context: CommandContext): Command {
 
 const nameFlag = (): Option => new Option('--name <name>').hideHelp();
 
-function peopleCommands(context: CommandContext): Command[] {
+function approverCommands(context: CommandContext): Command[] {
   const add = editing(
     'add-person',
     'add an approver who has enrolled a passkey',
@@ -109,7 +109,7 @@ function peopleCommands(context: CommandContext): Command[] {
     )
     .addOption(passkeyOption())
     .action(async (name: string | undefined, own, self: Command) =>
-      (await actions()).addPerson(either(name, own.name, 'the name'), self.optsWithGlobals(), context),
+      (await actions()).addApprover(either(name, own.name, 'the name'), self.optsWithGlobals(), context),
     );
   const remove = editing(
     'remove-person',
@@ -120,7 +120,7 @@ function peopleCommands(context: CommandContext): Command[] {
     .argument('[name]', "the approver's name")
     .addOption(nameFlag())
     .action(async (name: string | undefined, own, self: Command) =>
-      (await actions()).removePerson(
+      (await actions()).removeApprover(
         { name: either(name, own.name, 'the name') },
         self.optsWithGlobals(),
         context,
@@ -257,6 +257,6 @@ function moveCommands(context: CommandContext): Command[] {
 }
 
 export const editCommands = (context: CommandContext): Command[] =>
-  [peopleCommands, payeeCommands, tokenCommands, partyCommands, moveCommands].flatMap((commands) =>
+  [approverCommands, payeeCommands, tokenCommands, partyCommands, moveCommands].flatMap((commands) =>
     commands(context),
   );

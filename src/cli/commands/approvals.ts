@@ -100,7 +100,7 @@ export function approvalsCommand(context: CommandContext): Command {
       namesOption,
     )
     .action(async (person: string, _options, self: Command) =>
-      (await actions()).suspendPerson(person, self.optsWithGlobals(), context),
+      (await actions()).suspendApprover(person, self.optsWithGlobals(), context),
     );
 
   const command = new Command('approvals')

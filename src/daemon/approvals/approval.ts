@@ -63,7 +63,7 @@ export function approvalOf(rule: ApprovalRule, options: ApprovalOptions): Approv
   const allowed = new Set<string>(options.also);
   const knowsRiskFlags = RISK_FLAG_NAMES.some((name) => allowed.has(name));
   return async (request, signal) => {
-    const reason = whyPerson(request, allowed);
+    const reason = whyApproverIsNeeded(request, allowed);
     if (reason !== undefined) return { decision: 'rejected', by: 'rule', reason };
     // A hook that was not written for batch operations might approve one without understanding it. So unless
     // `approveAlso` lists `lots`, accept the batch operation itself here. The hook is then asked about each
@@ -78,7 +78,7 @@ export function approvalOf(rule: ApprovalRule, options: ApprovalOptions): Approv
  * Returns the reason why the request needs the approval of a human, or undefined if it does not. `allowed`
  * contains the entries of `approveAlso`.
  */
-function whyPerson(
+function whyApproverIsNeeded(
   { operation, messages }: ApprovalRequest,
   allowed: ReadonlySet<string>,
 ): string | undefined {

@@ -1,5 +1,5 @@
 /** Determines the request id that the approvers signed for a change of the approval policy. */
-import { checkPersonalApproval } from '../../approvals/assertion.js';
+import { checkPasskeyApproval } from '../../approvals/assertion.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { toHex } from '../../core/bytes.js';
 import { asMpcError } from '../../core/errors.js';
@@ -19,7 +19,7 @@ export function idOfChange(policy: ApprovalPolicy, change: PolicyChange, content
   const stored = toHex(hash('request', [change.from, change.request]));
   const [first] = change.approvals;
   try {
-    if (first !== undefined && checkPersonalApproval(policy, stored, first)) return stored;
+    if (first !== undefined && checkPasskeyApproval(policy, stored, first)) return stored;
   } catch (error) {
     if (asMpcError(error).code !== 'FORBIDDEN') throw error;
   }

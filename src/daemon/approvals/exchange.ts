@@ -5,8 +5,8 @@
  */
 
 import { fingerprintsIn } from '../../approvals/adoption.js';
+import type { FirstUse } from '../../approvals/enrolments.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
-import type { FirstUse } from '../../approvals/people.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';

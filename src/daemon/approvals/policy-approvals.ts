@@ -6,13 +6,13 @@
 
 import { changesOf, describeChange, newWarnings } from '../../approvals/changes.js';
 import type { SumName } from '../../approvals/condition.js';
+import { Enrolments, type FirstUse } from '../../approvals/enrolments.js';
 import { type KeyNames, namesOf } from '../../approvals/key-names.js';
-import { type FirstUse, People } from '../../approvals/people.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { storedGroupSchema } from '../../approvals/replacements.js';
 import type { Judgement } from '../../approvals/rules.js';
 import { type Counted, Spending } from '../../approvals/spending.js';
-import { isForPeopleOnly } from '../../config/operations.js';
+import { isForApproversOnly } from '../../config/operations.js';
 import { type Catalog, catalogOf } from '../../content/catalog.js';
 import { fromHex } from '../../core/bytes.js';
 import { boundsOf } from '../../core/clock.js';
@@ -45,7 +45,7 @@ export class PolicyApprovals {
   /** Whether the approval mode in the settings is `policy`. */
   isInForce = false;
   readonly file: PolicyFile;
-  readonly people: People;
+  readonly people: Enrolments;
   /** Called when a different policy comes into force, so that the peers can be notified. */
   changed: () => void = () => {};
   /** Callbacks that are called synchronously when a different policy comes into force. */
@@ -63,7 +63,7 @@ export class PolicyApprovals {
   constructor(context: PolicyContext, folder: StateFolder, waiting: ManualApprovals) {
     this.#context = context;
     this.file = new PolicyFile(context, folder);
-    this.people = new People(context, folder);
+    this.people = new Enrolments(context, folder);
     // The policy file may have been changed while the daemon was not running.
     if (this.file.policy !== undefined) this.people.begin(this.file.policy);
     this.#spending = new Spending(
@@ -83,7 +83,7 @@ export class PolicyApprovals {
 
   /** Whether the approval policy decides on requests for this operation. */
   decides(operation: string): boolean {
-    if (this.isInForce || isForPeopleOnly(operation)) return true;
+    if (this.isInForce || isForApproversOnly(operation)) return true;
     if (operation !== 'approvals' || !this.file.policy?.people.size) return false;
     // In these two modes, approvers must decide on a policy change. Otherwise a single requester could get it
     // approved automatically, and replace the rule for lifting freezes.

@@ -3,9 +3,9 @@
  * because this party missed it.
  */
 
-import { checkPersonalApproval } from '../../approvals/assertion.js';
+import { checkPasskeyApproval } from '../../approvals/assertion.js';
+import { enrolmentId } from '../../approvals/enrolments.js';
 import { gateDigest, genuineRecords, isCommittedByMajority } from '../../approvals/gate-records.js';
-import { enrolmentId } from '../../approvals/people.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { judge } from '../../approvals/rules.js';
 import type { PartyName } from '../../core/errors.js';
@@ -60,7 +60,7 @@ export class PolicyChanges {
     const approvals = change.approvals.filter(({ decision }) => decision === 'approved');
     const given = approvals.map((approval) => ({
       person: approval.person,
-      console: checkPersonalApproval(inForce, id, approval),
+      console: checkPasskeyApproval(inForce, id, approval),
     }));
     const request = { from, client: content.client ?? undefined, operation: 'approvals', messages: [] };
     const judgement = judge(inForce, request, given, {

@@ -1,6 +1,6 @@
 /** The interfaces that `PolicyApprovals` shares with its helper classes. */
 
-import type { People } from '../../approvals/people.js';
+import type { Enrolments } from '../../approvals/enrolments.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import type { ClusterConfig } from '../../config/cluster.js';
 import type { Settings } from '../../config/settings.js';
@@ -26,7 +26,7 @@ export interface PolicyContext extends PolicyFileContext {
 
 export interface PolicyState {
   readonly file: PolicyFile;
-  readonly people: People;
+  readonly people: Enrolments;
   readonly decides: (operation: string) => boolean;
   /** Returns the approval policy in force. Throws `CONFIG` if none is installed. */
   readonly policy: () => ApprovalPolicy;

@@ -3,7 +3,7 @@
  * change. Each proof is in a file `approvals-HASH.change`, where HASH is the hash of the replaced policy.
  */
 import { z } from 'zod';
-import { personalApprovalSchema } from '../../approvals/assertion.js';
+import { passkeyApprovalSchema } from '../../approvals/assertion.js';
 import { parseJson } from '../../config/json-file.js';
 import { decodeAs, UndecodableError } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
@@ -21,7 +21,7 @@ const REMOVE = 'remove the file: the other parties have a copy';
 export type PolicyChange = ControlBody<'policy-change'>;
 
 export const storedChange = CONTROL_SCHEMAS['policy-change'].extend({
-  approvals: z.array(personalApprovalSchema).max(MAX_APPROVALS),
+  approvals: z.array(passkeyApprovalSchema).max(MAX_APPROVALS),
   /**
    * The ids of the requests that have replaced this policy at this party. There are several if the operator
    * reinstalled the policy in between. The id of the stored change is added once that change is in force.

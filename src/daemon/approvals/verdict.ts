@@ -2,7 +2,7 @@
  * Computes the verdict of the approval policy on a request. The verdict is a pure function of its inputs. It
  * is computed again whenever an input changes, and once more at the gate.
  */
-import type { PersonalApproval } from '../../approvals/assertion.js';
+import type { PasskeyApproval } from '../../approvals/assertion.js';
 import type { KeyNames } from '../../approvals/key-names.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import {
@@ -14,7 +14,7 @@ import {
 } from '../../approvals/rules.js';
 import { judgeBatchOperation } from '../batch-operations/judge.js';
 import type { ApprovalRequest } from './approval-request.js';
-import { personRefusal, policyRefusal, type Refusal } from './why-not.js';
+import { approverRefusal, policyRefusal, type Refusal } from './why-not.js';
 
 export interface VerdictInputs {
   readonly request: ApprovalRequest;
@@ -23,7 +23,7 @@ export interface VerdictInputs {
   readonly isBehind: boolean;
   readonly key: KeyNames;
   readonly approvals: readonly Given[];
-  readonly rejection: PersonalApproval | undefined;
+  readonly rejection: PasskeyApproval | undefined;
   readonly suspended: ReadonlySet<string>;
   readonly spent: Circumstances['spent'];
   readonly replaced?: Circumstances['replaced'];
@@ -61,7 +61,7 @@ export function verdictOf(inputs: VerdictInputs): Verdict {
     return request.keys ? judgeBatchOperation(request, judgeOne) : judgeOne({ ...request, ...key });
   };
   const strict = judgeWith({ now, replaced, suspended, spent: spentOrReserved ?? spent });
-  if (rejection !== undefined) return { is: 'deny', refusal: personRefusal(rejection), judgement: strict };
+  if (rejection !== undefined) return { is: 'deny', refusal: approverRefusal(rejection), judgement: strict };
   if (strict.decision === 'approved') return { is: 'allow', judgement: strict };
 
   const judgement = spentOrReserved === undefined ? strict : judgeWith({ now, replaced, suspended, spent });

@@ -4,9 +4,9 @@
  */
 
 import { z } from 'zod';
-import type { PersonalApproval } from '../../approvals/assertion.js';
+import type { PasskeyApproval } from '../../approvals/assertion.js';
+import { approverField } from '../../approvals/enrolments.js';
 import { title } from '../../approvals/fields.js';
-import { personField } from '../../approvals/people.js';
 import type { Failure } from '../../approvals/refusals.js';
 import type { Judgement } from '../../approvals/rules.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -44,7 +44,7 @@ const REMEDIES: Readonly<Record<Failure['field'], string>> = {
 
 const reason = z.string().max(MAX_TEXT);
 /** The patterns are strict because both values are inserted into a command that the hint suggests. */
-const payee = z.strictObject({ address: z.string().regex(/^[0-9A-Za-z]{1,100}$/), list: personField });
+const payee = z.strictObject({ address: z.string().regex(/^[0-9A-Za-z]{1,100}$/), list: approverField });
 const failure = z.strictObject({
   field: z.enum(Object.keys(REMEDIES) as Failure['field'][]),
   reason,
@@ -66,7 +66,7 @@ export const refusalSchema = z.discriminatedUnion('type', [
       )
       .max(MAX_RULES),
   }),
-  z.strictObject({ type: z.literal('person'), person: personField, reason }),
+  z.strictObject({ type: z.literal('person'), person: approverField, reason }),
   /**
    * The remaining types of refusal:
    *
@@ -98,7 +98,7 @@ export const policyRefusal = ({ nearest, key }: Judgement): Denial => ({
   })),
 });
 
-export const personRefusal = (rejection: {
+export const approverRefusal = (rejection: {
   readonly person: string;
   readonly reason?: string | undefined;
 }): Refusal => ({
@@ -181,4 +181,4 @@ function hintOf(party: PartyName, refusal: Refusal, { from, facts: { key }, mess
 }
 
 /** Returns an approver's rejection as one line of text. */
-export const rejectionReason = (rejection: PersonalApproval): string => reasonOf(personRefusal(rejection));
+export const rejectionReason = (rejection: PasskeyApproval): string => reasonOf(approverRefusal(rejection));

@@ -208,7 +208,7 @@ export class Recovery {
     // hiding it.
     const isHeard = (peer: PartyName): boolean =>
       this.#reconciled.has(peer) &&
-      (freezesOf(this.#context.store).byPeople(id).length > 0 ||
+      (freezesOf(this.#context.store).byApprovers(id).length > 0 ||
         !this.#context.statements.hasUncheckedFreeze(peer, id));
     const reports = new Map([...(this.#reports.get(id) ?? [])].filter(([peer]) => isHeard(peer)));
     return { self, key, stage: this.#losses.stageOf(id)!, reports, trusted: this.#losses.trusted, clock };

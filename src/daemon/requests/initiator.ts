@@ -16,7 +16,7 @@
  * - The subfolder stores durable requests and resumes them after a restart.
  */
 
-import type { PersonalApproval } from '../../approvals/assertion.js';
+import type { PasskeyApproval } from '../../approvals/assertion.js';
 import { whenAborted } from '../../core/abort-signal.js';
 import { Condition } from '../../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
@@ -29,7 +29,7 @@ import { toldOf } from '../../protocol/session/blame.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import { type Decision, recorded, refusalOf, rejecting } from '../approvals/approval-request.js';
 import { hasTakenEffect } from '../approvals/majority-inputs.js';
-import { isByRules, personRefusal, refusalError } from '../approvals/why-not.js';
+import { approverRefusal, isByRules, refusalError } from '../approvals/why-not.js';
 import { MAX_REASON, MAX_REQUEST_BYTES } from '../control-messages.js';
 import { Announcer } from './announcer.js';
 import { Chooser } from './chooser.js';
@@ -265,12 +265,12 @@ export class Initiator {
   }
 
   /** Ends the request `id`, which an approver has rejected. Throws `USAGE` if it is too late to reject. */
-  refuse(id: string, rejection: PersonalApproval): void {
+  refuse(id: string, rejection: PasskeyApproval): void {
     const own = this.#own.get(id);
     if (own === undefined) return;
     if (own.isCommitted || own.state === 'done') throw tooLateTo('rejection', id, own.isReleased);
     if (own.hasEnded) return;
-    this.#decide(own, rejecting('policy', personRefusal(rejection)));
+    this.#decide(own, rejecting('policy', approverRefusal(rejection)));
   }
 
   /**
@@ -342,7 +342,7 @@ export class Initiator {
       record({ event: 'proposed', id, quorum: facts.quorum, receivers: facts.receivers });
     const rejection = this.#context.statements.restore(logged);
     if (rejection === undefined) this.answers.recall(own);
-    else this.#decide(own, rejecting('policy', personRefusal(rejection)));
+    else this.#decide(own, rejecting('policy', approverRefusal(rejection)));
   }
 
   /**
@@ -374,14 +374,14 @@ export class Initiator {
   #decideHere(own: OwnRequest): void {
     const { self, record, policyApprovals } = this.#context;
     const { id, operation } = own.request;
-    if (policyApprovals.decides(operation.name)) void this.#waitForPeople(own);
+    if (policyApprovals.decides(operation.name)) void this.#waitForApprovers(own);
     else {
       record({ event: 'decided', id, decision: 'approved', by: 'asker' });
       own.quorumTracker.approve(self, 'any');
     }
   }
 
-  async #waitForPeople(own: OwnRequest): Promise<void> {
+  async #waitForApprovers(own: OwnRequest): Promise<void> {
     const { signal } = own;
     try {
       const decision = await this.#context.policyApprovals.wait(approvalRequest(own.request), signal);
@@ -461,13 +461,13 @@ export class Initiator {
       : own.partialSignature === 'given'
         ? unfinished(thrown)
         : thrown;
-    const isByPerson = this.#context.statements.decisions.rejectionOf(own.request.id) !== undefined;
+    const isByApprover = this.#context.statements.decisions.rejectionOf(own.request.id) !== undefined;
     const state = isUnknown ? 'undecided' : stateAfter(failure, ending);
-    const cause = state !== 'undecided' && isByPerson ? (ending?.error ?? failure) : failure;
-    const error = isByPerson ? cause : this.#chooser.withHints(own, cause);
+    const cause = state !== 'undecided' && isByApprover ? (ending?.error ?? failure) : failure;
+    const error = isByApprover ? cause : this.#chooser.withHints(own, cause);
     const isByRules =
       state === 'rejected' &&
-      !isByPerson &&
+      !isByApprover &&
       [...quorumTracker.withheld.values()].some(({ by }) => by === 'rules');
     if (!own.hasEnded)
       this.#record(own, { state, error, isByRules }, failureRecord(own.request.id, error, state));

@@ -3,7 +3,7 @@
  * initiator begins an attempt once enough parties have approved. A durable request stays open here while its
  * initiator is disconnected.
  */
-import type { PersonalApproval } from '../../approvals/assertion.js';
+import type { PasskeyApproval } from '../../approvals/assertion.js';
 import { fromHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
@@ -16,7 +16,7 @@ import {
   rejecting,
 } from '../approvals/approval-request.js';
 import { OTHER_DECIDER } from '../approvals/manual-approvals.js';
-import { personRefusal, type Refusal, reasonOf, rejectionReason } from '../approvals/why-not.js';
+import { approverRefusal, type Refusal, reasonOf, rejectionReason } from '../approvals/why-not.js';
 import {
   type ControlBody,
   failureToTell,
@@ -208,9 +208,9 @@ export class Participant implements Disposable {
    * Ends the request `id`, which an approver has rejected, even if this party has already approved it. Throws
    * `USAGE` if it has passed the gate.
    */
-  refuse(id: string, rejection: PersonalApproval): void {
+  refuse(id: string, rejection: PasskeyApproval): void {
     const open = this.find(id);
-    const decision = rejecting('policy', personRefusal(rejection));
+    const decision = rejecting('policy', approverRefusal(rejection));
     if (open === undefined || this.withdraw(id, decision.reason, decision.refusal)) return;
     this.#requests.record(open);
     this.#decide(open, decision);
@@ -440,7 +440,7 @@ export class Participant implements Disposable {
     );
     if (rejection === undefined && earlier === undefined) return false;
     const refusal: Refusal = rejection
-      ? personRefusal(rejection)
+      ? approverRefusal(rejection)
       : { type: 'operator', reason: `the same payment was rejected as the request ${earlier}` };
     this.#requests.end(open, { error: new MpcError('REJECTED', reasonOf(refusal)), state: 'rejected' });
     this.#refuse(open.request, refusal);

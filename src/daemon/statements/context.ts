@@ -1,6 +1,6 @@
 /** The parts of the daemon that the statement classes depend on. */
-import type { PersonalApproval } from '../../approvals/assertion.js';
-import type { People } from '../../approvals/people.js';
+import type { PasskeyApproval } from '../../approvals/assertion.js';
+import type { Enrolments } from '../../approvals/enrolments.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
 import type { Settings } from '../../config/settings.js';
@@ -26,7 +26,7 @@ export interface StatementsContext extends Recording {
   readonly journal: Pick<Journal, 'table'>;
   readonly policyApprovals: {
     readonly file: { readonly policy: ApprovalPolicy | undefined };
-    readonly people: People;
+    readonly people: Enrolments;
   };
   readonly isUp: (peer: PartyName) => boolean;
   readonly post: <S extends Subject>(to: PartyName, subject: S, body: ControlBody<S>) => void;
@@ -52,7 +52,7 @@ export interface DecidedRequests {
    * Ends the request because an approver rejected it. Throws `USAGE` if the request has already passed the
    * gate.
    */
-  readonly refuse: (id: string, rejection: PersonalApproval) => void;
+  readonly refuse: (id: string, rejection: PasskeyApproval) => void;
 }
 
 export type RequestIdentity = NonNullable<StatementOf<'rejection'>['request']>;

@@ -8,10 +8,10 @@
 
 import { z } from 'zod';
 import {
-  checkPersonalApproval,
+  checkPasskeyApproval,
   checkRejection,
-  type PersonalApproval,
-  personalDecisionSchema,
+  type PasskeyApproval,
+  passkeyDecisionSchema,
 } from '../../approvals/assertion.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { partiesOf } from '../../config/cluster.js';
@@ -47,12 +47,12 @@ const AHEAD_MILLIS = 5 * 60_000;
 export const MAX_RELAYED = 1_024;
 
 export const relayedRejection = z.strictObject({
-  message: z.strictObject({ request: identitySchema, approval: personalDecisionSchema }),
+  message: z.strictObject({ request: identitySchema, approval: passkeyDecisionSchema }),
   peers: partiesField,
 });
 
 export interface CheckedApproval {
-  readonly approval: PersonalApproval;
+  readonly approval: PasskeyApproval;
   /** The party at whose console the approver made the decision. */
   readonly console: PartyName;
 }
@@ -189,7 +189,7 @@ export class Decisions {
     });
   }
 
-  #storedRejection(from: PartyName, id: string): PersonalApproval | undefined {
+  #storedRejection(from: PartyName, id: string): PasskeyApproval | undefined {
     return (
       this.#context.audit.begun(from).rejections.get(id) ?? this.#relayed.getIfIntact(id)?.message.approval
     );
@@ -199,7 +199,7 @@ export class Decisions {
     return [...this.#predecessors].flatMap(([successor, ids]) => (ids.includes(id) ? successor : []));
   }
 
-  #whyNot(approval: PersonalApproval): string | undefined {
+  #whyNot(approval: PasskeyApproval): string | undefined {
     if (approval.until <= this.#context.clock.now().getTime()) return 'it has expired';
     if (approval.policy !== policyOf(this.#context).hash) return 'it names another approval policy';
     return this.#prohibitions.whyVoid(approval);
@@ -221,7 +221,7 @@ export class Decisions {
       new MpcError('FORBIDDEN', `the approval of ${person} does not count: ${why}`);
     if (approval.until - clock.now().getTime() > MAX_MILLIS)
       throw uncounted('it would count for more than 31 days');
-    const console = checkPersonalApproval(policyOf(this.#context), id, approval);
+    const console = checkPasskeyApproval(policyOf(this.#context), id, approval);
     const why = this.#whyNot(approval);
     if (why !== undefined) {
       if (sender === self) this.#prohibitions.prefer(person);
@@ -330,7 +330,7 @@ export class Decisions {
    * Returns whether the approver's quota allows another rejection. If the quota is full, first evicts
    * rejections whose requests have expired.
    */
-  #makeRoom(approval: PersonalApproval): boolean {
+  #makeRoom(approval: PasskeyApproval): boolean {
     const { clock, settings } = this.#context;
     const quota = this.#quotaOf(approval);
     for (const [id, since] of quota) {
@@ -341,7 +341,7 @@ export class Decisions {
     return quota.size < MAX_RELAYED;
   }
 
-  #quotaOf({ person }: PersonalApproval): Map<string, number> {
+  #quotaOf({ person }: PasskeyApproval): Map<string, number> {
     if (!this.#quotas.has(person)) this.#quotas.set(person, new Map());
     return this.#quotas.get(person)!;
   }
@@ -359,7 +359,7 @@ export class Decisions {
   }
 
   /** Writes a decision to the audit log, unless it is already there because it was given before a restart. */
-  #record(id: string, approval: PersonalApproval): void {
+  #record(id: string, approval: PasskeyApproval): void {
     const { audit, record } = this.#context;
     const logged = audit.unfinished().get(id)?.approvals;
     if (!logged?.some(({ signature }) => signature === approval.signature))
@@ -367,7 +367,7 @@ export class Decisions {
   }
 }
 
-export const isRejection = ({ decision }: PersonalApproval): boolean => decision === 'rejected';
+export const isRejection = ({ decision }: PasskeyApproval): boolean => decision === 'rejected';
 
 const notOpen = (): MpcError =>
   new MpcError('USAGE', 'there is no open request of that id', {

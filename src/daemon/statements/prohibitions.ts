@@ -13,8 +13,8 @@
  * itself. The only exception is that each peer may restore one former freeze per key of a party that is
  * recovering. An unverifiable lifting has no effect, and is deferred.
  */
-import { liftingsIn, MAX_LIFTINGS, type PersonalApproval } from '../../approvals/assertion.js';
-import { personField } from '../../approvals/people.js';
+import { liftingsIn, MAX_LIFTINGS, type PasskeyApproval } from '../../approvals/assertion.js';
+import { approverField } from '../../approvals/enrolments.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -243,7 +243,7 @@ export class Prohibitions {
    * Returns the reason why a suspension or a lifting invalidates a correctly signed approval, or undefined if
    * the approval is valid.
    */
-  whyVoid(approval: PersonalApproval): string | undefined {
+  whyVoid(approval: PasskeyApproval): string | undefined {
     const { person } = approval;
     if (this.suspended.has(person)) return `${person} is suspended`;
     const later = this.#liftingsOf(person).find(
@@ -543,7 +543,7 @@ export class Prohibitions {
     if (number > clock.now().getTime()) throw forbidden(`the number of the ${type} is too high`);
     if (status === 'invalid') throw forbidden(`the signature of ${author} on the ${type} cannot be checked`);
     const of = kindOf(statement);
-    const mayComeLater = of === 'suspension' ? personField.safeParse(subject).success : author === self;
+    const mayComeLater = of === 'suspension' ? approverField.safeParse(subject).success : author === self;
     this.#checkSubject(this.#entry(of, subject, author), mayComeLater);
     // A thief with this party's former TLS key could suspend approvers in its name again and again, and the
     // operator cannot ignore their own party. So refuse such a statement if the operator ignores its sender.

@@ -4,8 +4,8 @@
  */
 import { z } from 'zod';
 import { receivedApprovalSchema, receivedDecisionSchema } from '../../approvals/assertion.js';
-import { liftingSchema, personalFreezeSchema } from '../../approvals/freeze.js';
-import { personField } from '../../approvals/people.js';
+import { approverField } from '../../approvals/enrolments.js';
+import { approverFreezeSchema, liftingSchema } from '../../approvals/freeze.js';
 import type { PartyName } from '../../core/errors.js';
 import { MAX_TIME } from '../../core/time-fields.js';
 import { partySignatureSchema } from '../../network/party-signature.js';
@@ -27,7 +27,7 @@ export const identitySchema = z
 const byParty = { author: request.from, number: z.int().min(1).max(MAX_TIME), signed: partySignatureSchema };
 
 export const prohibitionSchema = z.discriminatedUnion('type', [
-  z.strictObject({ type: z.literal('suspension'), subject: personField, ...byParty }),
+  z.strictObject({ type: z.literal('suspension'), subject: approverField, ...byParty }),
   z.strictObject({ type: z.literal('operator-freeze'), subject: shortId, ...byParty }),
 ]);
 
@@ -38,7 +38,7 @@ export const prohibitionSchema = z.discriminatedUnion('type', [
 export const partyLiftingSchema = z.strictObject({
   type: z.literal('lifting'),
   of: z.enum(['suspension', 'operator-freeze']),
-  subject: z.union([personField, shortId]),
+  subject: z.union([approverField, shortId]),
   nonce: shortId,
   ...byParty,
 });
@@ -55,10 +55,10 @@ export const statementSchema = z.discriminatedUnion('type', [
   ...prohibitionSchema.options,
   /** A suspension whose signature the sender could not verify, or never received. */
   z
-    .strictObject({ type: z.literal('relayed-suspension'), subject: personField, ...byParty })
+    .strictObject({ type: z.literal('relayed-suspension'), subject: approverField, ...byParty })
     .omit({ signed: true }),
   partyLiftingSchema,
-  z.strictObject({ type: z.literal('freeze'), freeze: personalFreezeSchema }),
+  z.strictObject({ type: z.literal('freeze'), freeze: approverFreezeSchema }),
   z.strictObject({
     type: z.literal('unfreeze'),
     lifting: liftingSchema.extend({ approvals: z.array(receivedApprovalSchema).min(1).max(64) }),
@@ -75,7 +75,7 @@ export const MAX_STATEMENTS = 128;
  * approvers than this.
  */
 export const MAX_REPORTED = 1_024;
-const approvers = z.array(personField).max(MAX_REPORTED);
+const approvers = z.array(approverField).max(MAX_REPORTED);
 
 export const STATEMENT_SCHEMAS = {
   /**

@@ -11,18 +11,18 @@
  * - `statement.ts` defines their wire format.
  * - `decisions.ts` handles approvals and rejections.
  * - `prohibitions.ts` handles suspensions, the freezes of operators, and their liftings.
- * - `personal-freezes.ts` handles the freezes of approvers.
+ * - `approver-freezes.ts` handles the freezes of approvers.
  * - `suspension-reports.ts` tracks which approvers are suspended at each peer.
  */
-import type { PersonalApproval } from '../../approvals/assertion.js';
+import type { PasskeyApproval } from '../../approvals/assertion.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import type { TransportLogger } from '../../network/log.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
 import type { UnfinishedRequest } from '../../storage/audit/request-tracker.js';
 import type { ControlBody } from '../control-messages.js';
+import { ApproverFreezes } from './approver-freezes.js';
 import { type DecidedRequests, peersIn, type StatementsContext } from './context.js';
 import { Decisions, isRejection } from './decisions.js';
-import { PersonalFreezes } from './personal-freezes.js';
 import { Prohibitions } from './prohibitions.js';
 import {
   MAX_STATEMENTS,
@@ -75,7 +75,7 @@ export class Statements {
   changes = 0;
   readonly #context: StatementsContext;
   readonly #options: Options;
-  readonly #freezes: PersonalFreezes;
+  readonly #freezes: ApproverFreezes;
   readonly #rules: Record<Statement['type'], StatementRules<Statement>>;
   readonly #peers = new Map<PartyName, Peer>();
   #timer: Disposable | undefined;
@@ -108,7 +108,7 @@ export class Statements {
     });
     this.reports = new SuspensionReports(context, this.prohibitions);
     this.decisions = new Decisions(context, options.requests, this.prohibitions);
-    this.#freezes = new PersonalFreezes(context, (statement) => {
+    this.#freezes = new ApproverFreezes(context, (statement) => {
       const [subject, slot] = this.#placeOf(statement);
       return [...this.#peers].flatMap(([name, { deferred }]) =>
         deferred.get(subject)?.has(slot) ? name : [],
@@ -146,7 +146,7 @@ export class Statements {
   }
 
   /** Adds a decision from this party's console. */
-  decide(id: string, approval: PersonalApproval): void {
+  decide(id: string, approval: PasskeyApproval): void {
     this.add({ type: isRejection(approval) ? 'rejection' : 'approval', id, approval });
   }
 
@@ -154,7 +154,7 @@ export class Statements {
    * Restores the approvals of an open request from the audit log. Returns the request's rejection, if the log
    * contains one.
    */
-  restore({ request: { id }, approvals }: UnfinishedRequest): PersonalApproval | undefined {
+  restore({ request: { id }, approvals }: UnfinishedRequest): PasskeyApproval | undefined {
     const decisions = approvals.map(decisionIn);
     for (const approval of decisions)
       this.#addOrDefer({ type: 'approval', id, approval }, this.#context.self);
@@ -368,7 +368,7 @@ export class Statements {
 }
 
 /** Extracts the approver's signed decision from an audit record, without the record's other fields. */
-function decisionIn(record: PersonalApproval): PersonalApproval {
+function decisionIn(record: PasskeyApproval): PasskeyApproval {
   const { person, decision, until, policy, credential, authenticatorData, clientData, signature, reason } =
     record;
   const signed = { person, decision, until, policy, credential, authenticatorData, clientData, signature };

@@ -4,9 +4,9 @@
  */
 
 import { z } from 'zod';
-import { approvalChallenge, type PersonalApproval } from '../../approvals/assertion.js';
-import { freezeChallenge, freezeNameSchema, type PersonalFreeze } from '../../approvals/freeze.js';
-import { enrolmentId, passkeyField, personField } from '../../approvals/people.js';
+import { approvalChallenge, type PasskeyApproval } from '../../approvals/assertion.js';
+import { approverField, enrolmentId, passkeyField } from '../../approvals/enrolments.js';
+import { type ApproverFreeze, freezeChallenge, freezeNameSchema } from '../../approvals/freeze.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { toHex } from '../../core/bytes.js';
 import { withoutHidden } from '../../core/display-name.js';
@@ -24,10 +24,10 @@ const schema = z.union([
     decision: z.enum(['approved', 'rejected']),
     reason: z.string().optional(),
   }),
-  z.strictObject({ person: personField, passkey: passkeyField }),
+  z.strictObject({ person: approverField, passkey: passkeyField }),
 ]);
 
-export interface Challenge extends Pick<PersonalApproval, 'decision' | 'until' | 'policy' | 'reason'> {
+export interface Challenge extends Pick<PasskeyApproval, 'decision' | 'until' | 'policy' | 'reason'> {
   /** The challenge, in base64url. */
   readonly challenge: string;
   /** The domain of the passkeys. */
@@ -70,7 +70,7 @@ export function challengeFor(
 }
 
 export type FreezeChallenge = Pick<Challenge, 'challenge' | 'rpId'> &
-  Pick<PersonalFreeze, 'key' | 'policy' | 'id'>;
+  Pick<ApproverFreeze, 'key' | 'policy' | 'id'>;
 
 /** The challenge for a new freeze of a key. Throws as {@link challengeFor} does. */
 export function freezeChallengeFor(

@@ -4,8 +4,8 @@
  * enrol a passkey under any name.
  */
 import { z } from 'zod';
+import { type Enrolment, enrolmentId, firstUse } from '../../approvals/enrolments.js';
 import { consoleAt, consoleMismatch } from '../../approvals/own-console.js';
-import { type Enrolment, enrolmentId, firstUse } from '../../approvals/people.js';
 import type { ApprovalPolicy, Passkey, Site } from '../../approvals/policy.js';
 import type { Settings } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';

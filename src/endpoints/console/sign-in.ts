@@ -10,7 +10,7 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';
 import { type Assertion, checkAssertion } from '../../approvals/assertion.js';
-import { freezeChallenge, personalFreezeSchema } from '../../approvals/freeze.js';
+import { approverFreezeSchema, freezeChallenge } from '../../approvals/freeze.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import type { Random } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
@@ -110,7 +110,7 @@ export class SignIn {
    * names exist.
    */
   checkFreeze(input: unknown): void {
-    const { freeze } = parse(z.strictObject({ freeze: personalFreezeSchema }), input);
+    const { freeze } = parse(z.strictObject({ freeze: approverFreezeSchema }), input);
     this.#verify(freeze, freezeChallenge(freeze));
   }
 

@@ -180,9 +180,9 @@ const withoutText = (record: AuditRecord): AuditRecord =>
 
 function explanationOf(
   service: Service,
-  { id, operation, waitsForPeople }: RequestDescription,
+  { id, operation, waitsForPeople: waitsForApprovers }: RequestDescription,
 ): ShownRequest['explanation'] {
-  if (!waitsForPeople && !service.context.policyApprovals.decides(operation)) return undefined;
+  if (!waitsForApprovers && !service.context.policyApprovals.decides(operation)) return undefined;
   try {
     return explain(service, { id });
   } catch (error) {

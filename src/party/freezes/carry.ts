@@ -4,7 +4,7 @@
  * that have no share yet. A new holder therefore always has the freezes before it has a share.
  */
 import { z } from 'zod';
-import { freezeNameSchema, personalFreezeSchema, textOfName } from '../../approvals/freeze.js';
+import { approverFreezeSchema, freezeNameSchema, textOfName } from '../../approvals/freeze.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
@@ -17,7 +17,7 @@ import { freezesOf, MAX_TOLD, MOST } from './freezes.js';
 const MAX_LIFTED = 512;
 
 const carried = z.strictObject({
-  standing: z.array(personalFreezeSchema).max(MAX_TOLD),
+  standing: z.array(approverFreezeSchema).max(MAX_TOLD),
   lifted: z.array(freezeNameSchema).max(MAX_LIFTED),
 });
 type Carried = z.output<typeof carried>;
@@ -53,7 +53,7 @@ export async function carryFreezes(context: KeyContext, handover: Handover): Pro
       return inherit(context, sharing, told);
     }
     const freezes = freezesOf(keys.store);
-    const standing = freezes.byPeople(key).map(({ freeze }) => freeze);
+    const standing = freezes.byApprovers(key).map(({ freeze }) => freeze);
     const own = { standing: standing.slice(0, MAX_TOLD), lifted: freezes.liftedOf(key).slice(-MAX_LIFTED) };
     await run.exchange(round, toEach(newcomers, own), []);
   });

@@ -19,7 +19,7 @@ export function checkUnfrozen(
   const key = printId(keyId);
   if (!freezes.isFrozen(key)) return;
   const name = nameIn(store, keyId);
-  const people = [...new Set(freezes.byPeople(key).map(({ freeze }) => freeze.person))];
+  const people = [...new Set(freezes.byApprovers(key).map(({ freeze }) => freeze.person))];
   const who = [...(freezes.byOperator(key) === undefined ? [] : ['its operator']), ...people].join(' and ');
   const hint =
     people.length > 0

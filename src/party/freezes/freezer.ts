@@ -4,11 +4,11 @@
  * key frozen rather than unfrozen.
  */
 import {
+  type ApproverFreeze,
   type FreezeName,
   freezeRecord,
   type Lifting,
   liftingRecord,
-  type PersonalFreeze,
 } from '../../approvals/freeze.js';
 import { fromHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
@@ -66,7 +66,7 @@ export class Freezer {
    * Applies an approver's freeze that the caller has accepted. If this party could not verify the freeze,
    * `parties` lists the holders that reported it.
    */
-  take(freeze: PersonalFreeze, now: Date, parties?: readonly PartyName[]): void {
+  take(freeze: ApproverFreeze, now: Date, parties?: readonly PartyName[]): void {
     freezesOf(this.#store).add({ freeze, since: now.toISOString() });
     this.#frozen(freeze.key, [freezeRecord(freeze, parties)]);
   }
@@ -91,7 +91,7 @@ export class Freezer {
    */
   inherit(
     key: string,
-    standing: readonly { readonly freeze: PersonalFreeze; readonly parties: readonly PartyName[] }[],
+    standing: readonly { readonly freeze: ApproverFreeze; readonly parties: readonly PartyName[] }[],
     lifted: readonly FreezeName[],
     now: Date,
   ): void {

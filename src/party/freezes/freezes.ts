@@ -6,11 +6,11 @@
  */
 import { z } from 'zod';
 import {
+  approverFreezeSchema,
   type FreezeName,
   freezeNameSchema,
   type Lifting,
   liftingSchema,
-  personalFreezeSchema,
   textOfName,
 } from '../../approvals/freeze.js';
 import { Secret } from '../../core/bytes.js';
@@ -50,7 +50,7 @@ export const freezesSchema = z.strictObject({
   /** The freezes of this party's operator. */
   operator: z.array(z.strictObject({ key: freezeNameSchema.shape.key, since })),
   /** The active freezes by approvers. `since` is when this party learned of the freeze. */
-  standing: z.array(z.strictObject({ freeze: personalFreezeSchema, since })),
+  standing: z.array(z.strictObject({ freeze: approverFreezeSchema, since })),
   /** The freezes that were lifted. They are kept forever. */
   lifted: z.array(freezeNameSchema),
   /** The proofs of the latest liftings, oldest first. */
@@ -111,7 +111,7 @@ export class Freezes {
   }
 
   /** Returns the active freezes of the key by approvers, oldest first. */
-  byPeople(key: string): readonly StandingFreeze[] {
+  byApprovers(key: string): readonly StandingFreeze[] {
     return this.#standing.get(key) ?? [];
   }
 
@@ -148,7 +148,7 @@ export class Freezes {
   }
 
   stands({ key, person, id }: FreezeName): boolean {
-    return this.byPeople(key).some(({ freeze }) => freeze.id === id && freeze.person === person);
+    return this.byApprovers(key).some(({ freeze }) => freeze.id === id && freeze.person === person);
   }
 
   isLifted(name: FreezeName): boolean {
@@ -195,13 +195,13 @@ export class Freezes {
 
   add(standing: StandingFreeze): void {
     const { key } = standing.freeze;
-    this.#standing.set(key, [...this.byPeople(key), standing]);
+    this.#standing.set(key, [...this.byApprovers(key), standing]);
   }
 
   /** Lifts a freeze permanently, even if this party has not yet received that freeze. */
   lift({ key, person, id }: FreezeName, proof?: Lifting): void {
     const name = { key, person, id };
-    const rest = this.byPeople(key).filter(({ freeze }) => textOfName(freeze) !== textOfName(name));
+    const rest = this.byApprovers(key).filter(({ freeze }) => textOfName(freeze) !== textOfName(name));
     if (rest.length === 0) this.#standing.delete(key);
     else this.#standing.set(key, rest);
     this.#lifted.set(textOfName(name), name);

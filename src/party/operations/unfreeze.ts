@@ -100,7 +100,7 @@ export const unfreeze: CallableOperation<
   async read(asked, { store }) {
     const freeze = freezeOf(asked);
     const [listed] = store.list([asked.key]);
-    const standing = freezesOf(store).byPeople(freeze.key);
+    const standing = freezesOf(store).byApprovers(freeze.key);
     const own = standing.find((each) => textOfName(each.freeze) === textOfName(freeze));
     const staying = standing.filter((each) => each !== own).map((each) => each.freeze.person);
     const fields = [
@@ -131,7 +131,7 @@ export const unfreeze: CallableOperation<
 function chooseFreeze(store: Keystore, stored: StoredKey, digits = ''): FreezeName {
   const name = nameOf(stored);
   const all = freezesOf(store)
-    .byPeople(printId(stored.keyId))
+    .byApprovers(printId(stored.keyId))
     .map(({ freeze }) => freeze);
   if (all.length === 0)
     throw new MpcError('USAGE', `no approver has frozen the key ${name} at ${store.party}`, {

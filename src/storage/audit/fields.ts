@@ -75,7 +75,7 @@ export const gateRecords = z.array(partySignature).max(MAX_PARTIES);
  * An approver's approval or rejection, with everything needed to verify it again. See
  * daemon/approvals/assertion.ts.
  */
-export const personalApproval = {
+export const passkeyApproval = {
   person: z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'not the name of an approver'),
   decision: z.enum(['approved', 'rejected']),
   until: moment,
@@ -86,12 +86,12 @@ export const personalApproval = {
   signature: base64url(512),
 };
 
-const { decision: _decision, until: _until, ...assertion } = personalApproval;
+const { decision: _decision, until: _until, ...assertion } = passkeyApproval;
 /**
  * A passkey's signature, with the approver and the hash of the approval policy under which it was made. See
  * approvals/freeze.ts.
  */
-export const personalAssertion = assertion;
+export const passkeyAssertion = assertion;
 
 /** 16 bytes: the id of a freeze, or a nonce. */
 export const shortId = hex(16);
@@ -100,7 +100,7 @@ export const shortId = hex(16);
  * An approval or rejection with an optional reason. The passkey's signature also covers the reason of a
  * rejection.
  */
-export const personalDecision = { ...personalApproval, reason: reason.min(1).max(200).optional() };
+export const passkeyDecision = { ...passkeyApproval, reason: reason.min(1).max(200).optional() };
 
 export { FAILED_STATES } from '../../core/request-states.js';
 

@@ -35,10 +35,10 @@ import {
   moment,
   parties,
   party,
+  passkeyApproval,
+  passkeyAssertion,
+  passkeyDecision,
   paths,
-  personalApproval,
-  personalAssertion,
-  personalDecision,
   reason,
   recordable,
   recordedTransaction,
@@ -52,7 +52,7 @@ import {
   words,
 } from './fields.js';
 
-export { FAILED_STATES, personalApproval, personalDecision, request } from './fields.js';
+export { FAILED_STATES, passkeyApproval, passkeyDecision, request } from './fields.js';
 
 /**
  * The format of the records that this version writes. An `opened` or `continued` record gives the format of
@@ -93,7 +93,7 @@ const record = <E extends string, Shape extends z.ZodRawShape>(event: E, shape: 
 const verdict = {
   rule: rule.optional(),
   rules: rules.optional(),
-  approvers: z.array(personalApproval.person).max(MAX_ITEMS).optional(),
+  approvers: z.array(passkeyApproval.person).max(MAX_ITEMS).optional(),
 };
 
 export const recordSchema = z.discriminatedUnion('event', [
@@ -155,12 +155,12 @@ export const recordSchema = z.discriminatedUnion('event', [
   /**
    * An approver has approved or rejected the request, and this party has verified the passkey's signature.
    */
-  record('approval', { id, ...personalDecision }),
+  record('approval', { id, ...passkeyDecision }),
   /**
    * An approver has rejected a request that is not open here, and this party has verified the passkey's
    * signature.
    */
-  record('rejection', { ...request, ...personalDecision }),
+  record('rejection', { ...request, ...passkeyDecision }),
   /**
    * The approval policy that is in force from this record on. If `request` is missing, the operator installed
    * it manually. Otherwise that request changed the policy, with the listed approvals.
@@ -175,7 +175,7 @@ export const recordSchema = z.discriminatedUnion('event', [
     request: digest.optional(),
     /** The initiator of the request. */
     from: party.optional(),
-    approvals: z.array(z.strictObject(personalApproval)).max(MAX_ITEMS).optional(),
+    approvals: z.array(z.strictObject(passkeyApproval)).max(MAX_ITEMS).optional(),
     gateRecords: gateRecords.optional(),
     /** The peers that sent the change, if this party had missed it. */
     parties: parties.optional(),
@@ -190,7 +190,7 @@ export const recordSchema = z.discriminatedUnion('event', [
    * suspensions of all parties here, and later suspensions by the parties in `ignored` do not count.
    */
   record('suspension', {
-    person: personalApproval.person,
+    person: passkeyApproval.person,
     by: party,
     suspended: z.boolean(),
     /**
@@ -329,7 +329,7 @@ export const recordSchema = z.discriminatedUnion('event', [
     key,
     by: z.enum(['operator', 'person']),
     freeze: shortId.optional(),
-    ...z.strictObject(personalAssertion).partial().shape,
+    ...z.strictObject(passkeyAssertion).partial().shape,
     parties: parties.optional(),
   }),
   /**
@@ -340,13 +340,13 @@ export const recordSchema = z.discriminatedUnion('event', [
     key,
     by: z.enum(['operator', 'people']),
     freeze: shortId.optional(),
-    person: personalApproval.person.optional(),
+    person: passkeyApproval.person.optional(),
     request: digest.optional(),
     from: party.optional(),
     nonce: shortId.optional(),
     client: client.optional(),
     noteHash: digest.optional(),
-    approvals: z.array(z.strictObject(personalApproval)).max(MAX_ITEMS).optional(),
+    approvals: z.array(z.strictObject(passkeyApproval)).max(MAX_ITEMS).optional(),
     gateRecords: gateRecords.optional(),
     parties: parties.optional(),
   }),
@@ -386,7 +386,7 @@ export const recordSchema = z.discriminatedUnion('event', [
     requests: z.array(z.string().regex(/^[0-9a-f]{8,32} \d{1,15}( [a-z]{1,12})?$/)).max(500),
     /** The latest rejections by approvers, which the initiator may have missed. */
     rejections: z
-      .array(z.strictObject({ id, ...personalDecision }))
+      .array(z.strictObject({ id, ...passkeyDecision }))
       .max(MAX_REJECTIONS)
       .optional(),
   }),

@@ -67,14 +67,14 @@ export interface Verdict {
 }
 
 /** Checks the records about approvers in the log of one party. Receives the files of that log in order. */
-export interface PeopleChecker {
+export interface ApproverChecker {
   /** Returns a description of what is wrong with the record, if anything. */
   faultOf(record: AuditRecord): string | undefined;
 }
 
 export interface VerifyOptions {
   /** Creates a checker for each party's log. If omitted, the approvals of approvers are not verified. */
-  readonly peopleChecker?: (() => PeopleChecker) | undefined;
+  readonly peopleChecker?: (() => ApproverChecker) | undefined;
   /** The hashes (hex) of heads that were saved earlier. The logs must contain each of them. */
   readonly heads?: readonly string[] | undefined;
   /**
@@ -98,15 +98,22 @@ export const MAX_FAULTS = 1000;
  */
 export async function verifyLogs(
   paths: readonly string[],
-  { heads = [], lost = new Map(), signal, peopleChecker, smallBytes, visit }: VerifyOptions = {},
+  {
+    heads = [],
+    lost = new Map(),
+    signal,
+    peopleChecker: approverChecker,
+    smallBytes,
+    visit,
+  }: VerifyOptions = {},
 ): Promise<Verdict> {
   const agreement = paths.length > 1 ? new Agreement() : undefined;
   const policies = new PolicyHistory();
   const unseen = new Set(heads);
   const logs: FileReader[] = [];
-  const checkers = new Map<PartyName, PeopleChecker | undefined>();
-  const checkerOf = (party: PartyName): PeopleChecker | undefined => {
-    if (!checkers.has(party)) checkers.set(party, peopleChecker?.());
+  const checkers = new Map<PartyName, ApproverChecker | undefined>();
+  const checkerOf = (party: PartyName): ApproverChecker | undefined => {
+    if (!checkers.has(party)) checkers.set(party, approverChecker?.());
     return checkers.get(party);
   };
   const plan = await planReading(paths, signal, smallBytes);
@@ -195,7 +202,7 @@ class FileReader {
     private readonly unseen: Set<string>,
     private readonly agreement: Agreement | undefined,
     private readonly policies: PolicyHistory,
-    private readonly checkerOf: (party: PartyName) => PeopleChecker | undefined,
+    private readonly checkerOf: (party: PartyName) => ApproverChecker | undefined,
   ) {}
 
   /** Processes one line. Returns false if reading should stop. */

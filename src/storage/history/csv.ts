@@ -70,7 +70,7 @@ const fact =
   ({ facts }: Row): string =>
     cell(facts?.[name]);
 
-const peopleWho =
+const approversWho =
   (wanted: 'approved' | 'rejected') =>
   ({ entry: { people = [] } }: Row): string =>
     textCell(people.filter(({ decision }) => decision === wanted).map(({ person }) => person));
@@ -125,8 +125,8 @@ const COLUMNS: Readonly<Record<string, (row: Row) => string>> = {
   otherFacts,
   lacksFacts: ({ entry }) => (entry.lacksFacts ? 'yes' : ''),
   note: ofEntry('note'),
-  approvedBy: peopleWho('approved'),
-  rejectedBy: peopleWho('rejected'),
+  approvedBy: approversWho('approved'),
+  rejectedBy: approversWho('rejected'),
   rule: ({ entry: { rule, rules } }) => textCell(rules?.join('; ') ?? rule),
   code: ofEntry('code'),
   reason: ofEntry('reason'),

@@ -150,7 +150,7 @@ export class Ends {
     if (this.#mayBeRejected.get(record.id) === false) return undefined;
     const draft = this.#draftOf(record);
     draft.keyName ??= draft.key && this.#nameOf(draft.key);
-    addPerson(draft, record);
+    addApprover(draft, record);
     const reason = `${record.person} has rejected the request`;
     return this.#end(draft, { state: 'rejected', code: 'REJECTED', reason }, record);
   }
@@ -210,7 +210,7 @@ function messagesOf({ items, messageHash, messageBytes = 0 }: Asked): Entry['mes
 
 /** Adds the data of a record to the draft of its request. */
 function complete(draft: Draft, record: AuditRecord): void {
-  if (record.event === 'approval') addPerson(draft, record);
+  if (record.event === 'approval') addApprover(draft, record);
   if (record.event === 'facts') {
     draft.note = record.note;
     draft.messages = draft.messages?.map((message, at) => ({
@@ -245,7 +245,7 @@ function complete(draft: Draft, record: AuditRecord): void {
  * Adds an approver's decision, without duplicates. These occur because an approver may decide at several
  * consoles, and because each file of the log repeats the decisions on open requests.
  */
-function addPerson(
+function addApprover(
   draft: Draft,
   { person, decision, time, reason, signature }: RecordOf<'approval' | 'rejection'>,
 ): void {

@@ -3,9 +3,9 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { enrolmentId } from '#src/approvals/enrolments.js';
 import { setAt } from '#src/approvals/json-edits.js';
 import { finishMove, startMove } from '#src/approvals/move.js';
-import { enrolmentId } from '#src/approvals/people.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { describeApprovalPolicy } from '#src/service/approvals.js';

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import type { PersonalApproval } from '#src/approvals/assertion.js';
+import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import { decodeAs } from '#src/core/codec.js';
 import { readChange } from '#src/daemon/approvals/stored-changes.js';
 import { encodeControl, encodeRequest } from '#src/daemon/control-messages.js';
@@ -24,7 +24,7 @@ after(() => shared[Symbol.dispose]());
 const FIRST = policyWith({ name: 'changes', operation: 'approvals', approvals: 2, consoles: 2 });
 
 /** Starts bob, and prepares a policy change from alice on which ann and bea have decided. */
-async function missed(fields: object = {}, decided: Partial<PersonalApproval> = {}, policy = FIRST) {
+async function missed(fields: object = {}, decided: Partial<PasskeyApproval> = {}, policy = FIRST) {
   const { daemons } = await shared.make();
   const bob = await daemons.start('bob', { policy });
   const { policyApprovals } = bob.context;

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import type { PersonalApproval } from '#src/approvals/assertion.js';
+import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import { systemClock } from '#src/core/clock.js';
 import { decodeAs } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
@@ -340,7 +340,7 @@ test('drops changes without a valid proof, and logs a warning', async () => {
   const { daemons } = await shared.make();
   const warnings: string[] = [];
   const bob = await daemons.start('bob', { policy: FIRST, warned: (reason) => warnings.push(reason) });
-  const send = async (content: Request, approvals: readonly PersonalApproval[] = []): Promise<string> => {
+  const send = async (content: Request, approvals: readonly PasskeyApproval[] = []): Promise<string> => {
     const request = encodeRequest(content);
     const change = { from: 'alice', request, approvals: [...approvals], gateRecords: [] };
     await bob.daemon.receive('alice', 'policy-change', encodeControl('policy-change', change));

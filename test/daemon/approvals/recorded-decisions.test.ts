@@ -1,7 +1,7 @@
 // Tests which decisions of approvers `audit verify` accepts in an audit log.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { PersonalApproval } from '#src/approvals/assertion.js';
+import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import type { AuditEvent, AuditEventOf } from '#src/storage/audit/record.js';
@@ -24,14 +24,14 @@ const NEXT = fileWith({ previous: FIRST.policy });
 const REQUESTED: AuditEvent = { event: 'requested', id: ID, from: 'alice', operation: 'sign' };
 
 /** Creates a decision. ann decides at alice's console, and bea at bob's. */
-const decisionOf = (person: 'ann' | 'bea', more: Partial<PersonalApproval> = {}): PersonalApproval =>
+const decisionOf = (person: 'ann' | 'bea', more: Partial<PasskeyApproval> = {}): PasskeyApproval =>
   PEOPLE[person].approve(
     ID,
     { person, decision: 'approved', until: NOW + 1, policy: FIRST.policy, ...more },
     { origin: person === 'ann' ? CONSOLES.alice : CONSOLES.bob },
   );
 
-const recorded = (decision: PersonalApproval): AuditEvent => ({ event: 'approval', id: ID, ...decision });
+const recorded = (decision: PasskeyApproval): AuditEvent => ({ event: 'approval', id: ID, ...decision });
 const approvedBy = (rule: string): AuditEvent => ({
   ...{ event: 'decided', id: ID, decision: 'approved', by: 'policy', rule },
 });
@@ -43,7 +43,7 @@ function faultsOf(...events: AuditEvent[]): string {
 }
 
 test('counts only unexpired approvals that were given under the policy in force', () => {
-  const faultsWith = (decision: PersonalApproval, ...between: AuditEvent[]) =>
+  const faultsWith = (decision: PasskeyApproval, ...between: AuditEvent[]) =>
     faultsOf(FIRST, REQUESTED, recorded(decision), ...between, approvedBy('one person'));
   assert.equal(faultsWith(decisionOf('ann')), '');
   for (const faults of [
@@ -74,7 +74,7 @@ test('reports a forged decision', () => {
 test('accepts a rejection that names an earlier policy, even if that policy lacks the approver', () => {
   const { ann: _ann, ...people } = policyFile().people;
   const earlier = fileWith({ people, groups: {} });
-  const named = (decision: PersonalApproval['decision']) =>
+  const named = (decision: PasskeyApproval['decision']) =>
     faultsOf(earlier, FIRST, REQUESTED, recorded(decisionOf('ann', { decision, policy: earlier.policy })));
   assert.equal(named('rejected'), '');
   assert.match(named('approved'), /ann is not named in the approval policy$/);
@@ -87,7 +87,7 @@ test('reports a change that does not follow the previous policy', () => {
 });
 
 test('a policy change needs enough valid approvals under a rule for policy changes', () => {
-  const faultsWith = (...approvals: PersonalApproval[]) =>
+  const faultsWith = (...approvals: PasskeyApproval[]) =>
     faultsOf(FIRST, { ...NEXT, request: ID, from: 'alice', approvals });
   const [ann, bea] = [decisionOf('ann'), decisionOf('bea')];
   assert.equal(faultsWith(ann, bea), '');

@@ -3,7 +3,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import type { PersonalApproval } from '#src/approvals/assertion.js';
+import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
@@ -39,7 +39,7 @@ const ANY = { receiver: 'alice' };
 const send = <S extends Subject>(from: PartyName, { daemon }: TestDaemon, subject: S, body: ControlBody<S>) =>
   daemon.receive(from, subject, encodeControl(subject, body));
 
-const rejectionAt = (daemon: TestDaemon, id: string, more: Partial<PersonalApproval> = {}) =>
+const rejectionAt = (daemon: TestDaemon, id: string, more: Partial<PasskeyApproval> = {}) =>
   decisionAt(daemon, 'cleo', id, { decision: 'rejected', ...more });
 
 /** Creates the statement that cleo has rejected a request of alice, for delivery to the daemon `to`. */

@@ -3,7 +3,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
-import type { PersonalApproval } from '#src/approvals/assertion.js';
+import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import { fromHex } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import {
@@ -69,10 +69,10 @@ function params({ daemon }: TestDaemon, sharing: Sharing) {
   return { ids, end };
 }
 
-const rejectionAt = (daemon: TestDaemon, id: string, more: Partial<PersonalApproval> = {}) =>
+const rejectionAt = (daemon: TestDaemon, id: string, more: Partial<PasskeyApproval> = {}) =>
   decisionAt(daemon, 'cleo', id, { decision: 'rejected', ...more });
 
-const rejectAt = (daemon: TestDaemon, id: string, more?: Partial<PersonalApproval>) =>
+const rejectAt = (daemon: TestDaemon, id: string, more?: Partial<PasskeyApproval>) =>
   giveApproval(daemon, { id, approval: rejectionAt(daemon, id, more) });
 
 const send = <S extends Subject>(from: PartyName, { daemon }: TestDaemon, subject: S, body: ControlBody<S>) =>

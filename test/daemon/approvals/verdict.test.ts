@@ -1,7 +1,7 @@
 // Tests the verdict. It depends only on its inputs, and denies a request only if waiting cannot help.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { PersonalApproval } from '#src/approvals/assertion.js';
+import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import { parseAcceptedPolicy } from '#src/approvals/parse.js';
 import { type VerdictInputs, verdictOf } from '#src/daemon/approvals/verdict.js';
 import { policyWith } from '../../support/approvals/people.js';
@@ -61,6 +61,6 @@ test('a party that may have missed a policy change does not deny yet', () => {
 });
 
 test('a rejection denies a request regardless of all other inputs', () => {
-  const rejection = { person: 'cleo', decision: 'rejected' } as PersonalApproval;
+  const rejection = { person: 'cleo', decision: 'rejected' } as PasskeyApproval;
   assert.equal(said([SMALL, LARGE], { approvals, rejection, isBehind: true }), 'deny: person');
 });

@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import type { Locator, Page } from 'playwright-core';
-import type { PersonalApproval } from '#src/approvals/assertion.js';
+import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import { nextDraft } from '#src/approvals/draft.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
@@ -223,7 +223,7 @@ test('approvals that a malicious console obtains count only for that one console
     const [first, second] = [of('9.9 ETH'), of('good morning')];
     return first === undefined || second === undefined ? undefined : ([first, second] as const);
   }, 'both requests are at bob');
-  const stolen: PersonalApproval[] = [];
+  const stolen: PasskeyApproval[] = [];
   for (const person of people.slice(0, 2)) {
     await visit(person, 'alice');
     await person.page.route('**/challenge', (route) =>

@@ -6,10 +6,10 @@ import { after, test } from 'node:test';
 import { systemClock } from '#src/core/clock.js';
 import { Awaited } from '#src/endpoints/console/awaited.js';
 import { SECTIONS } from '#src/endpoints/console/sections/all.js';
+import type { ApproversView } from '#src/endpoints/console/sections/approvers.js';
 import { chartOf } from '#src/endpoints/console/sections/cluster.js';
 import type { Found } from '#src/endpoints/console/sections/history.js';
 import type { KeysView } from '#src/endpoints/console/sections/keys.js';
-import type { PeopleView } from '#src/endpoints/console/sections/people.js';
 import { MAX_HOURLY, MAX_OPEN, type Preview } from '#src/endpoints/console/sections/proposals.js';
 import { MAX_CHALLENGES, type SuspensionChallenge } from '#src/endpoints/console/sections/suspending.js';
 import { type ConsoleState, Snapshot } from '#src/endpoints/console/state.js';
@@ -35,7 +35,7 @@ const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
 
 const ROUTES = new Map(SECTIONS.flatMap(({ routes }) => Object.entries(routes)));
-type Person = keyof typeof PEOPLE;
+type Approver = keyof typeof PEOPLE;
 
 async function start(change: (file: PolicyFile) => unknown = () => {}, settings: DaemonSettings = {}) {
   const file = policyFile();
@@ -58,7 +58,7 @@ async function start(change: (file: PolicyFile) => unknown = () => {}, settings:
     const { hash } = await call<Preview>('POST /proposals/preview', person, edit);
     return await call('POST /proposals', person, { ...edit, hash });
   };
-  const signedSuspension = async (person: Person, name: string, origin = CONSOLES.alice) => {
+  const signedSuspension = async (person: Approver, name: string, origin = CONSOLES.alice) => {
     const route = 'POST /people/:name/suspension-challenge';
     const { challenge, nonce } = await call<SuspensionChallenge>(route, undefined, {}, { name });
     const decided = { person, decision: 'approved', until: 0, policy: '0'.repeat(64) } as const;
@@ -255,7 +255,7 @@ test("a daily limit shows the daemon's spend totals, and never a negative remain
     Object.assign(file.rules[0]!, { perDay: '1000000', feesPerDay: '0.5' }),
   );
   alice.context.policyApprovals.spent = (_, sum) => (sum === 'fee' ? '0.75' : '250000.25');
-  const { policy } = await call<PeopleView>('GET /people');
+  const { policy } = await call<ApproversView>('GET /people');
   assert.deepEqual(policy!.rules[0]!.limits, [
     { sum: 'amount', unit: 'USDC', most: '1,000,000', spent: '250,000.25', left: '749,999.75', share: 0.749 },
     { sum: 'fee', unit: 'ETH', most: '0.5', spent: '0.75', left: '0', share: 0 },

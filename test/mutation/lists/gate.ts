@@ -102,16 +102,16 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a trusted peer freezes after the recovery',
-    file: 'daemon/statements/personal-freezes',
+    file: 'daemon/statements/approver-freezes',
     edits: [['losses.isHeld(freeze.key) &&', '']],
-    test: 'daemon/freezes/people',
+    test: 'daemon/freezes/approvers',
     named: 'one trusted peer',
   },
   {
     name: 'the hours of a lifting count only now',
-    file: 'daemon/statements/personal-freezes',
+    file: 'daemon/statements/approver-freezes',
     edits: [['new Date(madeOf(lifting.nonce)),', '']],
-    test: 'daemon/freezes/people',
+    test: 'daemon/freezes/approvers',
     named: 'hours of its rule',
   },
   {

@@ -360,7 +360,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'the upgrade ends a suspension',
-    file: 'approvals/people',
+    file: 'approvals/enrolments',
     edits: [['file?.suspensions ?? []', '[]']],
     test: 'daemon/approvals/suspensions',
     named: 'suspensions of version 0.3',

@@ -72,9 +72,9 @@ test('finds errors and gaps across distant files, in any order', async () => {
 
 test('ignores lines that are appended after the first pass', async () => {
   const paths = filesOf('alice', signatures('alice', 5));
-  const peopleChecker = () => {
+  const approverChecker = () => {
     appendFileSync(paths.at(-1)!, 'later\n');
     return { faultOf: () => undefined };
   };
-  assert.deepEqual((await verifyLogs(paths, { smallBytes: 0, peopleChecker })).faults, []);
+  assert.deepEqual((await verifyLogs(paths, { smallBytes: 0, peopleChecker: approverChecker })).faults, []);
 });

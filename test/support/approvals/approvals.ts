@@ -7,7 +7,7 @@ import {
   randomBytes,
   sign,
 } from 'node:crypto';
-import { approvalChallenge, type PersonalApproval } from '#src/approvals/assertion.js';
+import { approvalChallenge, type PasskeyApproval } from '#src/approvals/assertion.js';
 import type { Passkey } from '#src/approvals/policy.js';
 
 /** What an authenticator and a browser put into an approval, beside what the person decides. */
@@ -59,10 +59,10 @@ export class Authenticator {
   /** The approval of the request `id` by `person`. */
   approve(
     id: string,
-    decided: Pick<PersonalApproval, 'person' | 'decision' | 'until' | 'policy'>,
+    decided: Pick<PasskeyApproval, 'person' | 'decision' | 'until' | 'policy'>,
     ceremony: Ceremony,
     liftings: readonly string[] = [],
-  ): PersonalApproval {
+  ): PasskeyApproval {
     return { ...decided, ...this.sign(encoded(approvalChallenge(id, decided, liftings)), ceremony) };
   }
 
@@ -70,7 +70,7 @@ export class Authenticator {
   sign(
     challenge: string,
     { origin, rpId = 'localhost', flags = PRESENT_AND_VERIFIED, clientData, extensions }: Ceremony,
-  ): Pick<PersonalApproval, 'credential' | 'authenticatorData' | 'clientData' | 'signature'> {
+  ): Pick<PasskeyApproval, 'credential' | 'authenticatorData' | 'clientData' | 'signature'> {
     const client = JSON.stringify({
       type: 'webauthn.get',
       challenge,

@@ -1,11 +1,11 @@
 /** Freezes of people, and their liftings, as passkeys sign them. */
 
-import type { PersonalApproval } from '#src/approvals/assertion.js';
+import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import {
+  type ApproverFreeze,
   type FreezeName,
   freezeChallenge,
   type Lifting,
-  type PersonalFreeze,
   requestIdOf,
 } from '#src/approvals/freeze.js';
 import { randomBytes, toHex } from '#src/core/bytes.js';
@@ -18,14 +18,14 @@ import { PEOPLE } from './approvals.js';
 import { decisionAt, originOf } from './people.js';
 import { relay } from './statements.js';
 
-type Person = keyof typeof PEOPLE;
+type Approver = keyof typeof PEOPLE;
 
 /** What `person` signs at the console with this origin to freeze a key. */
 export function signedFreeze(
-  person: Person,
-  signed: Pick<PersonalFreeze, 'key' | 'policy'> & { readonly id?: string },
+  person: Approver,
+  signed: Pick<ApproverFreeze, 'key' | 'policy'> & { readonly id?: string },
   origin: string,
-): PersonalFreeze {
+): ApproverFreeze {
   const { key, policy, id = toHex(randomBytes(16)) } = signed;
   const challenge = Buffer.from(freezeChallenge({ key, policy, id })).toString('base64url');
   const decided = { person, decision: 'approved', until: 0, policy } as const;
@@ -35,15 +35,15 @@ export function signedFreeze(
 }
 
 /** The same at the console of this daemon, under its approval policy. */
-export const freezeAt = (daemon: TestDaemon, person: Person, key: string): PersonalFreeze =>
+export const freezeAt = (daemon: TestDaemon, person: Approver, key: string): ApproverFreeze =>
   signedFreeze(person, { key, policy: daemon.context.policyApprovals.file.policy!.hash }, originOf(daemon));
 
 /** A lifting that alice has asked for. The first of `people` approves it at alice's console, the second at bob's. */
 export function liftingOf(
   daemon: TestDaemon,
   { key, person, id }: FreezeName,
-  decided: Partial<PersonalApproval> = {},
-  people: readonly Person[] = ['bea', 'cleo'],
+  decided: Partial<PasskeyApproval> = {},
+  people: readonly Approver[] = ['bea', 'cleo'],
 ): Lifting {
   const nonce = toHex(newNonce({ clock: systemClock, random: randomBytes }));
   const asked = { key, person, id, from: 'alice', nonce, client: null, noteHash: null, approvals: [] };
@@ -56,5 +56,5 @@ export function liftingOf(
 export const isFrozen = ({ keystore }: TestDaemon, key: string): boolean => freezesOf(keystore).isFrozen(key);
 
 /** `peer` tells this daemon that these freezes stand there. */
-export const tellFrozen = (daemon: TestDaemon, peer: string, ...freezes: PersonalFreeze[]): void =>
+export const tellFrozen = (daemon: TestDaemon, peer: string, ...freezes: ApproverFreeze[]): void =>
   relay(peer, daemon, ...freezes.map((freeze) => ({ type: 'freeze', freeze }) as const));

@@ -1,6 +1,6 @@
 /** People who approve requests at the consoles of daemons, in memory and as processes. */
-import type { PersonalApproval } from '#src/approvals/assertion.js';
-import { enrolmentId, type FirstUse } from '#src/approvals/people.js';
+import type { PasskeyApproval } from '#src/approvals/assertion.js';
+import { enrolmentId, type FirstUse } from '#src/approvals/enrolments.js';
 import type { DaemonProcesses } from '../daemons/daemon-processes.js';
 import type { TestDaemon } from '../daemons/daemons.js';
 import { until } from '../until.js';
@@ -22,8 +22,8 @@ export function decisionAt(
   daemon: TestDaemon,
   person: keyof typeof PEOPLE,
   id: string,
-  decided: Partial<PersonalApproval> = {},
-): PersonalApproval {
+  decided: Partial<PasskeyApproval> = {},
+): PasskeyApproval {
   const policy = daemon.context.policyApprovals.file.policy!.hash;
   const decision = { person, decision: 'approved', until: Date.now() + HOUR, policy, ...decided } as const;
   const { liftings } = daemon.context.statements.prohibitions.describe(person);

@@ -1,6 +1,6 @@
 /** Statements, as peers bring them to a daemon. */
-import type { PersonalApproval } from '#src/approvals/assertion.js';
-import type { PersonalFreeze } from '#src/approvals/freeze.js';
+import type { PasskeyApproval } from '#src/approvals/assertion.js';
+import type { ApproverFreeze } from '#src/approvals/freeze.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
 import { digestOf, type Unsigned } from '#src/daemon/statements/prohibition-entry.js';
 import type { Statement } from '#src/daemon/statements/statement.js';
@@ -18,7 +18,7 @@ export const relayDecisions = (
   from: string,
   to: TestDaemon,
   id: string,
-  ...decisions: PersonalApproval[]
+  ...decisions: PasskeyApproval[]
 ): void =>
   relay(
     from,
@@ -29,7 +29,7 @@ export const relayDecisions = (
     ),
   );
 
-export const giveFreeze = ({ context }: TestDaemon, freeze: PersonalFreeze): void =>
+export const giveFreeze = ({ context }: TestDaemon, freeze: ApproverFreeze): void =>
   context.statements.add({ type: 'freeze', freeze });
 
 export const signedBy = (identity: TestDaemon['context']['identity'], statement: Unsigned): Statement => ({

@@ -1,6 +1,6 @@
 /** A control message of every subject, and a request for every operation. The compiler finds those that are missing. */
 
-import type { PersonalApproval } from '#src/approvals/assertion.js';
+import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import type { Passkey } from '#src/approvals/policy.js';
 import { randomBytes } from '#src/core/bytes.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
@@ -94,7 +94,7 @@ export const REQUESTS: { readonly [N in OperationName]: Extract<Request, { reado
 };
 
 /** It proves nothing. */
-const approval: PersonalApproval = {
+const approval: PasskeyApproval = {
   person: 'ann',
   decision: 'approved',
   until: 1_800_000_000_000,

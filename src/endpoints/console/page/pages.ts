@@ -1,9 +1,10 @@
 /** The pages of the console, in the order of the navigation. */
+
+import { PEOPLE } from './approvers.js';
 import { CLUSTER } from './cluster.js';
 import { HISTORY } from './history.js';
 import { KEYS } from './keys.js';
 import type { Page } from './page.js';
-import { PEOPLE } from './people.js';
 import { REQUESTS } from './requests.js';
 
 export const PAGES: readonly Page<unknown>[] = [REQUESTS, HISTORY, KEYS, PEOPLE, CLUSTER];

@@ -129,7 +129,7 @@ const chain = (): Part =>
  * Shows the form that adds an approver. `wanted` is the fingerprint of the passkey that the user has already
  * chosen. If it is empty, the form preselects no passkey.
  */
-export function addPerson(wanted: string, visit: Visit, { groups }: PolicyView): Promise<void> {
+export function addApprover(wanted: string, visit: Visit, { groups }: PolicyView): Promise<void> {
   const { enrolments, consoles } = visit.state.approvals;
   const ready = enrolments.filter(({ confirmedAt }) => confirmedAt.length > 0);
   if (ready.length === 0)

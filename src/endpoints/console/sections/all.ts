@@ -3,15 +3,16 @@
  * `../page`.
  *
  * - This file lists the sections, and `section.ts` defines their interface.
- * - `requests.ts`, `history.ts`, `keys.ts`, `people.ts` and `cluster.ts` each belong to one page.
+ * - `requests.ts`, `history.ts`, `keys.ts`, `approvers.ts` and `cluster.ts` each belong to one page.
  * - `history-search.ts` and `history-story.ts` provide the data of the History page.
  * - `policy-view.ts`, `proposals.ts` and `suspending.ts` provide the data and actions of the "Approvers and
  *   rules" page.
  */
+
+import { PEOPLE } from './approvers.js';
 import { CLUSTER } from './cluster.js';
 import { HISTORY } from './history.js';
 import { KEYS } from './keys.js';
-import { PEOPLE } from './people.js';
 import { REQUESTS } from './requests.js';
 import type { Section } from './section.js';
 

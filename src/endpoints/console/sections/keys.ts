@@ -18,7 +18,7 @@ import { parse } from '../../../service/parse.js';
 import type { KeyDescription } from '../../../service/schemas.js';
 import type { Service } from '../../../service/service.js';
 import type { ListedKey, PublicStore } from '../../../storage/keystore/keystore.js';
-import { whyNoProposals } from './people.js';
+import { whyNoProposals } from './approvers.js';
 import type { Asked, Section } from './section.js';
 
 export const KEYS_ON_PAGE = 20;

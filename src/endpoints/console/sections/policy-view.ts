@@ -2,7 +2,7 @@
 import { namedLists } from '../../../approvals/changes.js';
 import type { SumName } from '../../../approvals/condition.js';
 import { payeeLists } from '../../../approvals/edits.js';
-import { enrolmentId } from '../../../approvals/people.js';
+import { enrolmentId } from '../../../approvals/enrolments.js';
 import type { ApprovalPolicy, Rule } from '../../../approvals/policy.js';
 import { type RuleWords, unitOf, wordsOfRule } from '../../../approvals/sentences.js';
 import { rulesOf } from '../../../approvals/summary.js';

@@ -142,10 +142,10 @@ function edited(
         remarks.push(
           `this passkey has no invitation on record, or a proposal with it was rejected: ask ${found.person} for the fingerprint before you propose it`,
         );
-      return edits.addPerson(text, { ...edit, name: found.person, passkeys: [found.passkey] });
+      return edits.addApprover(text, { ...edit, name: found.person, passkeys: [found.passkey] });
     }
     case 'remove-person':
-      return edits.removePerson(text, edit);
+      return edits.removeApprover(text, edit);
     case 'add-payee':
       return edits.addPayee(text, edit);
     case 'remove-payee':

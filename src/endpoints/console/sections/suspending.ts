@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import { checkAssertion } from '../../../approvals/assertion.js';
 import { approversOf } from '../../../approvals/checks.js';
-import { personField } from '../../../approvals/people.js';
+import { approverField } from '../../../approvals/enrolments.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { toHex } from '../../../core/bytes.js';
 import { MpcError } from '../../../core/errors.js';
@@ -14,7 +14,7 @@ import { memoized } from '../../../core/memoized.js';
 import { hash } from '../../../core/transcript.js';
 import type { PublicContext } from '../../../daemon/context.js';
 import { parse } from '../../../service/parse.js';
-import { personalAssertion } from '../../../storage/audit/fields.js';
+import { passkeyAssertion } from '../../../storage/audit/fields.js';
 import type { Asked } from './section.js';
 
 const CHALLENGE_MILLIS = 5 * 60_000;
@@ -31,7 +31,7 @@ export const MAX_CHALLENGES = 64;
 const challengesOf = memoized((_: PublicContext, _person: string) => new Map<string, number>());
 
 const signedSchema = z
-  .strictObject(personalAssertion)
+  .strictObject(passkeyAssertion)
   .omit({ policy: true })
   .extend({ nonce: z.string().max(32) });
 
@@ -55,7 +55,7 @@ export function suspensionChallenge({
   params,
   person = '',
 }: Asked): SuspensionChallenge {
-  const suspect = parse(personField, params.name);
+  const suspect = parse(approverField, params.name);
   const { rpId } = policyOf(context);
   const [challenges, nonce] = [challengesOf(context, person), toHex(context.random(16))];
   challenges.set(nonce, context.clock.millis() + CHALLENGE_MILLIS);
@@ -70,7 +70,7 @@ export async function suspend({
   person: holder = '',
 }: Asked): Promise<object> {
   const { self, clock, statements } = context;
-  const [suspect, signed] = [parse(personField, params.name), parse(signedSchema, input)];
+  const [suspect, signed] = [parse(approverField, params.name), parse(signedSchema, input)];
   const { person, nonce } = signed;
   const policy = policyOf(context);
   const refused = (why: string, hint: string): MpcError =>

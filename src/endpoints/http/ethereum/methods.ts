@@ -21,7 +21,7 @@ import type { HttpNode, Reader } from './node.js';
 import {
   checkSwitch,
   type Message,
-  personalSignIn,
+  passkeySignIn,
   signIn,
   transactionIn,
   typedDataIn,
@@ -93,7 +93,7 @@ const METHODS: ReadonlyMap<string, Method> = new Map<string, Method>([
   ['eth_accounts', listAccounts],
   ['eth_requestAccounts', listAccounts],
   ['eth_sign', (params, scene) => sign('ethereum-message', signIn(params), scene)],
-  ['personal_sign', (params, scene) => sign('ethereum-message', personalSignIn(params), scene)],
+  ['personal_sign', (params, scene) => sign('ethereum-message', passkeySignIn(params), scene)],
   ['eth_signTypedData', (params, scene) => signTypedData(params.map(withExactIntegers), scene)],
   ['eth_signTypedData_v4', signTypedData],
   ['eth_signTransaction', signTransaction],

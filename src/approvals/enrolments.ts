@@ -18,19 +18,19 @@ import { hash } from '../core/transcript.js';
 import { checkedJson } from '../storage/files/checked-json.js';
 import { jsonIn, newerVersion } from '../storage/files/files.js';
 import type { SecretFolder } from '../storage/files/folder.js';
-import { checkPersonalApproval, isForDomain } from './assertion.js';
+import { approverField, firstUse, passkeyField } from './approver-fields.js';
+import { checkPasskeyApproval, isForDomain } from './assertion.js';
 import { keyOf } from './checks.js';
-import { firstUse, passkeyField, personField } from './people-fields.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
 
-export { firstUse, passkeyField, personField };
+export { approverField, firstUse, passkeyField };
 
 /**
  * A suspension as versions up to 0.3 stored it. `times` counts how often it was repeated. The states `lifted`
  * and `ignored` were set by this party's operator.
  */
 const suspensionSchema = z.strictObject({
-  person: personField,
+  person: approverField,
   by: z.string(),
   times: z.int().min(0),
   state: z.enum(['stands', 'lifted', 'ignored']),
@@ -84,8 +84,8 @@ const firstVersion = z
   .strictObject({
     version: z.literal(1),
     uses: usesField,
-    suspended: z.record(z.string(), z.array(personField)),
-    trusted: z.array(personField),
+    suspended: z.record(z.string(), z.array(approverField)),
+    trusted: z.array(approverField),
   })
   .transform(
     ({ uses, suspended, trusted }): PeopleFile => ({
@@ -102,7 +102,7 @@ const firstVersion = z
     }),
   );
 
-interface PeopleContext {
+interface EnrolmentsContext {
   readonly self: PartyName;
 }
 
@@ -121,15 +121,15 @@ export interface Enrolment {
 }
 
 /** The stored enrolments of new passkeys at one party. */
-export class People {
-  readonly #context: PeopleContext;
+export class Enrolments {
+  readonly #context: EnrolmentsContext;
   readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
   #suspensions: PeopleFile['suspensions'];
   #uses: Map<PartyName, readonly FirstUse[]>;
   #hasApprovers = false;
 
   /** Throws `FILE` when the file in the state folder cannot be read. */
-  constructor(context: PeopleContext, folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>) {
+  constructor(context: EnrolmentsContext, folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>) {
     this.#context = context;
     this.#folder = folder;
     const bytes = folder.read(PEOPLE_FILE, MAX_BYTES, HINT);
@@ -181,7 +181,7 @@ export class People {
     // several times during a move, and every party must still learn the new passkeys.
     const site =
       policy.next && !isForDomain(proof, policy.rpId) ? { ...policy.next, hash: proof.policy } : policy;
-    const console = checkPersonalApproval({ ...policy, ...site, people }, fingerprint, proof);
+    const console = checkPasskeyApproval({ ...policy, ...site, people }, fingerprint, proof);
     if (console !== party)
       throw new MpcError('FORBIDDEN', `${person} has used the new passkey at ${console}, not at ${party}`);
     this.#write(new Map(this.#uses).set(party, withUse(before, use)));

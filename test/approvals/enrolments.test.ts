@@ -1,15 +1,15 @@
 // Tests how a daemon stores the first uses of new passkeys.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Enrolments, enrolmentId, type FirstUse, PEOPLE_FILE } from '#src/approvals/enrolments.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { enrolmentId, type FirstUse, PEOPLE_FILE, People } from '#src/approvals/people.js';
 import { folderInMemory } from '#src/storage/files/folder.js';
 import { Authenticator, CONSOLES, policyFile } from '../support/approvals/approvals.js';
 
 const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json');
 
-const newPeople = (): People =>
-  new People({ self: 'bob' }, { path: '', read: () => undefined, replace() {} });
+const newPeople = (): Enrolments =>
+  new Enrolments({ self: 'bob' }, { path: '', read: () => undefined, replace() {} });
 
 function useAtAlice(person: string, phone = new Authenticator(), origin = CONSOLES.alice): FirstUse {
   const { passkey } = phone;
@@ -50,7 +50,7 @@ test('rejects a first use with an invalid public key, without crashing the daemo
 
 test('the first uses of one party take at most 128 KiB of the file', () => {
   const folder = folderInMemory();
-  const people = new People({ self: 'bob' }, folder);
+  const people = new Enrolments({ self: 'bob' }, folder);
   const phone = new Authenticator();
   const passkey = { ...phone.passkey, id: 'A'.repeat(1364) };
   for (let n = 0; n < 50; n += 1) {
@@ -73,7 +73,7 @@ const invitedUse = (...args: Parameters<typeof useAtAlice>): FirstUse => ({
   ...useAtAlice(...args),
   invited: true,
 });
-const invitedOf = (people: People): boolean[] => people.enrolments().map(({ invited }) => invited);
+const invitedOf = (people: Enrolments): boolean[] => people.enrolments().map(({ invited }) => invited);
 
 test('a passkey counts as invited only if every party that has seen it reports an invitation', () => {
   for (const atAlice of [true, false])
@@ -87,10 +87,10 @@ test('a passkey counts as invited only if every party that has seen it reports a
 
 test('neither a peer nor a restart restores a withdrawn invitation', () => {
   const [folder, use] = [folderInMemory(), invitedUse('dora')];
-  const people = new People({ self: 'bob' }, folder);
+  const people = new Enrolments({ self: 'bob' }, folder);
   for (const each of [use, invitedUse('erik')]) people.addUse(policy, 'alice', each);
   people.withdrawInvitations(new Set([enrolmentId('dora', use.passkey)]));
-  const restarted = new People({ self: 'bob' }, folder);
+  const restarted = new Enrolments({ self: 'bob' }, folder);
   restarted.addUse(policy, 'alice', use);
   assert.deepEqual(invitedOf(restarted), [false, true]);
 });
@@ -99,7 +99,7 @@ test('keeps the first uses in a file of version 2, and treats them as not invite
   const folder = folderInMemory();
   const file = { version: 2, uses: { alice: [useAtAlice('dora')] }, suspensions: [] };
   folder.replace(PEOPLE_FILE, Buffer.from(JSON.stringify(file)));
-  assert.deepEqual(invitedOf(new People({ self: 'bob' }, folder)), [false]);
+  assert.deepEqual(invitedOf(new Enrolments({ self: 'bob' }, folder)), [false]);
 });
 
 test('uninvited passkeys never push out an invited one', () => {

@@ -2,7 +2,7 @@
  * The "Approvers and rules" page. It shows the approval policy in force, with buttons that propose changes to
  * it.
  */
-import type { PeopleView } from '../sections/people.js';
+import type { ApproversView } from '../sections/approvers.js';
 import type { PolicyView } from '../sections/policy-view.js';
 import type { SuspensionChallenge } from '../sections/suspending.js';
 import type { ConsoleState } from '../state.js';
@@ -14,7 +14,7 @@ import { element, type Part } from './elements.js';
 import { askToConfirm, askToEnrol, enrolments } from './enrolments.js';
 import type { Page, Visit } from './page.js';
 import { signAsPerson } from './passkeys.js';
-import { addContract, addPayee, addPerson, addToken, review } from './proposals.js';
+import { addApprover, addContract, addPayee, addToken, review } from './proposals.js';
 import { contracts, line, lists, others, type Proposing, proposing, rules, titled, tokens } from './rules.js';
 import { capital, count, list } from './words.js';
 
@@ -23,7 +23,7 @@ const TITLE = 'Approvers and rules';
 /** The name of the allowlist that the user has expanded to show all items. */
 let opened: string | null = null;
 
-export const PEOPLE: Page<PeopleView> = {
+export const PEOPLE: Page<ApproversView> = {
   name: 'people',
   title: TITLE,
   icon: 'M9 11a4 4 0 1 0 0-8 4 4 0 0 0 0 8m-7 10v-1a6 6 0 0 1 6-6h2a6 6 0 0 1 6 6v1m0-17.5a4 4 0 0 1 0 7M19 14.5a6 6 0 0 1 3 5.5v1',
@@ -65,7 +65,7 @@ export const PEOPLE: Page<PeopleView> = {
     confirm: (fingerprint, { state }) => askToConfirm(fingerprint, state),
     suspend: askToSuspend,
     remove: (edit, visit) => review(JSON.parse(edit), visit),
-    'add-person': (fingerprint, visit, data) => addPerson(fingerprint, visit, data!.policy!),
+    'add-person': (fingerprint, visit, data) => addApprover(fingerprint, visit, data!.policy!),
     'add-payee': (_, visit, data) => addPayee(visit, data!.policy!),
     'add-token': (_, visit) => addToken(visit),
     'add-contract': (_, visit) => addContract(visit),

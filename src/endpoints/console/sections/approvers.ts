@@ -5,7 +5,7 @@ import { preview, proposeChange, proposeLifting, proposerOf } from './proposals.
 import type { Asked, Section } from './section.js';
 import { suspend, suspensionChallenge } from './suspending.js';
 
-export interface PeopleView {
+export interface ApproversView {
   readonly policy: PolicyView | undefined;
   /** Whether this party's approval mode enforces the approval policy. */
   readonly isInForce: boolean;
@@ -23,7 +23,7 @@ export function whyNoProposals(asked: Asked): string | undefined {
   }
 }
 
-function describe(asked: Asked): PeopleView {
+function describe(asked: Asked): ApproversView {
   const { context } = asked.service;
   const { file, isInForce } = context.policyApprovals;
   return {

@@ -3,10 +3,10 @@
  * them without loading the rules.
  */
 import { z } from 'zod';
-import { personalApprovalSchema } from './assertion.js';
+import { passkeyApprovalSchema } from './assertion.js';
 import type { Passkey } from './policy.js';
 
-export const personField = z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'is not a valid approver name');
+export const approverField = z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'is not a valid approver name');
 
 export const passkeyField: z.ZodType<Passkey> = z.strictObject({
   /** Credential id, base64url. */
@@ -21,7 +21,7 @@ export const passkeyField: z.ZodType<Passkey> = z.strictObject({
  * with that passkey.
  */
 export const firstUse = z.strictObject({
-  person: personField,
+  person: approverField,
   passkey: passkeyField,
-  proof: personalApprovalSchema,
+  proof: passkeyApprovalSchema,
 });

@@ -4,9 +4,9 @@
  */
 
 import {
+  type ApproverFreeze,
   approvalsOf,
   checkFreeze,
-  type PersonalFreeze,
   requestIdOf,
   textOfName,
 } from '../../approvals/freeze.js';
@@ -25,7 +25,7 @@ import type { StatementOf, StatementRules } from './statement.js';
 /** Returns the peers that have sent this statement and whose copy is still deferred. */
 type SendersOf = (statement: StatementOf<'unfreeze'>) => readonly PartyName[];
 
-export class PersonalFreezes {
+export class ApproverFreezes {
   readonly #context: StatementsContext;
   readonly #freezes: Freezes;
   readonly #sendersOf: SendersOf;
@@ -61,7 +61,7 @@ export class PersonalFreezes {
    */
   held(key?: string): StatementOf<'freeze' | 'unfreeze'>[] {
     const standing = (key === undefined ? this.#freezes.keys : [key]).flatMap((each) =>
-      this.#freezes.byPeople(each),
+      this.#freezes.byApprovers(each),
     );
     const proofs = this.#freezes.proofs.filter((lifting) => lifting.key === (key ?? lifting.key));
     return [
@@ -100,7 +100,7 @@ export class PersonalFreezes {
     return true;
   }
 
-  #take(freeze: PersonalFreeze, sender: PartyName): boolean {
+  #take(freeze: ApproverFreeze, sender: PartyName): boolean {
     const { self, store, policyApprovals, keys, clock } = this.#context;
     const freezes = this.#freezes;
     const { policy } = policyApprovals.file;
