@@ -3,10 +3,10 @@
  * conditions that require other conditions.
  */
 import { createPublicKey, type KeyObject } from 'node:crypto';
-import { catalogFaults, spellingFaults } from '../config/catalog.js';
-import { type Fault, show } from '../config/json-file.js';
+import { catalogProblems, spellingProblems } from '../config/catalog.js';
+import { type ConfigProblem, show } from '../config/json-file.js';
 import { OPERATION_NAMES, OPERATION_ROWS } from '../config/operations.js';
-import { checksumFault, tokenFaults } from '../config/token-list.js';
+import { checksumProblem, tokenProblems } from '../config/token-list.js';
 import { plainAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import { coinOf } from '../content/ethereum/assets.js';
@@ -37,15 +37,15 @@ export const consolesOf = ({ approvals, consoles }: Pick<Rule, 'approvals' | 'co
   consoles ?? Math.min(2, approvals);
 
 /** Yields the problems of a policy that has already passed its schema. */
-export function* faultsOf(policy: ApprovalPolicy): Generator<Fault> {
+export function* problemsOf(policy: ApprovalPolicy): Generator<ConfigProblem> {
   // Check the size first, because the other checks expand the lists.
-  yield* sizeFaults(policy);
-  yield* consoleFaults(policy);
-  if (policy.next !== undefined) yield* consoleFaults(policy.next, 'next.');
-  yield* passkeyFaults(policy);
-  yield* nameFaults(policy);
-  yield* catalogFaults(policy);
-  yield* spellingFaults('rules', policy.rules);
+  yield* sizeProblems(policy);
+  yield* consoleProblems(policy);
+  if (policy.next !== undefined) yield* consoleProblems(policy.next, 'next.');
+  yield* passkeyProblems(policy);
+  yield* nameProblems(policy);
+  yield* catalogProblems(policy);
+  yield* spellingProblems('rules', policy.rules);
   const names = new Set<string>();
   for (const [index, rule] of policy.rules.entries()) {
     const field = `rules[${index}]`;
@@ -55,11 +55,11 @@ export function* faultsOf(policy: ApprovalPolicy): Generator<Fault> {
         hint: 'rename one of the rules',
       };
     names.add(rule.name);
-    yield* needFaults(rule, field);
-    yield* assetFaults(rule, field, policy);
-    yield* referenceFaults(rule, field, policy);
+    yield* fieldCombinationProblems(rule, field);
+    yield* assetProblems(rule, field, policy);
+    yield* referenceProblems(rule, field, policy);
   }
-  yield* testFaults(policy);
+  yield* testProblems(policy);
 }
 
 /**
@@ -69,7 +69,7 @@ export function* faultsOf(policy: ApprovalPolicy): Generator<Fault> {
  */
 const MAX_NAMED = 300_000;
 
-function* sizeFaults({ rules, lists, groups }: ApprovalPolicy): Generator<Fault> {
+function* sizeProblems({ rules, lists, groups }: ApprovalPolicy): Generator<ConfigProblem> {
   const count = (texts: readonly string[] = [], named = lists): number =>
     texts.reduce((sum, text) => sum + expand(text, named).length, 0);
   let all = 0;
@@ -84,7 +84,7 @@ function* sizeFaults({ rules, lists, groups }: ApprovalPolicy): Generator<Fault>
     };
 }
 
-function* consoleFaults({ rpId, consoles }: Site, prefix = ''): Generator<Fault> {
+function* consoleProblems({ rpId, consoles }: Site, prefix = ''): Generator<ConfigProblem> {
   if (rpId !== 'localhost' && !/^([a-z0-9]([a-z0-9-]*[a-z0-9])?\.)+[a-z]([a-z0-9-]*[a-z0-9])?$/.test(rpId))
     yield {
       what: `${prefix}rpId ${show(rpId)} is not a domain`,
@@ -123,7 +123,7 @@ export function isOriginOf(rpId: string, text: string): boolean {
  * Checks that each passkey has a valid key and is listed only once. A passkey under two names would count as
  * two approvers.
  */
-function* passkeyFaults({ people }: ApprovalPolicy): Generator<Fault> {
+function* passkeyProblems({ people }: ApprovalPolicy): Generator<ConfigProblem> {
   const owners = new Map<string, string>();
   for (const [person, { passkeys }] of people)
     for (const [index, passkey] of passkeys.entries()) {
@@ -170,7 +170,7 @@ const FITS: Readonly<Record<Passkey['algorithm'], (key: KeyObject, der: Uint8Arr
   '-8': ({ asymmetricKeyType }) => asymmetricKeyType === 'ed25519',
 };
 
-function* nameFaults({ people, groups, lists }: ApprovalPolicy): Generator<Fault> {
+function* nameProblems({ people, groups, lists }: ApprovalPolicy): Generator<ConfigProblem> {
   for (const [group, members] of groups) {
     if (lists.has(group))
       yield {
@@ -196,7 +196,7 @@ function* nameFaults({ people, groups, lists }: ApprovalPolicy): Generator<Fault
 /**
  * Finds fields that make no sense in combination with the rest of the rule, such as `client` without `from`.
  */
-function* needFaults(rule: Rule, field: string): Generator<Fault> {
+function* fieldCombinationProblems(rule: Rule, field: string): Generator<ConfigProblem> {
   const { operation, client, from, approvals, of, consoles, hours } = rule;
   if (hours !== undefined && hours.to <= hours.from)
     yield {
@@ -268,7 +268,7 @@ export const isForBitcoin = ({ asset = '', chain }: Rule): boolean =>
   chain === undefined && BITCOINS.includes(asset);
 
 /** Checks that a rule with limits names their asset, and that the asset is known on the rule's chain. */
-function* assetFaults(rule: Rule, field: string, policy: ApprovalPolicy): Generator<Fault> {
+function* assetProblems(rule: Rule, field: string, policy: ApprovalPolicy): Generator<ConfigProblem> {
   const { asset, chain } = rule;
   const { tokens } = policy;
   if (asset === undefined) {
@@ -303,7 +303,7 @@ function* assetFaults(rule: Rule, field: string, policy: ApprovalPolicy): Genera
     };
 }
 
-function* referenceFaults(rule: Rule, field: string, policy: ApprovalPolicy): Generator<Fault> {
+function* referenceProblems(rule: Rule, field: string, policy: ApprovalPolicy): Generator<ConfigProblem> {
   const { people, groups, lists } = policy;
   for (const [index, name] of (rule.of ?? []).entries())
     if (!(name.startsWith('@') ? groups.has(name.slice(1)) : people.has(name)))
@@ -336,7 +336,7 @@ function* referenceFaults(rule: Rule, field: string, policy: ApprovalPolicy): Ge
 /** The operations whose tests can give the key a new name. */
 const NAMING = OPERATION_NAMES.filter((name) => OPERATION_ROWS[name].keyName === 'set');
 
-function* testFaults({ people, consoles, tests }: ApprovalPolicy): Generator<Fault> {
+function* testProblems({ people, consoles, tests }: ApprovalPolicy): Generator<ConfigProblem> {
   for (const [index, { request }] of tests.entries())
     if (request.name !== undefined && !NAMING.includes(request.operation))
       yield {
@@ -358,7 +358,7 @@ function* testFaults({ people, consoles, tests }: ApprovalPolicy): Generator<Fau
 }
 
 /** Finds addresses with a wrong checksum in lists, tokens, rules and tests. */
-export function* checksumFaults({ lists, tokens, rules, tests }: ApprovalPolicy): Generator<Fault> {
+export function* checksumProblems({ lists, tokens, rules, tests }: ApprovalPolicy): Generator<ConfigProblem> {
   const namedBy = (fields: readonly ConditionName[]): ReadonlySet<string> =>
     new Set(rules.flatMap((rule) => fields.flatMap((name) => textsOf(rule, name))));
   const [named, namedForAddresses] = [namedBy(LISTED), namedBy(ADDRESSES)];
@@ -368,18 +368,18 @@ export function* checksumFaults({ lists, tokens, rules, tests }: ApprovalPolicy)
     const isOfTexts = named.has(`@${list}`) && !namedForAddresses.has(`@${list}`);
     for (const [index, item] of items.entries())
       if (!(isOfTexts && !/^(0x|bc1)/i.test(item)) && hasWrongChecksum(item))
-        yield checksumFault(`lists.${list}[${index}]`, item);
+        yield checksumProblem(`lists.${list}[${index}]`, item);
   }
-  yield* tokenFaults(tokens);
-  for (const [index, rule] of rules.entries()) yield* addressFaults(rule, `rules[${index}]`);
+  yield* tokenProblems(tokens);
+  for (const [index, rule] of rules.entries()) yield* addressProblems(rule, `rules[${index}]`);
   for (const [index, { request }] of tests.entries())
-    yield* addressFaults(request, `tests[${index}].request`);
+    yield* addressProblems(request, `tests[${index}].request`);
 }
 
-function* addressFaults(fields: Fields, field: string): Generator<Fault> {
+function* addressProblems(fields: Fields, field: string): Generator<ConfigProblem> {
   // A number in an argument may look like a Bitcoin address, so only `0x` values are checked in `arguments`.
   for (const name of WITH_OWN)
     for (const address of textsOf(fields, name))
       if ((name !== 'arguments' || address.startsWith('0x')) && hasWrongChecksum(address))
-        yield checksumFault(`${field}.${name}`, address);
+        yield checksumProblem(`${field}.${name}`, address);
 }

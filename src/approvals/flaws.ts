@@ -2,10 +2,10 @@
  * Finds flaws in an approval policy: addresses with a wrong checksum, and tests that fail. A new policy with
  * a flaw is rejected, but a policy that is already in force may keep its flaws.
  */
-import { type Fault, faultyFile } from '../config/json-file.js';
+import { type ConfigProblem, invalidFileError } from '../config/json-file.js';
 import { OPERATION_ROWS } from '../config/operations.js';
 import { isKeyName } from '../storage/keystore/attributes.js';
-import { checksumFaults } from './checks.js';
+import { checksumProblems } from './checks.js';
 import { OWN } from './comparisons.js';
 import { namesOf } from './key-names.js';
 import { parseAcceptedPolicy } from './parse.js';
@@ -25,15 +25,15 @@ export function readApprovalPolicy(content: string, shown: string): ApprovalPoli
 
 /** Throws `CONFIG` for the first flaw. */
 export function checkFlawless(policy: ApprovalPolicy, shown: string): void {
-  for (const flaw of flawsOf(policy)) throw faultyFile(shown, flaw);
+  for (const flaw of flawsOf(policy)) throw invalidFileError(shown, flaw);
 }
 
 /**
  * Yields the addresses with a wrong checksum, and the tests whose decision differs from the expected one. A
  * policy that an earlier version has accepted may have such flaws, and stays in force despite them.
  */
-export function* flawsOf(policy: ApprovalPolicy): Generator<Fault> {
-  yield* checksumFaults(policy);
+export function* flawsOf(policy: ApprovalPolicy): Generator<ConfigProblem> {
+  yield* checksumProblems(policy);
   for (const [index, test] of policy.tests.entries()) {
     const { decision, rule, verdicts } = judgeTest(policy, test);
     if (decision !== test.expect)

@@ -55,7 +55,7 @@ export const genuineRecords = (
  * neither the CA nor all parties, so this function cannot check who issued the certificates, or whether the
  * signers are a majority.
  */
-export function faultOfGateRecords(record: AuditRecord): string | undefined {
+export function problemOfGateRecords(record: AuditRecord): string | undefined {
   if (record.event !== 'approval-policy' && record.event !== 'unfreeze') return undefined;
   const { gateRecords, request = '', from = '', parties: senders = [] } = record;
   if (gateRecords === undefined) return undefined;

@@ -5,8 +5,8 @@
  */
 
 import { z } from 'zod';
-import { spellingFaults } from '../config/catalog.js';
-import { type Fault, rule, show } from '../config/json-file.js';
+import { spellingProblems } from '../config/catalog.js';
+import { type ConfigProblem, rule, show } from '../config/json-file.js';
 import { plainAddress } from '../content/addresses.js';
 import { isDisplayName, keepsBrackets, skeleton } from '../core/display-name.js';
 import { text, textField } from './fields.js';
@@ -88,8 +88,8 @@ export function namesIn(lists: Lists): ReadonlyMap<string, string> {
 }
 
 /** Finds addresses that have two different names, and names that occur in two Unicode spellings. */
-export function* listFaults(lists: Lists): Generator<Fault> {
-  yield* spellingFaults('lists', addressesIn(lists));
+export function* listProblems(lists: Lists): Generator<ConfigProblem> {
+  yield* spellingProblems('lists', addressesIn(lists));
   const named = new Map<string, { readonly name: string; readonly field: string }>();
   for (const { address, name, field } of addressesIn(lists)) {
     if (name === undefined) continue;

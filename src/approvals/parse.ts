@@ -4,7 +4,7 @@
  */
 
 import { catalogFieldsAt } from '../config/catalog.js';
-import { type FileWords, faultyFile, parseFields, parseJson, within } from '../config/json-file.js';
+import { type FileWords, invalidFileError, parseFields, parseJson, within } from '../config/json-file.js';
 import { catalogOf } from '../content/catalog.js';
 import { readObject } from '../content/json.js';
 import { toHex } from '../core/bytes.js';
@@ -12,10 +12,10 @@ import { MpcError } from '../core/errors.js';
 import { hash } from '../core/transcript.js';
 import { printable } from '../core/untrusted.js';
 import { rangeSchema } from './call-conditions.js';
-import { checksumFaults, faultsOf } from './checks.js';
+import { checksumProblems, problemsOf } from './checks.js';
 import { hoursSchema } from './fields.js';
 import { withoutNames } from './json-edits.js';
-import { listFaults, namedItemSchema, namesIn, textsIn } from './lists.js';
+import { listProblems, namedItemSchema, namesIn, textsIn } from './lists.js';
 import {
   type ApprovalPolicy,
   approvalPolicySchema,
@@ -57,7 +57,7 @@ const words: FileWords = {
  */
 export function parseApprovalPolicy(content: string, shown: string): ApprovalPolicy {
   const policy = parseAcceptedPolicy(content, shown);
-  for (const fault of checksumFaults(policy)) throw faultyFile(shown, fault);
+  for (const problem of checksumProblems(policy)) throw invalidFileError(shown, problem);
   return policy;
 }
 
@@ -83,8 +83,8 @@ export function parseAcceptedPolicy(content: string, shown: string): ApprovalPol
     rules: file.rules.map((rule) => withSolanaChain(rule, file)),
     tests: file.tests.map((test) => ({ ...test, request: withSolanaChain(test.request, file) })),
   };
-  for (const fault of listFaults(file.lists)) throw faultyFile(shown, fault);
-  for (const fault of faultsOf(policy)) throw faultyFile(shown, fault);
+  for (const problem of listProblems(file.lists)) throw invalidFileError(shown, problem);
+  for (const problem of problemsOf(policy)) throw invalidFileError(shown, problem);
   return policy;
 }
 
@@ -93,7 +93,7 @@ export function parseAcceptedPolicy(content: string, shown: string): ApprovalPol
  * so that look-alike characters cannot mislead a reviewer.
  */
 function readJson(content: string, shown: string): unknown {
-  const refuse = (what: string, hint: string) => faultyFile(shown, { what, hint });
+  const refuse = (what: string, hint: string) => invalidFileError(shown, { what, hint });
   if (Buffer.byteLength(content) > MAX_POLICY_BYTES)
     throw refuse(`the file is longer than ${MAX_POLICY_BYTES} bytes`, 'shorten its lists');
   const { 0: strange, index } = /[^\t\n -~]/u.exec(withoutNames(content)) ?? { index: 0 };

@@ -15,7 +15,7 @@ import { guardedNames } from './key-names.js';
 import { parseAcceptedPolicy } from './parse.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import { type ToldRequest, unmetConditions } from './recorded-conditions.js';
-import { faultOfFreeze } from './recorded-freezes.js';
+import { problemOfFreeze } from './recorded-freezes.js';
 import { judgeApprovals, type RuleJudgement, withNames } from './rules.js';
 import { titled } from './wording.js';
 
@@ -81,7 +81,7 @@ export class RecordedApprovals {
   #version: string | undefined;
 
   /** Processes the next record. Returns a description of its problem, or undefined if it is valid. */
-  faultOf(record: AuditRecord): string | undefined {
+  problemOf(record: AuditRecord): string | undefined {
     if (record.event === 'opened' || record.event === 'continued') {
       this.#begin(record);
       this.#format = record.format ?? 1;
@@ -89,10 +89,10 @@ export class RecordedApprovals {
     }
     this.#last = record.hash;
     const open = 'id' in record ? this.#open.get(record.id) : undefined;
-    const ofId = this.#ids.faultOf(record, open?.request);
+    const ofId = this.#ids.problemOf(record, open?.request);
     try {
-      const fault = this.#take(record, open);
-      return ofId ?? fault;
+      const problem = this.#take(record, open);
+      return ofId ?? problem;
     } catch (error) {
       return ofId ?? `is ${record.event}, and ${asMpcError(error).message}`;
     }
@@ -145,26 +145,26 @@ export class RecordedApprovals {
           if (each.request.key === record.key) each.keyNames &&= [...each.keyNames, record.name];
         return undefined;
       case 'approval':
-        return this.#faultOfApproval(record, open);
+        return this.#problemOfApproval(record, open);
       case 'rejection':
-        return this.#faultOfRejection(record);
+        return this.#problemOfRejection(record);
       case 'decided':
         if (record.decision === 'approved') {
           if (open !== undefined) open.isApproved = true;
-          return this.#problemOfBatchOperation(open) ?? this.#faultOfDecision(record, open);
+          return this.#problemOfBatchOperation(open) ?? this.#problemOfDecision(record, open);
         }
         this.#open.delete(record.id);
         return undefined;
       case 'signing':
       case 'committed':
-        return open && hasId(open) ? this.#faultOfGate(record, open) : undefined;
+        return open && hasId(open) ? this.#problemOfGate(record, open) : undefined;
       case 'suspension':
         return void this.#noteLifting(record);
       case 'freeze':
       case 'unfreeze':
-        return faultOfFreeze(this.#policy, record);
+        return problemOfFreeze(this.#policy, record);
       case 'approval-policy':
-        return this.#faultOfPolicy(record);
+        return this.#problemOfPolicy(record);
       case 'done':
       case 'failed':
       case 'undecided':
@@ -202,7 +202,7 @@ export class RecordedApprovals {
   }
 
   /** Checks an `approval` record. Throws `FORBIDDEN` if the approval fails verification. */
-  #faultOfApproval(
+  #problemOfApproval(
     { id, ...approval }: AuditEventOf<'approval'>,
     open: Open | undefined,
   ): string | undefined {
@@ -223,7 +223,7 @@ export class RecordedApprovals {
     return undefined;
   }
 
-  #faultOfRejection(rejection: AuditEventOf<'rejection'>): string | undefined {
+  #problemOfRejection(rejection: AuditEventOf<'rejection'>): string | undefined {
     const { id, person } = rejection;
     return this.#isRejection(id, rejection)
       ? undefined
@@ -254,7 +254,7 @@ export class RecordedApprovals {
    * Checks a `signing` or `committed` record, which a party writes at the gate. If the record names a rule,
    * it is checked like a decision, and only the approvals of the approvers that it lists are counted.
    */
-  #faultOfGate(record: AuditRecord & { event: 'signing' | 'committed' }, open: Open): string | undefined {
+  #problemOfGate(record: AuditRecord & { event: 'signing' | 'committed' }, open: Open): string | undefined {
     const { event, id, rule, approvers = [] } = record;
     if (event === 'signing' && open.rejectedBy !== undefined)
       return `signs ${id}, which ${open.rejectedBy} has rejected`;
@@ -267,10 +267,10 @@ export class RecordedApprovals {
     const voided = approvers.find((name) => !given.some((each) => each.person === name && covers(each)));
     if (voided !== undefined)
       return `counts an approval of ${id} that the lifting of ${voided}'s suspension has voided`;
-    return this.#faultOfDecision({ ...record, by: 'policy', approvers }, open);
+    return this.#problemOfDecision({ ...record, by: 'policy', approvers }, open);
   }
 
-  #faultOfDecision(
+  #problemOfDecision(
     { id, by, rule: name, rules: together, names, time, approvers }: RecordedDecision,
     open: Open | undefined,
   ): string | undefined {
@@ -312,7 +312,7 @@ export class RecordedApprovals {
     return undefined;
   }
 
-  #faultOfPolicy({
+  #problemOfPolicy({
     policy: hash,
     text,
     request,

@@ -10,7 +10,7 @@ type Of<E extends AuditRecord['event']> = Extract<AuditRecord, { event: E }>;
  * Returns a description of the record's problem, or undefined if it is valid. `policy` is the policy that was
  * in force. Throws `FORBIDDEN` for an invalid signature.
  */
-export function faultOfFreeze(
+export function problemOfFreeze(
   policy: ApprovalPolicy | undefined,
   record: Of<'freeze' | 'unfreeze'>,
 ): string | undefined {
@@ -19,10 +19,10 @@ export function faultOfFreeze(
   // here either.
   if (record.event === 'freeze' && record.parties !== undefined) return undefined;
   if (policy === undefined) return `is ${record.event} by people, and no approval policy is in force`;
-  return record.event === 'freeze' ? faultOfSignature(policy, record) : faultOfLifting(policy, record);
+  return record.event === 'freeze' ? problemOfSignature(policy, record) : problemOfLifting(policy, record);
 }
 
-function faultOfSignature(inForce: ApprovalPolicy, record: Of<'freeze'>): string | undefined {
+function problemOfSignature(inForce: ApprovalPolicy, record: Of<'freeze'>): string | undefined {
   const { key, freeze: id, person, policy, credential, authenticatorData, clientData, signature } = record;
   const signed = { key, id, person, policy, credential, authenticatorData, clientData, signature };
   const { data: freeze } = approverFreezeSchema.safeParse(signed);
@@ -31,7 +31,7 @@ function faultOfSignature(inForce: ApprovalPolicy, record: Of<'freeze'>): string
   return undefined;
 }
 
-function faultOfLifting(policy: ApprovalPolicy, record: Of<'unfreeze'>): string | undefined {
+function problemOfLifting(policy: ApprovalPolicy, record: Of<'unfreeze'>): string | undefined {
   const { key, freeze: id, person, from, nonce, client = null, noteHash = null, approvals } = record;
   const fields = { key, id, person, from, nonce, client, noteHash, approvals };
   const { data: lifting } = liftingSchema.safeParse(fields);

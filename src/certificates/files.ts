@@ -146,9 +146,9 @@ export function checkPartyCertificate(
   const path = party.certPath;
   const shown = displayPath(path);
   const hint = replaceHint(cluster, path);
-  const { names, fault } = judgeCertificate(certificate, [authority], cluster.parties, now);
+  const { names, fault: problem } = judgeCertificate(certificate, [authority], cluster.parties, now);
   const [name] = names;
-  switch (fault) {
+  switch (problem) {
     case 'other-authority':
       throw certificateError(`${shown} was not issued by the CA of ${displayPath(cluster.caCertPath)}`, hint);
     case 'expired':
@@ -166,7 +166,7 @@ export function checkPartyCertificate(
     const whose = name === undefined ? 'names no party of this cluster' : `is ${name}'s`;
     throw certificateError(`${shown} ${whose}, not ${party.name}'s: its DNS names decide`, hint);
   }
-  if (fault !== undefined)
+  if (problem !== undefined)
     throw certificateError(
       `${shown} does not have the fingerprint that ${displayPath(cluster.path)} gives for ${party.name}`,
       `correct the fingerprint (the file has ${fingerprintOf(certificate)}) or put the pinned certificate back`,

@@ -119,19 +119,19 @@ function inspect(
   cluster: ClusterConfig,
   now: Date,
 ): { authority: Pair; parties: { party: ClusterParty; pair: Pair }[] } {
-  const faults: MpcError[] = [];
+  const problems: MpcError[] = [];
   const attempt: Attempt = (action) => {
     try {
       return action();
     } catch (error) {
       if (!(error instanceof MpcError) || error.code !== 'CERTIFICATE') throw error;
-      faults.push(error);
+      problems.push(error);
       return undefined;
     }
   };
   const authority = inspectAuthority(cluster, now, attempt);
   // Stop here if the CA is invalid, because all party certificates would then appear invalid too.
-  if (faults.length > 0) throw allFaults(faults);
+  if (problems.length > 0) throw allProblems(problems);
   const parties = cluster.parties.map((party) => ({
     party,
     pair: inspectPair(
@@ -144,7 +144,7 @@ function inspect(
       attempt,
     ),
   }));
-  if (faults.length > 0) throw allFaults(faults);
+  if (problems.length > 0) throw allProblems(problems);
   return { authority, parties };
 }
 
@@ -190,11 +190,11 @@ const orphan = (cluster: ClusterConfig, party: ClusterParty): MpcError =>
     `put the CA's certificate back, or delete the parties' certificates too and run ${invocation(cluster, 'certs')}`,
   );
 
-function allFaults(faults: readonly MpcError[]): MpcError {
-  if (faults.length === 1) return faults[0]!;
+function allProblems(problems: readonly MpcError[]): MpcError {
+  if (problems.length === 1) return problems[0]!;
   return certificateError(
-    faults.map((fault) => fault.message).join('; '),
-    [...new Set(faults.map((fault) => fault.hint))].join('; '),
+    problems.map((problem) => problem.message).join('; '),
+    [...new Set(problems.map((problem) => problem.hint))].join('; '),
   );
 }
 

@@ -17,7 +17,11 @@ export async function readLedger(
 ): Promise<string[]> {
   const { paths, heads } = await logFilesOf(given);
   const cluster = new ClusterCheck();
-  const { logs, faults, missing } = await verifyFiles(paths, {
+  const {
+    logs,
+    faults: problems,
+    missing,
+  } = await verifyFiles(paths, {
     heads,
     signal,
     visit(record, party, file) {
@@ -26,8 +30,8 @@ export async function readLedger(
     },
   });
   cluster.check();
-  if (faults[0] !== undefined)
-    throw new MpcError('FILE', `the audit logs do not verify: ${placeOf(faults[0])}${faults[0].fault}`, {
+  if (problems[0] !== undefined)
+    throw new MpcError('FILE', `the audit logs do not verify: ${placeOf(problems[0])}${problems[0].fault}`, {
       hint: 'keep the files as they are, and list all problems: ecdsa-mpc audit verify FILE...',
     });
   ledger.finish();

@@ -4,7 +4,7 @@
  */
 import { MAX_NESTING, parseSignature } from '../content/ethereum/signature.js';
 import { MpcError } from '../core/errors.js';
-import { faultyFile, parseJson, show } from './json-file.js';
+import { invalidFileError, parseJson, show } from './json-file.js';
 
 export interface Declarations {
   /** The declarations of the functions that change state, in the format of the `contracts` list. */
@@ -51,7 +51,10 @@ const MAX_WRAPPERS = 5;
 function abiIn(json: unknown, shown: string): readonly unknown[] {
   const { status, result } = fieldsOf(json);
   if (status === '0')
-    throw faultyFile(shown, { what: `Etherscan has answered ${show(result)}`, hint: 'fetch the ABI again' });
+    throw invalidFileError(shown, {
+      what: `Etherscan has answered ${show(result)}`,
+      hint: 'fetch the ABI again',
+    });
   let value = json;
   for (let step = 0; step <= MAX_WRAPPERS; step += 1) {
     // Etherscan's `getsourcecode` returns a list that contains one contract.
@@ -61,7 +64,7 @@ function abiIn(json: unknown, shown: string): readonly unknown[] {
     else if (typeof value === 'string' && value.trimStart().startsWith('[')) value = parseJson(value, shown);
     else if (Array.isArray(value) && value.every(isItem)) return value;
   }
-  throw faultyFile(shown, {
+  throw invalidFileError(shown, {
     what: 'the file has no ABI',
     hint: 'give a JSON ABI, as `forge inspect CONTRACT abi --json` prints it, an answer of Etherscan, or the artifact of one contract',
   });

@@ -7,11 +7,11 @@ import type { z } from 'zod';
 import type { Catalog } from '../content/catalog.js';
 import { normalName } from '../core/display-name.js';
 import { asciiJson } from '../core/untrusted.js';
-import { chainFaults, chainList, chainSchema } from './chain-list.js';
-import { contractFaults, contractList, contractSchema, functionSchema } from './contract-list.js';
-import type { Fault } from './json-file.js';
+import { chainList, chainProblems, chainSchema } from './chain-list.js';
+import { contractList, contractProblems, contractSchema, functionSchema } from './contract-list.js';
+import type { ConfigProblem } from './json-file.js';
 import { tokenList, tokenSchema } from './token-list.js';
-import { walletFaults, walletList, walletSchema } from './wallet-list.js';
+import { walletList, walletProblems, walletSchema } from './wallet-list.js';
 
 /** Returns the catalog's fields for the schema of a file. `remark` is appended to each description. */
 export const catalogShape = (remark = '') =>
@@ -45,19 +45,19 @@ export function catalogFieldsAt([field, , part]: readonly PropertyKey[]): string
  * Yields the problems of a catalog that its schemas cannot detect. Token checksums are checked separately,
  * because an approval policy in force may have wrong ones.
  */
-export function* catalogFaults(catalog: Catalog): Generator<Fault> {
+export function* catalogProblems(catalog: Catalog): Generator<ConfigProblem> {
   for (const field of ['chains', 'contracts', 'wallets'] as const)
-    yield* spellingFaults(field, catalog[field]);
-  yield* chainFaults(catalog);
-  yield* contractFaults(catalog);
-  yield* walletFaults(catalog.wallets);
+    yield* spellingProblems(field, catalog[field]);
+  yield* chainProblems(catalog);
+  yield* contractProblems(catalog);
+  yield* walletProblems(catalog.wallets);
 }
 
 /** Finds names that look the same but have different Unicode spellings. */
-export function* spellingFaults(
+export function* spellingProblems(
   field: string,
   items: Iterable<{ readonly name?: string | undefined }>,
-): Generator<Fault> {
+): Generator<ConfigProblem> {
   const spellings = new Map<string, string>();
   for (const { name = '' } of items) {
     const other = spellings.get(normalName(name)) ?? name;

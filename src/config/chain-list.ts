@@ -5,7 +5,7 @@ import type { Catalog, ChainId } from '../content/catalog.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import { isDisplayName, keepsBrackets } from '../core/display-name.js';
 import { isPrintable } from '../core/untrusted.js';
-import { type Fault, rule, show } from './json-file.js';
+import { type ConfigProblem, rule, show } from './json-file.js';
 import { symbolSchema } from './token-list.js';
 
 /**
@@ -34,7 +34,10 @@ export const chainList = z.array(chainSchema);
  * Checks the listed chains. Rules and approvers identify an asset by its symbol, so a chain must not redefine
  * a built-in coin, and no symbol may have two meanings on one chain.
  */
-export function* chainFaults({ chains, tokens }: Pick<Catalog, 'chains' | 'tokens'>): Generator<Fault> {
+export function* chainProblems({
+  chains,
+  tokens,
+}: Pick<Catalog, 'chains' | 'tokens'>): Generator<ConfigProblem> {
   const coins = new Map<ChainId, string>();
   for (const [index, { chain, coin }] of chains.entries()) {
     if (coins.has(chain))

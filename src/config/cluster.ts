@@ -22,11 +22,11 @@ import { plainFingerprint } from '../network/certificate.js';
 import type { Multiplication } from '../protocol/multiplication/multiplication.js';
 import { displayPath, readText } from '../storage/files/files.js';
 import { checkUnalterable } from '../storage/files/private.js';
-import { catalogFaults, catalogFieldsAt, catalogShape } from './catalog.js';
+import { catalogFieldsAt, catalogProblems, catalogShape } from './catalog.js';
 import {
-  type Fault,
+  type ConfigProblem,
   type FileWords,
-  faultyFile,
+  invalidFileError,
   parseFields,
   parseJson,
   rule,
@@ -34,7 +34,7 @@ import {
   within,
 } from './json-file.js';
 import { parseKnownHosts } from './known-hosts.js';
-import { tokenFaults } from './token-list.js';
+import { tokenProblems } from './token-list.js';
 
 export interface ClusterParty {
   readonly name: PartyName;
@@ -229,7 +229,7 @@ const words: FileWords = {
 };
 
 /** Returns a problem for the first value that occurs in two fields. `values` are [field, value] pairs. */
-function duplicate(values: readonly (readonly [string, string])[]): Fault | undefined {
+function duplicate(values: readonly (readonly [string, string])[]): ConfigProblem | undefined {
   const seen = new Map<string, string>();
   for (const [field, value] of values) {
     const earlier = seen.get(value);
@@ -244,7 +244,7 @@ function duplicate(values: readonly (readonly [string, string])[]): Fault | unde
 }
 
 /** Finds values that two parties share, and a host that is another party's name. */
-function crossCheck(file: z.output<typeof clusterSchema>): Fault | undefined {
+function crossCheck(file: z.output<typeof clusterSchema>): ConfigProblem | undefined {
   const parties = file.parties.map((party, index) => ({ ...party, field: `parties[${index}]` }));
   const repeated =
     duplicate(parties.map((party) => [`${party.field}.name`, party.name])) ??
@@ -296,8 +296,8 @@ export function parseCluster(text: string, path: string, overrides: ClusterOverr
   const absolute = resolve(path);
   const shown = displayPath(absolute);
   const file = parseFields(clusterSchema, parseJson(text, shown), shown, words);
-  const [fault = crossCheck(file)] = [...tokenFaults(file.tokens), ...catalogFaults(file)];
-  if (fault !== undefined) throw faultyFile(shown, fault);
+  const [problem = crossCheck(file)] = [...tokenProblems(file.tokens), ...catalogProblems(file)];
+  if (problem !== undefined) throw invalidFileError(shown, problem);
   const fromFile = (name: string): string => resolve(dirname(absolute), name);
   // Sort by name, because the files of different parties may list the parties in different orders.
   const parties = file.parties.toSorted((a, b) => (a.name < b.name ? -1 : 1));

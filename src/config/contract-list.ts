@@ -7,8 +7,8 @@ import { rolesOf, signatureOf } from '../content/ethereum/entry.js';
 import { skeleton } from '../core/display-name.js';
 import { MpcError } from '../core/errors.js';
 import { nameSchema } from './chain-list.js';
-import { type Fault, show } from './json-file.js';
-import { addressSchema, checksumFault } from './token-list.js';
+import { type ConfigProblem, show } from './json-file.js';
+import { addressSchema, checksumProblem } from './token-list.js';
 
 export const functionSchema = z.strictObject({
   abi: z.string().describe("the function's Solidity declaration"),
@@ -49,7 +49,10 @@ export const contractList = z.array(contractSchema);
  * Checks the listed contracts. A contract is looked up by chain and address, so it must be listed only once.
  * Its name must not imitate the symbol of a token at another address.
  */
-export function* contractFaults(catalog: Omit<Catalog, 'wallets'>, prefix?: string): Generator<Fault> {
+export function* contractProblems(
+  catalog: Omit<Catalog, 'wallets'>,
+  prefix?: string,
+): Generator<ConfigProblem> {
   const owners = new Map<string, string>();
   const symbols = new Map(
     catalog.tokens.map(({ chain, symbol, address }) => [
@@ -61,7 +64,7 @@ export function* contractFaults(catalog: Omit<Catalog, 'wallets'>, prefix?: stri
     const field = `contracts[${index}]`;
     const place = prefix ?? `${field}.`;
     const { chain, address, name } = contract;
-    if (hasWrongChecksum(address)) yield checksumFault(`${place}address`, address);
+    if (hasWrongChecksum(address)) yield checksumProblem(`${place}address`, address);
     const key = `${chain} ${address.toLowerCase()}`;
     const owner = owners.get(key);
     if (owner !== undefined)
@@ -75,23 +78,23 @@ export function* contractFaults(catalog: Omit<Catalog, 'wallets'>, prefix?: stri
         what: `${place}name ${show(name)} is the symbol of a token at another address`,
         hint: 'correct the address, or give the contract a name of its own',
       };
-    yield* functionFaults(contract, place, catalog);
+    yield* functionProblems(contract, place, catalog);
   }
 }
 
-function* functionFaults(
+function* functionProblems(
   { chain, functions }: Contract,
   place: string,
   catalog: Partial<Catalog>,
-): Generator<Fault> {
+): Generator<ConfigProblem> {
   const texts = new Map<string, string>();
   for (const [index, entry] of functions.entries()) {
     const field = `${place}functions[${index}]`;
-    const fault =
-      faultOf(() => signatureOf(entry), `${field} ${show(entry.abi)} `) ??
-      faultOf(() => rolesOf(entry, chain, catalog), `${field}.`);
-    if (fault !== undefined) {
-      yield fault;
+    const problem =
+      problemOf(() => signatureOf(entry), `${field} ${show(entry.abi)} `) ??
+      problemOf(() => rolesOf(entry, chain, catalog), `${field}.`);
+    if (problem !== undefined) {
+      yield problem;
       continue;
     }
     const { selector, text } = signatureOf(entry);
@@ -105,7 +108,7 @@ function* functionFaults(
   }
 }
 
-function faultOf(check: () => unknown, beginning: string): Fault | undefined {
+function problemOf(check: () => unknown, beginning: string): ConfigProblem | undefined {
   try {
     check();
     return undefined;

@@ -8,7 +8,7 @@ import { checkFieldsOnce, fieldName } from '../core/json.js';
 import { jsonSlip } from '../core/json-slips.js';
 
 /** A problem in a file. `what` describes it, beginning with the field, and `hint` says how to fix it. */
-export interface Fault {
+export interface ConfigProblem {
   readonly what: string;
   readonly hint: string;
 }
@@ -20,7 +20,7 @@ export interface FileWords {
   /** Returns a hint on what to write instead of an unknown field, if the user's intention can be guessed. */
   readonly insteadOf?: (path: readonly PropertyKey[], field: string) => string | undefined;
   /** Describes a list or string that is too short or too long. */
-  readonly size: (field: string, issue: z.core.$ZodIssueTooSmall | z.core.$ZodIssueTooBig) => Fault;
+  readonly size: (field: string, issue: z.core.$ZodIssueTooSmall | z.core.$ZodIssueTooBig) => ConfigProblem;
   /** The path of the page that documents the file. */
   readonly documentation: string;
 }
@@ -47,7 +47,7 @@ function jsonOf(value: unknown): string {
 }
 
 /** Converts a zod issue into a message and a hint for the user. */
-function describeIssue(issue: z.core.$ZodIssue, words: FileWords): Fault {
+function describeIssue(issue: z.core.$ZodIssue, words: FileWords): ConfigProblem {
   const field = fieldName(issue.path) || 'the file';
   switch (issue.code) {
     case 'unrecognized_keys':
@@ -104,7 +104,7 @@ function valueIn(text: string, shown: string): unknown {
   }
 }
 
-export const faultyFile = (shown: string, { what, hint }: Fault): MpcError =>
+export const invalidFileError = (shown: string, { what, hint }: ConfigProblem): MpcError =>
   new MpcError('CONFIG', `${shown}: ${what}`, { hint });
 
 /** Returns a `CONFIG` error that puts the name of the file before the message of the given error. */
@@ -117,7 +117,7 @@ export const within = (shown: string, { message, hint, cause }: MpcError): MpcEr
  */
 export function parseFields<T>(schema: z.ZodType<T>, json: unknown, shown: string, words: FileWords): T {
   const parsed = judge(schema, json, shown, words);
-  if (!parsed.success) throw faultyFile(shown, describeIssue(parsed.error.issues[0]!, words));
+  if (!parsed.success) throw invalidFileError(shown, describeIssue(parsed.error.issues[0]!, words));
   return parsed.data;
 }
 

@@ -25,7 +25,7 @@ function isNodeUrl(text: unknown): boolean {
  * Finds the problems for which the standard error message would quote a URL, and describes them without the
  * URL.
  */
-function faultOf(value: unknown): string | undefined {
+function problemOf(value: unknown): string | undefined {
   if (!Array.isArray(value)) return 'is not a list';
   const nodes = value as readonly (Partial<NodeAddress> | null)[];
   const at = nodes.findIndex((node) => !isNodeUrl(node?.url));
@@ -35,7 +35,7 @@ function faultOf(value: unknown): string | undefined {
 }
 
 export const nodeList = z.preprocess((value, context) => {
-  const message = faultOf(value);
+  const message = problemOf(value);
   if (message === undefined) return value;
   const hint = 'give one node for each chain, such as [{"chain": 1, "url": "https://node.example.com/KEY"}]';
   context.addIssue({ code: 'custom', message, params: { hint }, input: '...' });

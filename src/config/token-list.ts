@@ -9,7 +9,7 @@ import type { ChainId, Token } from '../content/catalog.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import { isSolanaAddress, SOLANA } from '../content/solana/address.js';
-import { type Fault, rule, show } from './json-file.js';
+import { type ConfigProblem, rule, show } from './json-file.js';
 
 export const addressSchema = z
   .string()
@@ -81,7 +81,7 @@ export const tokenList = z
   );
 
 /** Builds the problem for an address with a wrong checksum in `field` of a file. */
-export const checksumFault = (field: string, address: string): Fault => ({
+export const checksumProblem = (field: string, address: string): ConfigProblem => ({
   what: `${field} ${show(address)} has a wrong checksum`,
   hint: 'a character is probably wrong: copy the address again from its source',
 });
@@ -90,9 +90,9 @@ export const checksumFault = (field: string, address: string): Fault => ({
  * Finds tokens whose addresses have a wrong checksum. The schema accepts them, because an approval policy in
  * force may contain some.
  */
-export function* tokenFaults(tokens: readonly Token[]): Generator<Fault> {
+export function* tokenProblems(tokens: readonly Token[]): Generator<ConfigProblem> {
   for (const [index, { address }] of tokens.entries())
-    if (hasWrongChecksum(address)) yield checksumFault(`tokens[${index}].address`, address);
+    if (hasWrongChecksum(address)) yield checksumProblem(`tokens[${index}].address`, address);
 }
 
 function hasOwnNames(tokens: readonly Token[]): boolean {

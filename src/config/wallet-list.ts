@@ -5,7 +5,7 @@ import { parseDescriptor } from '../content/bitcoin/descriptor.js';
 import type { Wallet } from '../content/catalog.js';
 import { isDisplayText } from '../core/display-name.js';
 import { MpcError } from '../core/errors.js';
-import { type Fault, rule } from './json-file.js';
+import { type ConfigProblem, rule } from './json-file.js';
 
 const MAX_WALLETS = 100;
 
@@ -34,7 +34,7 @@ export const walletList = z.array(
 );
 
 /** Finds descriptors that cannot be parsed, and checks the number of wallets. */
-export function* walletFaults(wallets: readonly Wallet[]): Generator<Fault> {
+export function* walletProblems(wallets: readonly Wallet[]): Generator<ConfigProblem> {
   if (wallets.length > MAX_WALLETS)
     yield {
       what: `wallets has more than ${MAX_WALLETS} items`,

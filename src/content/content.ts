@@ -31,7 +31,7 @@ import { ethereumAuthorization } from './ethereum/authorization.js';
 import { ethereumMessage } from './ethereum/message.js';
 import { ethereum } from './ethereum/transaction.js';
 import { ethereumTypedData } from './ethereum/typed-data.js';
-import { decoded, faultOf, textIn } from './forms.js';
+import { decoded, formatProblemOf, textIn } from './forms.js';
 import { jwt } from './jwt.js';
 import { withMarks } from './marks.js';
 import { type Context, type DecodedMessage, type Forms, type MessageType, refusal } from './message-type.js';
@@ -129,10 +129,10 @@ function explained(error: MpcError, name: MessageTypeName, message: Uint8Array):
       error,
     );
   const text = textIn(message);
-  const fault = forms === undefined || text === undefined ? undefined : faultOf(forms, text);
-  return fault === undefined
+  const problem = forms === undefined || text === undefined ? undefined : formatProblemOf(forms, text);
+  return problem === undefined
     ? error
-    : new MpcError('CONTENT', `${error.message}; ${fault}`, { hint: error.hint, cause: error });
+    : new MpcError('CONTENT', `${error.message}; ${problem}`, { hint: error.hint, cause: error });
 }
 
 /**

@@ -62,7 +62,7 @@ export function decoded({ fits, texts }: Forms, text: string | undefined): Uint8
  * Explains why `text` is not valid in any of these input formats. Returns undefined if the text shows no
  * specific cause.
  */
-export function faultOf({ texts }: Forms, text: string): string | undefined {
+export function formatProblemOf({ texts }: Forms, text: string): string | undefined {
   const word = unwrapped(text);
   if (word === '') return 'the message is empty';
   if (texts.includes(TEXT) || texts.includes(TOKEN)) return undefined;

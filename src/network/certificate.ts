@@ -54,11 +54,11 @@ export function judgeCertificate(
 ): CertificateVerdict {
   const named = parties.filter(({ name }) => isNamed(certificate, name));
   const names = named.map(({ name }) => name);
-  const fault = faultOfIssue(certificate, authorities, now) ?? faultOfNames(certificate, named);
-  return { names, fault };
+  const problem = problemOfIssue(certificate, authorities, now) ?? problemOfNames(certificate, named);
+  return { names, fault: problem };
 }
 
-function faultOfIssue(
+function problemOfIssue(
   certificate: X509Certificate,
   authorities: readonly X509Certificate[],
   now: Date,
@@ -77,7 +77,7 @@ function faultOfIssue(
   return isWeak(certificate.publicKey) ? 'weak-key' : undefined;
 }
 
-function faultOfNames(certificate: X509Certificate, named: readonly KnownParty[]): Refusal | undefined {
+function problemOfNames(certificate: X509Certificate, named: readonly KnownParty[]): Refusal | undefined {
   const [party, another] = named;
   if (party === undefined) return 'no-name';
   if (another !== undefined) return 'several-names';
@@ -134,11 +134,11 @@ export function judgePeer(
 ): Verdict {
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) return { refusal: 'no-certificate' };
-  const { names, fault } = judgeCertificate(certificate, authorities, parties);
+  const { names, fault: problem } = judgeCertificate(certificate, authorities, parties);
   const party = names.length === 1 ? names[0] : undefined;
   const refusal =
-    faultOfConnection(socket) ??
-    fault ??
+    problemOfConnection(socket) ??
+    problem ??
     (socket.authorized ? undefined : 'untrusted') ??
     (party === self ? 'self' : undefined);
   return refusal === undefined && party !== undefined
@@ -149,7 +149,7 @@ export function judgePeer(
     : { refusal: refusal ?? 'no-name', claimed: party };
 }
 
-function faultOfConnection(socket: TLSSocket): Refusal | undefined {
+function problemOfConnection(socket: TLSSocket): Refusal | undefined {
   // A resumed TLS session would skip the certificate checks. This side never offers resumption, and refuses a
   // session that was resumed anyway.
   return socket.getProtocol() !== 'TLSv1.3' ||

@@ -68,7 +68,7 @@ export async function backUpAll(
   lossesOf(store).acceptRecoveryKey();
   const keys = store.list();
   const backedUp: Result['backedUp'] = [];
-  const left: Result['left'] = store.faults.map((fault) => ({ reason: withHint(fault) }));
+  const left: Result['left'] = store.faults.map((problem) => ({ reason: withHint(problem) }));
   for (const { keyId, terms: attributes } of keys) {
     // Yield to the event loop, so that a daemon can handle requests even while it goes through keys that need
     // no new backup.

@@ -10,7 +10,7 @@ export function parse<T>(schema: z.ZodType<T>, params: unknown): T {
   const issue = parsed.error.issues[0]!;
   const field = printable(issue.path.join('.'));
   if (issue.code !== 'unrecognized_keys')
-    throw faulty(field ? `the field ${field}` : 'the call', faultOf(issue));
+    throw invalidField(field ? `the field ${field}` : 'the call', problemOf(issue));
   // An unknown field is the only error that may be caused by a caller of another version, so only this error
   // gets the hint about versions.
   const what = `${field && `${field} `}has no field ${quoted(issue.keys[0] ?? '', 80)}`;
@@ -23,7 +23,7 @@ const UNITS: Readonly<Record<string, string>> = { string: ' characters', array: 
  * Describes what is wrong with a field. Zod's built-in messages begin with a capital letter, and are reworded
  * here. The messages of our own schemas begin in lower case, and are used as they are.
  */
-function faultOf(issue: z.core.$ZodIssue): string {
+function problemOf(issue: z.core.$ZodIssue): string {
   if (!/^[A-Z]/.test(issue.message)) return printable(issue.message);
   const amount = (origin: string, than: string): string =>
     origin in UNITS ? `has ${than}${UNITS[origin]}` : `is ${than}`;
@@ -53,11 +53,11 @@ function safeParse<T>(schema: z.ZodType<T>, params: unknown): z.ZodSafeParseResu
   try {
     return schema.safeParse(params);
   } catch {
-    throw faulty('a field', 'has a wrong type');
+    throw invalidField('a field', 'has a wrong type');
   }
 }
 
-const faulty = (field: string, what: string): MpcError =>
+const invalidField = (field: string, what: string): MpcError =>
   new MpcError('USAGE', `${field} ${what}`, {
     hint: 'correct it, and ask again; docs/develop/control-socket.md lists the fields',
   });

@@ -108,9 +108,9 @@ test('each log file states the approval policy in force, regardless of which fil
     return { ...record, event: 'approval-policy', policy, text, request, from: 'alice', approvals: [] };
   };
   const record = { n: 1, time: '2026-03-02T09:30:00.000Z', previous: '', hash: '' };
-  assert.equal(checker.faultOf(install(null)), undefined);
+  assert.equal(checker.problemOf(install(null)), undefined);
   const later = install('ab'.repeat(32), 'cd'.repeat(32));
-  assert.match(checker.faultOf(later) ?? '', /does not follow the one before it$/);
-  assert.equal(checker.faultOf({ ...record, event: 'continued', party: 'alice', format: 2 }), undefined);
-  assert.equal(checker.faultOf(later), undefined);
+  assert.match(checker.problemOf(later) ?? '', /does not follow the one before it$/);
+  assert.equal(checker.problemOf({ ...record, event: 'continued', party: 'alice', format: 2 }), undefined);
+  assert.equal(checker.problemOf(later), undefined);
 });

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
-import { catalogFaults, catalogFieldsAt, catalogShape } from '#src/config/catalog.js';
-import { faultyFile, parseFields } from '#src/config/json-file.js';
+import { catalogFieldsAt, catalogProblems, catalogShape } from '#src/config/catalog.js';
+import { invalidFileError, parseFields } from '#src/config/json-file.js';
 import { BOB, TOKENS, USDC, VAULT } from '../support/input/abi-calls.js';
 
 const words = {
@@ -13,10 +13,10 @@ const words = {
 };
 
 function check(file: object): void {
-  const [fault] = catalogFaults(
+  const [fault] = catalogProblems(
     parseFields(z.strictObject(catalogShape()), { tokens: TOKENS, ...file }, 'f', words),
   );
-  if (fault !== undefined) throw faultyFile('f', fault);
+  if (fault !== undefined) throw invalidFileError('f', fault);
 }
 
 function assertRefused(cases: readonly (readonly [file: object, message: RegExp])[]): void {

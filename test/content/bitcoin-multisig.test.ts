@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HDKey } from '@scure/bip32';
 import { address, Psbt } from 'bitcoinjs-lib';
-import { catalogFaults } from '#src/config/catalog.js';
+import { catalogProblems } from '#src/config/catalog.js';
 import { walletList } from '#src/config/wallet-list.js';
 import { readContent } from '#src/content/content.js';
 import { descriptorChecksum } from '#src/content/descriptors.js';
@@ -134,7 +134,7 @@ test('requires all inputs to belong to one listed wallet in which the key is a s
 
 const withChecksum = (text: string): string => `${text}#${descriptorChecksum(text)}`;
 const faultsOf = (...items: unknown[]): string[] =>
-  [...catalogFaults({ tokens: [], chains: [], contracts: [], wallets: walletList.parse(items) })].map(
+  [...catalogProblems({ tokens: [], chains: [], contracts: [], wallets: walletList.parse(items) })].map(
     ({ what }) => what,
   );
 

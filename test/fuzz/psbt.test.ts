@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Psbt, Transaction } from 'bitcoinjs-lib';
 import fc from 'fast-check';
-import { walletFaults } from '#src/config/wallet-list.js';
+import { walletProblems } from '#src/config/wallet-list.js';
 import { describe, readContent } from '#src/content/content.js';
 import { toHex } from '#src/core/bytes.js';
 import { refused } from '../support/input/content.js';
@@ -55,7 +55,7 @@ test('a spoiled descriptor is read, or has one fault in words that can be shown'
   const honest = fc.constantFrom(descriptorOf(), descriptorOf({ isWrapped: true }, '/0/*'));
   fc.assert(
     fc.property(spoiledText(honest), (descriptor) => {
-      for (const { what, hint } of walletFaults([{ descriptor }]))
+      for (const { what, hint } of walletProblems([{ descriptor }]))
         assert.match(what + hint, /^[ -~…]{20,300}$/);
     }),
     cases(),

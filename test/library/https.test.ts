@@ -171,6 +171,6 @@ test('refuses an invalid address immediately', async () => {
     [{ ...address, accessKeyId: undefined }, /accessKeyId is missing/],
     [{ ...address, secretAccessKey: 'two\nlines' }, /^secretAccessKey is missing, or has invalid characters/],
   ];
-  for (const [faulty, message] of cases)
-    await assert.rejects(connect(faulty as never), { name: 'MpcError', code: 'USAGE', message });
+  for (const [invalid, message] of cases)
+    await assert.rejects(connect(invalid as never), { name: 'MpcError', code: 'USAGE', message });
 });

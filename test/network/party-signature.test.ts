@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { test } from 'node:test';
-import { faultOfGateRecords, gateDigest } from '#src/approvals/gate-records.js';
+import { gateDigest, problemOfGateRecords } from '#src/approvals/gate-records.js';
 import {
   type PartySignature,
   partySignatureSchema,
@@ -69,7 +69,7 @@ test('a signature is invalid if its certificate was never valid for the party', 
 test("the gate records in an audit log must be genuine, and must include the initiator's", async () => {
   const [alice, bob, carol] = await Promise.all([signed('alice'), signed('bob'), signed('carol')]);
   const faultOf = (gateRecords: PartySignature[], fields: object = {}) =>
-    faultOfGateRecords({
+    problemOfGateRecords({
       n: 2,
       time: '',
       previous: ID,

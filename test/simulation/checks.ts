@@ -91,7 +91,7 @@ function* disagreements({ honest, witness }: Run): Iterable<string> {
     const tracker = new RequestTracker();
     for (const [line, event] of disk.log.entries()) {
       const fault =
-        tracker.faultOf(event) ??
+        tracker.problemOf(event) ??
         agreement.take({ ...event, time: 'then' } as AuditRecord, self, { file: self, line });
       tracker.take(event);
       if (fault !== undefined) yield `record ${line} of ${self} ${fault}`;

@@ -240,7 +240,7 @@ export class Machine {
       journal,
       log: {
         append: (event) => {
-          const fault = requests.faultOf(event);
+          const fault = requests.problemOf(event);
           if (fault !== undefined) fatal(self, new Error(`the record ${fault}`));
           this.#unlessCrashing(isAlive, () => this.disk.log.push(event));
           world.tell(self, () => `records ${describe(event)}`);

@@ -4,7 +4,7 @@
  */
 
 import { setFlagsFromString } from 'node:v8';
-import { faultOfGateRecords } from '../../approvals/gate-records.js';
+import { problemOfGateRecords } from '../../approvals/gate-records.js';
 import { RecordedApprovals } from '../../approvals/recorded-approvals.js';
 import { MpcError } from '../../core/errors.js';
 import { severalRequests } from '../../core/several-requests.js';
@@ -15,7 +15,7 @@ import type { AuditEventOf, AuditRecord } from '../../storage/audit/record.js';
 import {
   type Approved,
   type ApproverChecker,
-  type Fault,
+  type LogProblem,
   type LogReport,
   type Verdict,
   verifyLogs,
@@ -50,7 +50,7 @@ function logFiles(files: readonly string[], options: SharedOptions): readonly st
 export const verifyFiles: typeof verifyLogs = (paths, options) => {
   const approverChecker = (): ApproverChecker => {
     const approvals = new RecordedApprovals();
-    return { faultOf: (record) => approvals.faultOf(record) ?? faultOfGateRecords(record) };
+    return { problemOf: (record) => approvals.problemOf(record) ?? problemOfGateRecords(record) };
   };
   // Limit heap growth, because this command may share the machine with the daemon. By default, V8 lets the
   // heap grow to four times the live data.
@@ -58,7 +58,7 @@ export const verifyFiles: typeof verifyLogs = (paths, options) => {
   return verifyLogs(paths, { ...options, peopleChecker: approverChecker });
 };
 
-export const placeOf = ({ file, line }: Fault): string =>
+export const placeOf = ({ file, line }: LogProblem): string =>
   file === undefined ? '' : `${displayPath(file)}${line === undefined ? '' : `, line ${line}`}: `;
 
 export async function verify(
@@ -75,11 +75,11 @@ export async function verify(
   const verdict = await verifyFiles(paths, { heads, lost, signal });
   if (options.json) printJson({ event: 'audit-verify', ...verdict });
   else tellVerdict(verdict);
-  const { faults, missing } = verdict;
-  if (faults.length > 0)
+  const { faults: problems, missing } = verdict;
+  if (problems.length > 0)
     throw new MpcError(
       'FILE',
-      `${faults.length === 1 ? '1 error' : `${faults.length} errors`} in the audit logs`,
+      `${problems.length === 1 ? '1 error' : `${problems.length} errors`} in the audit logs`,
       {
         hint: 'keep the files as they are, and compare them with copies and with the logs of the other parties',
       },
@@ -91,12 +91,12 @@ export async function verify(
   });
 }
 
-function tellVerdict({ logs, faults, missing, signatures, policyDifferences = [] }: Verdict): void {
+function tellVerdict({ logs, faults: problems, missing, signatures, policyDifferences = [] }: Verdict): void {
   for (const log of logs) {
     printLine(displayPath(log.file));
     for (const [name, value] of factsOf(log)) printLine(`  ${`${name}:`.padEnd(12)} ${value}`);
   }
-  for (const fault of faults) printLine(`✗ ${placeOf(fault)}${fault.fault}`);
+  for (const problem of problems) printLine(`✗ ${placeOf(problem)}${problem.fault}`);
   for (const { party, what } of missing) printLine(`! Missing in the log of ${party}: ${what}`);
   if (signatures !== undefined) {
     const { made, confirmed, undecided } = signatures;
@@ -106,7 +106,7 @@ function tellVerdict({ logs, faults, missing, signatures, policyDifferences = []
   }
   for (const { party, policy = 'none', other, otherPolicy = 'none' } of policyDifferences)
     printLine(`! Different approval policies: ${party} has ${policy}, and ${other} has ${otherPolicy}`);
-  if (faults.length + missing.length > 0) return;
+  if (problems.length + missing.length > 0) return;
   if (policyDifferences.length > 0) printLine('! The logs are valid, but their approval policies differ');
   else printLine(logs.length > 1 ? '✓ The logs are valid and consistent' : '✓ The log is valid');
 }
@@ -199,9 +199,9 @@ async function eachRecord(
   take: (record: AuditRecord) => void,
 ): Promise<void> {
   for (const path of paths) {
-    for await (const { number, record, fault } of readLog(path, new Chain(), signal)) {
-      if (fault !== undefined)
-        throw new MpcError('FILE', `${displayPath(path)}, line ${number}: ${fault}`, {
+    for await (const { number, record, fault: problem } of readLog(path, new Chain(), signal)) {
+      if (problem !== undefined)
+        throw new MpcError('FILE', `${displayPath(path)}, line ${number}: ${problem}`, {
           hint: `see all errors with \`ecdsa-mpc audit verify ${displayPath(path)}\``,
         });
       if (record !== undefined) take(record);

@@ -4,7 +4,7 @@
  */
 
 import { declarationsIn } from '../../config/abi-file.js';
-import { contractFaults, contractSchema } from '../../config/contract-list.js';
+import { contractProblems, contractSchema } from '../../config/contract-list.js';
 import { parseJson, show } from '../../config/json-file.js';
 import { MpcError } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
@@ -47,6 +47,6 @@ function checkFlags(flags: Pick<EntryOptions, 'chain' | 'address' | 'name'>): vo
       hint: issue.code === 'custom' ? String(issue.params?.hint) : 'see `ecdsa-mpc contracts entry --help`',
     });
   }
-  const [fault] = contractFaults({ contracts: [parsed.data], tokens: [], chains: [] }, '--');
-  if (fault !== undefined) throw new MpcError('USAGE', fault.what, { hint: fault.hint });
+  const [problem] = contractProblems({ contracts: [parsed.data], tokens: [], chains: [] }, '--');
+  if (problem !== undefined) throw new MpcError('USAGE', problem.what, { hint: problem.hint });
 }

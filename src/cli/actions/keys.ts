@@ -61,7 +61,7 @@ async function printAll(
   if (isTable)
     [...keysTable(listed), `${listed.length} keys; for more, add --key NAME or --verbose`].forEach(printLine);
   else printKeys(verbose ? listed : byName(listed), self, verbose);
-  for (const fault of damagedKeys) printLine(`${'Damaged:'.padEnd(14)} ${fault}`);
+  for (const problem of damagedKeys) printLine(`${'Damaged:'.padEnd(14)} ${problem}`);
 }
 
 /** The data that a Bitcoin wallet needs to watch a key. */

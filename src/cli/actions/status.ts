@@ -91,7 +91,7 @@ function statusLines(event: Status): StatusLine[] {
       (frozen ? frozenLines(frozen) : []).map((text) => field('Frozen', `${name}: ${text}`)),
     ),
     ...(moreKeys === undefined ? [] : [field('Keys', `${moreKeys} more: see \`ecdsa-mpc keys\``)]),
-    ...damagedKeys.map((fault) => field('Damaged', fault)),
+    ...damagedKeys.map((problem) => field('Damaged', problem)),
     ...shareLines(event).map(([name, text]) => field(name, text)),
     ...backupStatusLines(event.backups).map((text) => field('Backups', text)),
     ...(event.backups.folder === undefined ? [] : [field('Backup folder', event.backups.folder)]),

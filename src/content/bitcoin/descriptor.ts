@@ -43,25 +43,25 @@ const COPY_AGAIN = 'copy the descriptor again from the wallet';
 /**
  * Creates a `CONFIG` error. `what` has no subject, because the caller puts the name of the field before it.
  */
-const fault = (what: string, hint: string): MpcError => new MpcError('CONFIG', what, { hint });
+const descriptorError = (what: string, hint: string): MpcError => new MpcError('CONFIG', what, { hint });
 
 /**
  * Parses a descriptor. Throws `CONFIG` if it is invalid. The error message has no subject, because the caller
  * puts the name of the field before it.
  */
 export function parseDescriptor(text: string): Descriptor {
-  if (text.length > MAX_LENGTH) throw fault(`has more than ${MAX_LENGTH} characters`, COPY_AGAIN);
+  if (text.length > MAX_LENGTH) throw descriptorError(`has more than ${MAX_LENGTH} characters`, COPY_AGAIN);
   const [body = '', ...checksums] = text.trim().split('#');
   const [, wrapper, sorted, list, end] =
     /^(sh\()?wsh\((sorted)?multi\(([ -'*-~]*)\)\)(\)?)$/.exec(body) ?? [];
   if (list === undefined || (wrapper === undefined) !== (end === ''))
-    throw fault(
+    throw descriptorError(
       'is not a descriptor of P2WSH multisig',
       'give one descriptor wsh(sortedmulti(…)) or wsh(multi(…)), also inside sh(…); a wallet of one key needs no entry',
     );
   const checksum = descriptorChecksum(body);
   if (checksum === undefined || checksums.some((each) => each !== checksum))
-    throw fault('has a wrong checksum', COPY_AGAIN);
+    throw descriptorError('has a wrong checksum', COPY_AGAIN);
   // Normalise vendor notations: Specter writes `{0,1}` for `<0;1>`, and Ledger writes `/**` for `/<0;1>/*`.
   const [count = '', ...keys] = list
     .replaceAll(' ', '')
@@ -70,7 +70,7 @@ export function parseDescriptor(text: string): Descriptor {
     .split(',');
   const threshold = /^\d+$/.test(count) ? Number(count) : 0;
   if (threshold < 1 || threshold > keys.length || keys.length > MAX_COSIGNERS)
-    throw fault(
+    throw descriptorError(
       'has a wrong number of signers or keys',
       `write how many must sign, and then at least that many keys, at most ${MAX_COSIGNERS}`,
     );
@@ -89,7 +89,7 @@ const STEPS = /^((?:\/\d+)*)(?:\/<(\d+);(\d+)>((?:\/\d+)*))?(\/\*)?$/;
 function cosignerOf(text: string, which: string): Cosigner {
   const [, fingerprint, originSteps = '', key, steps = ''] = KEY.exec(text) ?? [];
   if (key === undefined)
-    throw fault(`has a ${which} that cannot be read`, 'write [fingerprint/path]xpub…/<0;1>/*');
+    throw descriptorError(`has a ${which} that cannot be read`, 'write [fingerprint/path]xpub…/<0;1>/*');
   const { publicKey, chainCode } = keyOf(key, which);
   const [known, before = '', receiving, change, after = '', star] = STEPS.exec(steps) ?? [];
   const branch = (step: string | undefined): Path =>
@@ -100,7 +100,7 @@ function cosignerOf(text: string, which: string): Cosigner {
     branches[0].length >= MAX_PATH_LENGTH ||
     (chainCode.length === 0 && steps !== '')
   )
-    throw fault(
+    throw descriptorError(
       `has steps after ${which} that cannot be derived`,
       `end an extended key with /<0;1>/* or /0/*; steps with ' or h need the private key`,
     );
@@ -120,7 +120,7 @@ function cosignerOf(text: string, which: string): Cosigner {
 function stepsOf(text: string, which: string): Path {
   const stepOf = (step: string): number => {
     const index = Number.parseInt(step, 10);
-    if (index >= HARDENED) throw fault(`has a step of 2^31 or more at ${which}`, COPY_AGAIN);
+    if (index >= HARDENED) throw descriptorError(`has a step of 2^31 or more at ${which}`, COPY_AGAIN);
     return /\d$/.test(step) ? index : index + HARDENED;
   };
   return text.split('/').slice(1).map(stepOf);
@@ -134,10 +134,16 @@ function keyOf(text: string, which: string): Pick<Cosigner, 'publicKey' | 'chain
   const extended = base58Payload(text, 78);
   const isPrivate = extended === undefined ? base58Payload(text, 34) !== undefined : extended[45] === 0;
   if (isPrivate)
-    throw fault(`has a private key as ${which}`, 'take it out of the file, and export the public descriptor');
+    throw descriptorError(
+      `has a private key as ${which}`,
+      'take it out of the file, and export the public descriptor',
+    );
   const publicKey = extended?.subarray(45) ?? fromHex(text.toLowerCase());
   if (publicKey === undefined || uncompressed(publicKey) === undefined)
-    throw fault(`has a ${which} that is neither an extended public key nor a compressed one`, COPY_AGAIN);
+    throw descriptorError(
+      `has a ${which} that is neither an extended public key nor a compressed one`,
+      COPY_AGAIN,
+    );
   return { publicKey, chainCode: extended?.subarray(13, 45) ?? new Uint8Array() };
 }
 

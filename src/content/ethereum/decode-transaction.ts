@@ -74,8 +74,8 @@ function readCalls(transaction: Transaction, to: string, whole: DecodedFields, s
   const isIdle = authorizations.length > 0 && value === 0n && data.length === 0 && idle.includes(to);
   const wrapper = isIdle ? undefined : reader.read({ to, value, data, account: scene.signer, way: 'entry' });
   const { steps, fields, riskFlags } = reader;
-  const fault = steps.find((step) => step.fault !== undefined)?.fault;
-  if (fault !== undefined) throw fault;
+  const problem = steps.find((step) => step.fault !== undefined)?.fault;
+  if (problem !== undefined) throw problem;
   if (wrapper === undefined && authorizations.length === 0) return { ...steps[0]!, fields, steps };
   return {
     ...headline(steps, scene),

@@ -63,7 +63,7 @@ function follow(text: string, parameters: readonly Parameter[]) {
  * Creates a `CONFIG` error. The caller puts the entry's location in the configuration file before the
  * message.
  */
-const fault = (field: string, text: string, message: string, hint: string): MpcError =>
+const entryError = (field: string, text: string, message: string, hint: string): MpcError =>
   new MpcError('CONFIG', `${field} ${quoted(text, 60)} ${message}`, { hint });
 
 /** Returns an error hint that lists the arguments whose type begins with `wanted`. */
@@ -86,14 +86,14 @@ export function rolesOf(entry: ListedFunction, chain: number, catalog: Partial<C
     const found = follow(text, signature.parameters);
     if (found?.type.startsWith(wanted)) return found.selection;
     const why = found === undefined ? `names no value of ${signature.name}` : `is of type ${found.type}`;
-    throw fault(field, text, why, choices(signature, wanted));
+    throw entryError(field, text, why, choices(signature, wanted));
   };
   const source = (field: string, text: string): UnitSource => {
     const [unit, found] = [unitNamed(text, chain, catalog), follow(text, signature.parameters)];
     if (unit !== undefined && found?.type === 'address')
-      throw fault(field, text, 'is both a symbol and an argument', 'rename the argument');
+      throw entryError(field, text, 'is both a symbol and an argument', 'rename the argument');
     if (unit === undefined && found === undefined)
-      throw fault(
+      throw entryError(
         field,
         text,
         `is neither a token or the coin of chain ${chain}, nor an argument`,
@@ -103,7 +103,7 @@ export function rolesOf(entry: ListedFunction, chain: number, catalog: Partial<C
   };
   const { asset, amount, to } = entry;
   if (amount !== undefined && asset === undefined)
-    throw fault('amount', amount, 'requires asset', 'add the asset that the amount is counted in');
+    throw entryError('amount', amount, 'requires asset', 'add the asset that the amount is counted in');
   const isAttached =
     amount !== undefined &&
     ['value', 'msg.value'].includes(amount) &&
@@ -111,7 +111,7 @@ export function rolesOf(entry: ListedFunction, chain: number, catalog: Partial<C
     follow(amount, signature.parameters) === undefined;
   const units = Object.entries(entry.units ?? {}).map(([text, unit]) => {
     if (text === amount)
-      throw fault('units', text, 'is the amount, which is counted in asset', 'remove it from units');
+      throw entryError('units', text, 'is the amount, which is counted in asset', 'remove it from units');
     return [argument('units', text, 'uint'), unit === 'time' ? unit : source(`units.${text}`, unit)] as const;
   });
   return {

@@ -107,12 +107,12 @@ function isValid({ host, issued, start, end }: Parts): boolean {
   );
 }
 
-const doubtful = (text: string, fault: string): Login => ({
-  summary: `a doubtful login (warning: it ${fault}): ${excerpt(text)}`,
+const doubtful = (text: string, problem: string): Login => ({
+  summary: `a doubtful login (warning: it ${problem}): ${excerpt(text)}`,
   fields: [
     {
       name: 'warning',
-      value: `the text looks like a login, but ${fault}; a site may accept it all the same`,
+      value: `the text looks like a login, but ${problem}; a site may accept it all the same`,
     },
   ],
   facts: {},

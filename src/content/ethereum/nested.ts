@@ -248,7 +248,7 @@ export class CallReader {
     move?: Move,
   ): void {
     const own = riskFlagsOf(flags, ['unread-bytes']);
-    const fault =
+    const problem =
       depth === 0
         ? error
         : new MpcError('CONTENT', `call ${this.steps.length + 1}: ${error.message}`, {
@@ -264,7 +264,7 @@ export class CallReader {
       purse,
       own,
       riskFlags: riskFlagsOf(riskFlags, own),
-      fault,
+      fault: problem,
     });
   }
 

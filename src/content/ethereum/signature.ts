@@ -59,7 +59,8 @@ const EXAMPLE = 'write it like "function deposit(uint256 assets, address receive
 /**
  * Creates a `CONFIG` error. The message has no subject, because the caller puts the declaration before it.
  */
-const fault = (message: string, hint = EXAMPLE): MpcError => new MpcError('CONFIG', message, { hint });
+const declarationError = (message: string, hint = EXAMPLE): MpcError =>
+  new MpcError('CONFIG', message, { hint });
 
 /** The remaining tokens of a declaration, in reverse order, so that `pop` returns the next one. */
 type Words = string[];
@@ -70,7 +71,7 @@ const take = (words: Words, word: string): boolean => words.at(-1) === word && w
 function expect(words: Words, sign: string): void {
   if (take(words, sign)) return;
   const found = words.at(-1);
-  throw fault(
+  throw declarationError(
     found === undefined ? `ends before "${sign}"` : `has ${quoted(found, 40)} in the place of "${sign}"`,
   );
 }
@@ -81,7 +82,10 @@ function expect(words: Words, sign: string): void {
  */
 export function parseSignature(declaration: string): Signature {
   if (declaration.length > MAX_DECLARATION)
-    throw fault(`has more than ${MAX_DECLARATION} characters`, 'shorten the names of its parameters');
+    throw declarationError(
+      `has more than ${MAX_DECLARATION} characters`,
+      'shorten the names of its parameters',
+    );
   const code = declaration.replace(/\/\*.*?(\*\/|$)|\/\/[^\n]*/gs, ' ');
   const words = (code.match(/[\w$]+|\S/g) ?? []).reverse();
   take(words, 'function');
@@ -91,11 +95,11 @@ export function parseSignature(declaration: string): Signature {
     (['event', 'error'].includes(name) && words.at(-1) !== '(') ||
     name === 'constructor'
   )
-    throw fault('is not a function');
+    throw declarationError('is not a function');
   const parameters = parametersIn(words, 0);
-  if (words.includes('function')) throw fault('has two functions', 'list each function by itself');
+  if (words.includes('function')) throw declarationError('has two functions', 'list each function by itself');
   if (words.length > 0 && !/^[\w(;{]/.test(words.at(-1)!))
-    throw fault(`has ${quoted(words.at(-1)!)} after its parameters`);
+    throw declarationError(`has ${quoted(words.at(-1)!)} after its parameters`);
   if (nestingOf({ kind: 'tuple', members: parameters }) > MAX_NESTING + 1) throw tooDeep();
   const text = name + typeText({ kind: 'tuple', members: parameters });
   const selector = `0x${toHex(keccak_256(new TextEncoder().encode(text)).subarray(0, 4))}`;
@@ -103,13 +107,16 @@ export function parseSignature(declaration: string): Signature {
 }
 
 const tooDeep = (): MpcError =>
-  fault(`has more than ${MAX_NESTING} tuples and lists in one another`, 'remove the function from the list');
+  declarationError(
+    `has more than ${MAX_NESTING} tuples and lists in one another`,
+    'remove the function from the list',
+  );
 
 function nameIn(words: Words): string | undefined {
   if (!NAME.test(words.at(-1) ?? '')) return undefined;
   const name = words.pop()!;
   if (name.length > MAX_NAME)
-    throw fault(`has a name of more than ${MAX_NAME} characters`, 'shorten the name');
+    throw declarationError(`has a name of more than ${MAX_NAME} characters`, 'shorten the name');
   return name;
 }
 
@@ -123,7 +130,7 @@ function parametersIn(words: Words, depth: number): readonly Parameter[] {
     while (LOCATIONS.includes(words.at(-1) ?? '')) words.pop();
     const name = nameIn(words) ?? `arg${parameters.size}`;
     if (parameters.has(name))
-      throw fault(`has two parameters named ${name}`, 'rename one: names are not part of a call');
+      throw declarationError(`has two parameters named ${name}`, 'rename one: names are not part of a call');
     parameters.set(name, { name, type });
   } while (take(words, ','));
   expect(words, ')');
@@ -136,7 +143,10 @@ function typeIn(words: Words, depth: number): AbiType {
     if (lists > MAX_NESTING) throw tooDeep();
     const length = /^\d+$/.test(words.at(-1) ?? '') ? Number(words.pop()) : undefined;
     if (length === 0 || (length ?? 0) > MAX_LENGTH)
-      throw fault(`has a list of ${length} items`, `a list of fixed length has 1 to ${MAX_LENGTH} items`);
+      throw declarationError(
+        `has a list of ${length} items`,
+        `a list of fixed length has 1 to ${MAX_LENGTH} items`,
+      );
     expect(words, ']');
     type = { kind: 'list', item: type, length };
   }
@@ -146,7 +156,7 @@ function typeIn(words: Words, depth: number): AbiType {
 function tupleIn(words: Words, depth: number): AbiType {
   const members = words.at(-1) === '(' ? parametersIn(words, depth + 1) : [];
   if (members.length === 0)
-    throw fault(
+    throw declarationError(
       'has a tuple without members',
       'write its members, like "(address to, uint256 amount) payment"',
     );
@@ -155,10 +165,10 @@ function tupleIn(words: Words, depth: number): AbiType {
 
 function plainIn(words: Words): AbiType {
   const word = words.pop();
-  if (word === undefined || !NAME.test(word)) throw fault('has a parameter without a type');
+  if (word === undefined || !NAME.test(word)) throw declarationError('has a parameter without a type');
   const name = ALIASES.get(word) ?? word;
   if (!PLAIN.has(name))
-    throw fault(
+    throw declarationError(
       `has the type ${quoted(word, 40)}, which the ABI does not have`,
       'write address for a contract, uint8 for an enum, and the members of a struct in parentheses; `ecdsa-mpc contracts entry` does that',
     );

@@ -153,8 +153,8 @@ function meaningOf(
   whole: DecodedFields,
   fee?: string,
 ): Meaning {
-  const fault = steps.find((step) => step.fault !== undefined)?.fault;
-  if (fault !== undefined) return unread(steps, scene, typed, fault, fee);
+  const problem = steps.find((step) => step.fault !== undefined)?.fault;
+  if (problem !== undefined) return unread(steps, scene, typed, problem, fee);
   const { what, isWarning } = headline(steps, scene);
   return {
     ...summaryOf({ what: `${what} on ${typed.where}`, isWarning }, steps, scene, fee),
@@ -177,7 +177,8 @@ function unread(
   fee?: string,
 ): Meaning {
   const warnings = warningsOf(steps);
-  const first = steps.find(({ fault }) => fault !== undefined)?.what ?? 'calls that cannot be read';
+  const first =
+    steps.find(({ fault: problem }) => problem !== undefined)?.what ?? 'calls that cannot be read';
   return {
     ...warnedSummary(warnings.length > 0 ? warnings : [first], steps, scene, typed, fee),
     fields: [{ name: 'not read', value: `${message}; ${hint}` }],
@@ -191,7 +192,8 @@ function unread(
  * riskiest of the other calls that can take control of the account.
  */
 function warningsOf(steps: readonly Step[]): readonly string[] {
-  const isTakeover = ({ fault, own }: Step): boolean => fault !== undefined && own.includes('delegatecalls');
+  const isTakeover = ({ fault: problem, own }: Step): boolean =>
+    problem !== undefined && own.includes('delegatecalls');
   const others = steps
     .filter(
       (step) => !isTakeover(step) && (step.isWarning || (step.fault && step.own.includes('self-calls'))),
@@ -207,13 +209,13 @@ function warningsOf(steps: readonly Step[]): readonly string[] {
  * so that an undecodable call cannot hide them.
  */
 function warnedSummary(
-  faults: readonly string[],
+  problems: readonly string[],
   steps: readonly Step[],
   scene: Scene,
   { plainSummary }: TypedScene,
   fee?: string,
 ): Summary {
-  const parts = new Set([...faults, ...warningTexts(steps, scene), outflowsText(outflowsOf(steps, scene))]);
+  const parts = new Set([...problems, ...warningTexts(steps, scene), outflowsText(outflowsOf(steps, scene))]);
   const what = `${[...parts].filter(Boolean).join('; ')}; in ${plainSummary}`;
-  return summaryOf({ what, isWarning: true }, steps, scene, fee, faults);
+  return summaryOf({ what, isWarning: true }, steps, scene, fee, problems);
 }

@@ -235,19 +235,19 @@ export const highFee = (fee: bigint, value: bigint, { chain, context }: Scene): 
 
 /**
  * Builds the final summary and its gist. `fee` is the warning about a high fee, if any, and is put before the
- * phrase. `faults` are the warnings about calls that cannot be decoded.
+ * phrase. `problems` are the warnings about calls that cannot be decoded.
  */
 export function summaryOf(
   phrase: Phrase,
   steps: readonly Step[],
   scene: Scene,
   fee?: string,
-  faults: readonly string[] = [],
+  problems: readonly string[] = [],
 ): Summary {
   const summary = fee ? `WARNING: ${fee} for ${phrase.what}` : phraseText(phrase);
   return withGist(
     summary,
-    [fee, ...new Set([...faults, ...warningTexts(steps, scene)])],
+    [fee, ...new Set([...problems, ...warningTexts(steps, scene)])],
     outflowsOf(steps, scene),
   );
 }

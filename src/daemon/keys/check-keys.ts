@@ -27,7 +27,7 @@ export async function checkKeys(
   { store, clock, signal }: Pick<DaemonContext, 'store' | 'clock' | 'signal'>,
   failed: (error: MpcError) => void,
 ): Promise<void> {
-  for (const fault of store.faults) failed(fault);
+  for (const problem of store.faults) failed(problem);
   for (const { keyId } of store.list()) {
     await pause(clock, PAUSE_MILLIS, signal).catch(() => {});
     if (signal.aborted) return;

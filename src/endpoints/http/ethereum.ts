@@ -170,7 +170,7 @@ function whenClosed({ incoming: { socket }, outgoing }: HttpBindings, act: () =>
   else socket.setMaxListeners(0).once('close', close);
 }
 
-const faulty = (what: string, hint: string): MpcError => new MpcError('USAGE', what, { hint });
+const invalidUrl = (what: string, hint: string): MpcError => new MpcError('USAGE', what, { hint });
 
 /**
  * Parses the chain id and the query parameters. In the result, `millis` is how long a call may be held open.
@@ -184,31 +184,31 @@ function readUrl({ chain, query, incoming: { headers } }: Posted): {
 } {
   const id = /^(\d+|0x[0-9a-f]+)$/i.test(chain) ? Number(chain) : 0;
   if (id < 1 || !Number.isSafeInteger(id))
-    throw faulty(
+    throw invalidUrl(
       `${quoted(chain, 40)} is not the id of a chain`,
       'end the URL with the id, such as /v1/ethereum/1',
     );
   const { key = [], path = [], wait = [], signed: forms = ['hex'], ...others } = query;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined)
-    throw faulty(
+    throw invalidUrl(
       `the query cannot have ${quoted(unknown, 40)}`,
       'this route takes key, path, wait and signed',
     );
   // This endpoint does not support idempotency keys. If it ignored the header, the client would wrongly
   // believe that a retry is safe.
   if (IDEMPOTENCY_HEADER in headers)
-    throw faulty(
+    throw invalidUrl(
       'this route takes no Idempotency-Key',
       'give the transaction a nonce: a chain takes each nonce once',
     );
   const [time] = wait;
   const millis = time === undefined ? undefined : parseDuration(/^\d+$/.test(time) ? `${time}s` : time);
   if (wait.length > (millis === undefined ? 0 : 1))
-    throw faulty('wait is not one duration', 'write for example wait=30s or wait=2h');
+    throw invalidUrl('wait is not one duration', 'write for example wait=30s or wait=2h');
   const signed = forms.join();
   if (signed !== 'hex' && signed !== 'object')
-    throw faulty(
+    throw invalidUrl(
       `signed cannot be ${quoted(signed, 40)}`,
       'write signed=object for {raw, tx}, or signed=hex',
     );

@@ -12,7 +12,7 @@ export class CertificateFiles {
    * The files whose problem has been reported. Each problem is reported only once until the file is fixed,
    * because the log is rate-limited and the reasons for refused signatures must still get through.
    */
-  readonly #faulty = new Set<string>();
+  readonly #reportedFiles = new Set<string>();
 
   constructor(
     private readonly files: readonly string[],
@@ -24,11 +24,11 @@ export class CertificateFiles {
     return this.files.flatMap((file) => {
       try {
         const blob = certificateIn(file);
-        this.#faulty.delete(file);
+        this.#reportedFiles.delete(file);
         return [blob];
       } catch (error) {
-        if (!this.#faulty.has(file)) this.complain(asMpcError(error).message);
-        this.#faulty.add(file);
+        if (!this.#reportedFiles.has(file)) this.complain(asMpcError(error).message);
+        this.#reportedFiles.add(file);
         return [];
       }
     });

@@ -71,9 +71,10 @@ export function chooseKeys(
     if (except.has(id)) tally.skip(batchKeyOf(listed), 'named by --except');
     else if (listed.terms.state === 'pending-deletion' && !needsRemoval(listed))
       tally.skip(batchKeyOf(listed), 'to be deleted');
-    else keys.push(...unlessDamaged(store, listed.keyId, (fault) => tally.leave(batchKeyOf(listed), fault)));
+    else
+      keys.push(...unlessDamaged(store, listed.keyId, (problem) => tally.leave(batchKeyOf(listed), problem)));
   }
-  if (only === undefined) for (const fault of store.faults) tally.leave({}, fault);
+  if (only === undefined) for (const problem of store.faults) tally.leave({}, problem);
   const isNoted = only === undefined && !changesHolders(params);
   return {
     keys: keys.toSorted((one, other) => Buffer.compare(one.keyId, other.keyId)),

@@ -57,7 +57,7 @@ export const isSameEntry = (one: BatchEntry, other: BatchEntry): boolean =>
 export function unlessDamaged(
   store: Keystore,
   keyId: Uint8Array,
-  damaged?: (fault: MpcError) => void,
+  damaged?: (problem: MpcError) => void,
 ): StoredKey[] {
   try {
     return [store.key(keyId) ?? []].flat();

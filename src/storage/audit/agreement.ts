@@ -14,7 +14,7 @@ import type { AuditEventOf, AuditRecord } from './record.js';
 import { difference, type Facts, factsOf, presignaturesOf } from './request-tracker.js';
 
 /** An error in a log, and its location. If `file` is missing, the error concerns all logs. */
-export interface Fault {
+export interface LogProblem {
   readonly file?: string | undefined;
   readonly line?: number;
   readonly fault: string;
@@ -83,7 +83,7 @@ export class Agreement {
   /**
    * Errors found by {@link settle}: a log records a signature, but the log of a signer denies taking part.
    */
-  readonly faults: Fault[] = [];
+  readonly faults: LogProblem[] = [];
   readonly #gaps = new Map<PartyName, { count: number; id: string; since: string; until: string }>();
   readonly #requests = new Map<string, ToldRequest>();
   /** Maps each presignature to the id of the request that used it. */
@@ -121,7 +121,7 @@ export class Agreement {
     if (record.event !== 'signing') return undefined;
     return presignaturesOf(record)
       .map((presignature) => this.#takeUse(presignature, id))
-      .find((fault) => fault !== undefined);
+      .find((problem) => problem !== undefined);
   }
 
   #takeUse(presignature: string, id: string): string | undefined {

@@ -10,7 +10,7 @@ import { type AuditRecord, type Head, MAX_RECORD_BYTES, NEWER, readRecord, start
 
 /**
  * The result of reading a line: a valid record, a record that breaks the chain (both fields are set), or no
- * record (only `fault` is set).
+ * record (only `problem` is set).
  */
 export interface ReadLine {
   readonly record?: AuditRecord | undefined;
@@ -53,12 +53,12 @@ export class Chain {
       this.#head = undefined;
       return { fault: record };
     }
-    const fault = (isFirst ? this.#faultOfFirst(record) : undefined) ?? this.#faultOf(record);
+    const problem = (isFirst ? this.#problemOfFirst(record) : undefined) ?? this.#problemOf(record);
     this.#head = { n: record.n, hash: record.hash };
-    return { record, fault };
+    return { record, fault: problem };
   }
 
-  #faultOfFirst(record: AuditRecord): string | undefined {
+  #problemOfFirst(record: AuditRecord): string | undefined {
     if (record.event !== 'opened' && record.event !== 'continued')
       return 'is not the start of a daemon, with which a log begins';
     this.#party ??= record.party;
@@ -67,7 +67,7 @@ export class Chain {
     return undefined;
   }
 
-  #faultOf(record: AuditRecord): string | undefined {
+  #problemOf(record: AuditRecord): string | undefined {
     if (
       (record.event === 'opened' || record.event === 'continued') &&
       this.#party !== undefined &&

@@ -117,12 +117,12 @@ export class AuditLog implements Disposable {
     let end = 0;
     const hashes = [this.#head.hash];
     for (const line of this.#file.lines(MAX_RECORD_BYTES)) {
-      const { record, fault } = line.isWhole ? chain.read(line) : { fault: 'has no end' };
+      const { record, fault: problem } = line.isWhole ? chain.read(line) : { fault: 'has no end' };
       if (record === undefined && this.#isTorn(line, end, hashes)) return this.#file.length - end;
       end = line.end;
-      if (fault === NEWER) throw newerVersion(this.#file.path);
-      if (record === undefined || fault !== undefined)
-        throw new MpcError('FILE', `${displayPath(this.#file.path)}: line ${line.number} ${fault}`, {
+      if (problem === NEWER) throw newerVersion(this.#file.path);
+      if (record === undefined || problem !== undefined)
+        throw new MpcError('FILE', `${displayPath(this.#file.path)}: line ${line.number} ${problem}`, {
           hint: 'nothing was changed: find out what has changed the log, keep it, and move it out of the folder',
         });
       hashes.push(record.hash);
@@ -225,8 +225,8 @@ export class AuditLog implements Disposable {
    * full, calls `beforeWriting`, and then immediately writes the pending records and starts the next file.
    */
   append(event: AuditEvent, beforeWriting?: () => void): void {
-    const fault = this.#requests.whyNotWritten(event);
-    invariant(fault === undefined, `audit log: the record ${fault}`);
+    const problem = this.#requests.whyNotWritten(event);
+    invariant(problem === undefined, `audit log: the record ${problem}`);
     invariant(event.event !== 'opened' || event.party === this.party, 'audit log: of another party');
     if (this.#isFull()) {
       beforeWriting?.();

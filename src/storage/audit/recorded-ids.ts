@@ -22,7 +22,7 @@ export class RecordedIds {
    * Returns a description of what is wrong with the record, if anything. `request` is the open request that
    * the record refers to.
    */
-  faultOf(record: AuditRecord, request: Asked | undefined): string | undefined {
+  problemOf(record: AuditRecord, request: Asked | undefined): string | undefined {
     switch (record.event) {
       case 'opened':
       case 'continued':
@@ -32,17 +32,17 @@ export class RecordedIds {
           : undefined;
       case 'requested':
       case 'rejection':
-        return faultOfId(record, this.#hasIds);
+        return problemOfId(record, this.#hasIds);
       case 'carried':
         // No nonce is required, because the first start after an upgrade may carry over a request in an
         // earlier format. Such a request can only fail.
-        return faultOfId(record, false);
+        return problemOfId(record, false);
       case 'facts':
         return (record.note && hashOfContent(record.note)) === request?.noteHash
           ? undefined
           : `has another note than the one in the id ${record.id}`;
       case 'approval-policy':
-        return faultOfChange(record);
+        return problemOfChange(record);
       default:
         return this.#hasIds &&
           request !== undefined &&
@@ -54,7 +54,7 @@ export class RecordedIds {
   }
 }
 
-function faultOfId(asked: Asked, needsNonce: boolean): string | undefined {
+function problemOfId(asked: Asked, needsNonce: boolean): string | undefined {
   const { id, nonce, made, receiver, noteHash, details, messageHash, messageBytes } = asked;
   if (nonce === undefined)
     return needsNonce || (receiver ?? noteHash ?? details) !== undefined
@@ -81,7 +81,7 @@ const idOfPolicyChange = ({
  * Checks that the id of a policy change matches the recorded text. Without this check, the approvals of a
  * payment could be presented as approvals of any policy file.
  */
-function faultOfChange(change: AuditEventOf<'approval-policy'>): string | undefined {
+function problemOfChange(change: AuditEventOf<'approval-policy'>): string | undefined {
   const { request, from = '', nonce } = change;
   return nonce === undefined || idOfPolicyChange({ ...change, from, nonce }) === request
     ? undefined

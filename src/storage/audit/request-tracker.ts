@@ -216,17 +216,17 @@ export class RequestTracker {
 
   /**
    * Returns the reason why `event` must not be written next, if there is one. This is stricter than
-   * {@link faultOf}, which accepts signing after a rejection because logs of early versions may contain that.
+   * {@link problemOf}, which accepts signing after a rejection because logs of early versions may contain that.
    */
   whyNotWritten(event: AuditEvent): string | undefined {
     const decisions = event.event === 'signing' ? this.#unfinished.get(event.id)?.approvals : undefined;
     return decisions?.some(({ decision }) => decision === 'rejected')
       ? 'is signing after a rejection'
-      : this.faultOf(event);
+      : this.problemOf(event);
   }
 
   /** Returns the reason why `event` is invalid as the next record, or undefined if it is valid. */
-  faultOf(event: AuditEvent): string | undefined {
+  problemOf(event: AuditEvent): string | undefined {
     if (['opened', 'repaired', 'continued'].includes(event.event)) return undefined;
     if (!this.#isRunning) return `is ${event.event}, while no daemon runs`;
     if (!('id' in event)) return undefined;
@@ -239,10 +239,10 @@ export class RequestTracker {
     if (event.event === 'rejection') return open && `is rejection, and ${id} is open`;
     if (open === undefined) return `is ${event.event}, and ${id} has ended, or nobody has asked for it`;
     const differs = difference(factsOf(event), bindingFacts(event, open));
-    return differs === undefined ? this.#faultWithin(event, open) : `says of ${id}: ${differs}`;
+    return differs === undefined ? this.#problemWithin(event, open) : `says of ${id}: ${differs}`;
   }
 
-  #faultWithin(event: AuditEvent & { id: string }, open: Open): string | undefined {
+  #problemWithin(event: AuditEvent & { id: string }, open: Open): string | undefined {
     const { id } = event;
     const { operation } = open.request;
     if (AT_ANY_TIME.has(event.event)) return undefined;
@@ -261,7 +261,7 @@ export class RequestTracker {
     if (event.event === 'done' && open.isCommitted && operation !== SIGN && event.signatures === undefined)
       return undefined;
     if (!open.isApproved) return `is ${event.event}, and ${id} is not approved`;
-    if (event.event === 'signing') return this.#faultOfSigning(event, open);
+    if (event.event === 'signing') return this.#problemOfSigning(event, open);
     if (operation === SIGN)
       return open.hasBegun ? undefined : `is ${event.event}, and the signing of ${id} has not begun`;
     return 'signatures' in event && event.signatures !== undefined
@@ -269,7 +269,7 @@ export class RequestTracker {
       : undefined;
   }
 
-  #faultOfSigning(event: AuditEventOf<'signing'>, { hasBegun }: Open): string | undefined {
+  #problemOfSigning(event: AuditEventOf<'signing'>, { hasBegun }: Open): string | undefined {
     if (hasBegun) return `begins the signing of ${event.id} a second time`;
     const used = presignaturesOf(event);
     const again = used.find((name, at) => this.#presignatures.has(name) || used.indexOf(name) !== at);

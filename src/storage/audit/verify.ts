@@ -4,7 +4,7 @@
  */
 
 import type { PartyName } from '../../core/errors.js';
-import { Agreement, type Fault, type Missing, type SignatureCounts } from './agreement.js';
+import { Agreement, type LogProblem, type Missing, type SignatureCounts } from './agreement.js';
 import { Chain, type LogLine, readLog } from './chain.js';
 import { type PolicyDifference, PolicyHistory } from './policy-history.js';
 import { planReading } from './reading-plan.js';
@@ -12,7 +12,7 @@ import type { AuditEventOf, AuditRecord, Head } from './record.js';
 import { FORMAT_WITH_IDS } from './recorded-ids.js';
 import { RequestTracker } from './request-tracker.js';
 
-export type { Fault, Missing } from './agreement.js';
+export type { LogProblem, Missing } from './agreement.js';
 
 /**
  * The number of requests that this party signed after approval by one kind of decider, or by one rule of the
@@ -54,8 +54,8 @@ export interface LogReport {
 
 export interface Verdict {
   readonly logs: readonly LogReport[];
-  /** The modifications and contradictions that were found, at most {@link MAX_FAULTS} for each file. */
-  readonly faults: readonly Fault[];
+  /** The modifications and contradictions that were found, at most {@link MAX_PROBLEMS} for each file. */
+  readonly faults: readonly LogProblem[];
   readonly missing: readonly Missing[];
   /**
    * The differences between the parties' approval policies, if there are any. They are not errors, because
@@ -69,7 +69,7 @@ export interface Verdict {
 /** Checks the records about approvers in the log of one party. Receives the files of that log in order. */
 export interface ApproverChecker {
   /** Returns a description of what is wrong with the record, if anything. */
-  faultOf(record: AuditRecord): string | undefined;
+  problemOf(record: AuditRecord): string | undefined;
 }
 
 export interface VerifyOptions {
@@ -90,7 +90,7 @@ export interface VerifyOptions {
 }
 
 /** After this many errors, a file is assumed not to be a log, and is not read any further. */
-export const MAX_FAULTS = 1000;
+export const MAX_PROBLEMS = 1000;
 
 /**
  * Verifies the files at `paths`, which must list each party's files from oldest to newest. Throws `FILE` if a
@@ -144,7 +144,7 @@ export async function verifyLogs(
   const differences = policies.differences();
   return {
     logs: logs.map((log) => log.report()),
-    faults: [...logs.flatMap(({ faults }) => faults), ...unknown, ...(agreement?.faults ?? [])],
+    faults: [...logs.flatMap(({ faults: problems }) => problems), ...unknown, ...(agreement?.faults ?? [])],
     missing: [
       ...gaps.filter(({ party, until }) => until > (lost.get(party) ?? '')),
       ...(agreement?.missing(parties) ?? []),
@@ -165,7 +165,7 @@ const GOES_BACK = 'goes back to an earlier format, which no daemon does';
 
 /** Verifies one file, and collects its report. */
 class FileReader {
-  readonly faults: Fault[] = [];
+  readonly faults: LogProblem[] = [];
   readonly chain = new Chain();
   /** The last record of the previous file, if this file continues one. */
   before: (Missing & Head) | undefined;
@@ -206,11 +206,11 @@ class FileReader {
   ) {}
 
   /** Processes one line. Returns false if reading should stop. */
-  read({ number, record, fault, unfinishedBytes = 0 }: LogLine): boolean {
+  read({ number, record, fault: problem, unfinishedBytes = 0 }: LogLine): boolean {
     this.#unfinishedBytes = unfinishedBytes;
-    this.#add(number, fault);
-    if (record !== undefined) this.#take(number, record, fault === undefined);
-    if (this.faults.length < MAX_FAULTS) return true;
+    this.#add(number, problem);
+    if (record !== undefined) this.#take(number, record, problem === undefined);
+    if (this.faults.length < MAX_PROBLEMS) return true;
     this.#add(number, 'is the last that was read: there are too many errors');
     return false;
   }
@@ -229,16 +229,16 @@ class FileReader {
       const what = `the file that ends with record ${n}, before ${this.file}`;
       this.before = { n, hash, party: record.party, what, until: record.time };
     }
-    const fault = this.#requests.faultOf(record);
-    if (isInPlace && fault === undefined) this.#note(line, record);
+    const problem = this.#requests.problemOf(record);
+    if (isInPlace && problem === undefined) this.#note(line, record);
     this.#requests.take(record);
     // A record that breaks the chain has already been reported as one error. Do not report its consequences
     // as well.
-    if (isInPlace) this.#add(line, fault);
+    if (isInPlace) this.#add(line, problem);
     const { party } = this.chain;
-    if (party === undefined || fault !== undefined) return;
+    if (party === undefined || problem !== undefined) return;
     this.policies.take(party, record);
-    this.#add(line, this.checkerOf(party)?.faultOf(record));
+    this.#add(line, this.checkerOf(party)?.problemOf(record));
     this.#add(line, this.agreement?.take(record, party, { file: this.file, line }));
   }
 
@@ -308,7 +308,7 @@ class FileReader {
     if (this.#carriedPolicy !== undefined && this.#carriedPolicy !== requests?.approvalPolicy)
       this.#installed.unshift(this.#carriedPolicy);
     for (const { line, id, approved, signing, by, rule, rules } of this.#carried.splice(0)) {
-      if (this.faults.length >= MAX_FAULTS) break;
+      if (this.faults.length >= MAX_PROBLEMS) break;
       const open = earlier?.leftOpen?.get(id);
       const isSame = open?.isApproved === approved && open.hasBegun === signing;
       const isSameDecider =
@@ -321,8 +321,8 @@ class FileReader {
     return true;
   }
 
-  #add(line: number, fault: string | undefined): void {
-    if (fault !== undefined) this.faults.push({ file: this.file, line, fault });
+  #add(line: number, problem: string | undefined): void {
+    if (problem !== undefined) this.faults.push({ file: this.file, line, fault: problem });
   }
 
   report(): LogReport {

@@ -95,9 +95,9 @@ export class KeyFiles implements Disposable {
         this.#readManifest(keyId, (...file) => listManifest(...file, keyId)),
       );
     }
-    const [fault] = this.faults();
-    if (fault === undefined) this.#clean(files);
-    else if (this.list().length === 0) throw fault;
+    const [problem] = this.faults();
+    if (problem === undefined) this.#clean(files);
+    else if (this.list().length === 0) throw problem;
   }
 
   /**

@@ -39,7 +39,7 @@ const approvedBy = (rule: string): AuditEvent => ({
 function faultsOf(...events: AuditEvent[]): string {
   const checker = new RecordedApprovals();
   const place = { n: 1, time: new Date(NOW).toISOString(), previous: '', hash: '' };
-  return events.flatMap((event) => checker.faultOf({ ...event, ...place }) ?? []).join('; ');
+  return events.flatMap((event) => checker.problemOf({ ...event, ...place }) ?? []).join('; ');
 }
 
 test('counts only unexpired approvals that were given under the policy in force', () => {

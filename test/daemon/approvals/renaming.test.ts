@@ -63,7 +63,7 @@ test('one approver cannot evade a rule by renaming a key, as `explain` and `audi
   const records = recordsOf(daemons, 'bob').map((line) => JSON.parse(line) as AuditRecord);
   const faultsIn = (all: readonly AuditRecord[]): string => {
     const checker = new RecordedApprovals();
-    return all.flatMap((record) => checker.faultOf(record) ?? []).join('\n');
+    return all.flatMap((record) => checker.problemOf(record) ?? []).join('\n');
   };
   assert.equal(faultsIn(records), '');
   const withoutBea = records.filter((record) => record.event !== 'approval' || record.person !== 'bea');

@@ -297,7 +297,7 @@ test('a lifting invalidates approvals from before and during the suspension, inc
     .map((line) => JSON.parse(line));
   const renewed = records.findLast(({ event, person }) => event === 'approval' && person === 'cleo');
   const recorded = new RecordedApprovals();
-  const faults = records.filter((each) => each !== renewed).flatMap((each) => recorded.faultOf(each) ?? []);
+  const faults = records.filter((each) => each !== renewed).flatMap((each) => recorded.problemOf(each) ?? []);
   assert.match(faults.join(), /that the lifting of cleo's suspension has voided/);
 });
 

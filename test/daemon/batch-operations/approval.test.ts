@@ -293,7 +293,7 @@ test('approvers approve a batch once, and the audit log and the history link eac
   );
   const faultsWith = (change: (record: AuditRecord) => AuditRecord): string => {
     const checker = new RecordedApprovals();
-    return records.flatMap((record) => checker.faultOf(change(record)) ?? []).join('\n');
+    return records.flatMap((record) => checker.problemOf(change(record)) ?? []).join('\n');
   };
   const ofKeys = (change: object) => (record: AuditRecord) =>
     'lot' in record ? { ...record, ...change } : record;

@@ -263,8 +263,8 @@ test('audit verify checks freezes and liftings again', async () => {
   const faultOf = (event: AuditEvent): string | undefined => {
     const recorded = new RecordedApprovals();
     const recordOf = (each: AuditEvent) => recordLine(each, startOf('bob'), new Date()).record;
-    recorded.faultOf(recordOf({ event: 'approval-policy', policy, text }));
-    return recorded.faultOf(recordOf(event));
+    recorded.problemOf(recordOf({ event: 'approval-policy', policy, text }));
+    return recorded.problemOf(recordOf(event));
   };
   const lifting = liftingRecord(liftingOf(bob, freeze));
   assert.deepEqual([freezeRecord(freeze), lifting].map(faultOf), [undefined, undefined]);

@@ -74,7 +74,7 @@ test('ignores lines that are appended after the first pass', async () => {
   const paths = filesOf('alice', signatures('alice', 5));
   const approverChecker = () => {
     appendFileSync(paths.at(-1)!, 'later\n');
-    return { faultOf: () => undefined };
+    return { problemOf: () => undefined };
   };
   assert.deepEqual((await verifyLogs(paths, { smallBytes: 0, peopleChecker: approverChecker })).faults, []);
 });

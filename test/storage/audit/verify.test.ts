@@ -8,7 +8,7 @@ import fc from 'fast-check';
 import { Chain } from '#src/storage/audit/chain.js';
 import { AUDIT_FILE, AuditLog, auditFiles } from '#src/storage/audit/log.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
-import { MAX_FAULTS, verifyLogs } from '#src/storage/audit/verify.js';
+import { MAX_PROBLEMS, verifyLogs } from '#src/storage/audit/verify.js';
 import { savedForms, wrapped } from '../../support/input/saved-forms.js';
 import {
   approved,
@@ -169,9 +169,9 @@ test('detects a truncated or rewritten log by a head that was saved earlier', as
 });
 
 test('stops reading a file that has too many errors', async () => {
-  const lines = Array.from({ length: 3 * MAX_FAULTS }, () => 'x');
+  const lines = Array.from({ length: 3 * MAX_PROBLEMS }, () => 'x');
   const faults = await faultsOf([lines]);
-  assert.equal(faults.length, MAX_FAULTS + 1);
+  assert.equal(faults.length, MAX_PROBLEMS + 1);
   assert.match(faults.at(-1)!, /too many errors/);
 });
 

@@ -13,7 +13,7 @@ import {
   serializeTransaction,
 } from 'viem';
 import { z } from 'zod';
-import { catalogFaults, catalogShape } from '#src/config/catalog.js';
+import { catalogProblems, catalogShape } from '#src/config/catalog.js';
 import { readContent } from '#src/content/content.js';
 import type { Context, DecodedMessage } from '#src/content/message-type.js';
 import { keyOn } from './content.js';
@@ -34,7 +34,7 @@ export const TOKENS = [
 /** A context with the catalog of a file, which must be sound. */
 export function contextWith(file: object): Context {
   const catalog = z.strictObject(catalogShape()).parse(file);
-  assert.deepEqual([...catalogFaults(catalog)], []);
+  assert.deepEqual([...catalogProblems(catalog)], []);
   return { key: keyOn('secp256k1'), ...catalog };
 }
 

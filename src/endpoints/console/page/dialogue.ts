@@ -20,7 +20,7 @@ export interface Question {
 
 /** Shows the dialog. Resolves when the action has succeeded or the user has cancelled it. */
 export async function confirm({ title, content, verb, isDanger, act }: Question): Promise<void> {
-  const fault = element('p', { role: 'alert', class: 'warning' });
+  const problem = element('p', { role: 'alert', class: 'warning' });
   const yes = element('button', { class: isDanger ? 'first danger' : 'first' }, verb);
   const no = element('button', {}, 'Cancel');
   // Dialogs can be stacked, so each needs its own id.
@@ -32,18 +32,18 @@ export async function confirm({ title, content, verb, isDanger, act }: Question)
     // below it.
     element('h2', { id, tabindex: '-1', autofocus: '' }, title),
     content,
-    element('div', { class: 'answers' }, fault, element('div', { class: 'buttons' }, yes, no)),
+    element('div', { class: 'answers' }, problem, element('div', { class: 'buttons' }, yes, no)),
   );
   document.body.append(dialog);
   no.addEventListener('click', () => dialog.close());
   yes.addEventListener('click', async () => {
     yes.disabled = true;
-    fault.textContent = '';
+    problem.textContent = '';
     try {
       await act();
       dialog.close();
     } catch (error) {
-      fault.textContent = told(error);
+      problem.textContent = told(error);
     } finally {
       yes.disabled = false;
     }

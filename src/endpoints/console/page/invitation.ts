@@ -78,13 +78,13 @@ function steps(view: InvitationView): Part {
  */
 export async function showInvitation(root: HTMLElement, secret: string): Promise<void> {
   let view: InvitationView | undefined;
-  let fault = '';
+  let problem = '';
   let isBusy = false;
   const draw = (): void => {
     const content = card(
       element('h1', {}, view ? `Welcome, ${view.person}` : 'Invitation'),
       view && steps(view),
-      element('p', { id: 'fault', role: 'alert', class: 'warning' }, fault || undefined),
+      element('p', { id: 'fault', role: 'alert', class: 'warning' }, problem || undefined),
       view ? undefined : signInLink(),
     );
     update(
@@ -116,7 +116,7 @@ export async function showInvitation(root: HTMLElement, secret: string): Promise
     const pressed = (target as Element).closest('button');
     if (pressed === null || view === undefined || isBusy) return;
     isBusy = true;
-    fault = await enrol(view, pressed.value).then(() => '', told);
+    problem = await enrol(view, pressed.value).then(() => '', told);
     isBusy = false;
     draw();
   });
@@ -127,7 +127,7 @@ export async function showInvitation(root: HTMLElement, secret: string): Promise
       if (!isBusy) draw();
     } catch (error) {
       if (error instanceof Refusal) {
-        [view, fault] = [undefined, told(error)];
+        [view, problem] = [undefined, told(error)];
         return draw();
       }
     }

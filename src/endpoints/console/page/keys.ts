@@ -57,14 +57,14 @@ function overview(visit: Visit, data: KeysView | undefined): Part {
   const { status } = visit.state;
   const { keys, complete } = status.backups;
   const find = visit.query.get('find') ?? '';
-  const faults = [
-    element('div', { id: 'faults' }, faultsOf(status)),
+  const problems = [
+    element('div', { id: 'faults' }, problemsOf(status)),
     element('div', { id: 'backups' }, missingBackups(status.backups), backupHints(status.backups)),
   ];
   if (keys === 0)
-    return [faults, empty('No keys yet. To create one, run: ', element('code', {}, 'ecdsa-mpc keygen'))];
+    return [problems, empty('No keys yet. To create one, run: ', element('code', {}, 'ecdsa-mpc keygen'))];
   return [
-    faults,
+    problems,
     figures(
       figure('Keys', String(keys)),
       figure('Backed up', `${complete} of ${keys}`, complete < keys),
@@ -97,9 +97,9 @@ function overview(visit: Visit, data: KeysView | undefined): Part {
  * The number of problems that are shown without expanding the list. There can be many, because a replaced
  * party may lack the shares of a hundred keys.
  */
-const FIRST_FAULTS = 3;
+const FIRST_PROBLEMS = 3;
 
-function faultsOf(status: Status): Part {
+function problemsOf(status: Status): Part {
   const { recovery = [], damagedKeys = [], staleShares = [], moreStaleShares, refresh } = status;
   const notices = [
     ...recovery,
@@ -110,14 +110,14 @@ function faultsOf(status: Status): Part {
       ({ message, hint }) => `${message}: ${hint}`,
     ),
   ].map((text) => notice('bad', text));
-  const rest = notices.splice(FIRST_FAULTS);
+  const rest = notices.splice(FIRST_PROBLEMS);
   const summary = element('summary', {}, `${rest.length + (moreStaleShares ?? 0)} more`);
   return [notices, rest.length === 0 ? undefined : element('details', {}, summary, rest)];
 }
 
 function missingBackups({ keys, complete, missing }: Status['backups']): Part {
   const named = missing
-    .slice(0, FIRST_FAULTS)
+    .slice(0, FIRST_PROBLEMS)
     .map(({ key, name = key, parties }) => `${name} (${parties.join(', ')})`);
   const more = keys - complete - named.length;
   if (named.length === 0) return undefined;

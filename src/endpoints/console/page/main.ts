@@ -63,12 +63,13 @@ const visitOf = ({ rest, query }: Place, state: ConsoleState): Visit => ({
 
 function draw(): void {
   if (state === undefined) return;
-  const { page, data, fault } = place;
+  const { page, data, fault: problem } = place;
   const visit = visitOf(place, state);
   const waiting = waitingOf(state);
   const focused = document.activeElement;
   document.title = `${waiting === 0 ? '' : `(${waiting}) `}${page.title} – ${state.status.party} – ecdsa-mpc`;
-  const failure = fault === undefined ? undefined : element('div', { role: 'alert' }, notice('bad', fault));
+  const failure =
+    problem === undefined ? undefined : element('div', { role: 'alert' }, notice('bad', problem));
   show(frame(page, visit, [page.draw(visit, data), failure]));
   if (focused !== null && !focused.isConnected)
     document.getElementById('title')?.focus({ preventScroll: true });

@@ -29,12 +29,12 @@ export async function askToSignIn(root: HTMLElement, why: string | undefined): P
     autocapitalize: 'none',
     spellcheck: 'false',
   });
-  const fault = element('p', { role: 'alert', class: 'warning' });
+  const problem = element('p', { role: 'alert', class: 'warning' });
   const submit = element('button', { class: 'first' }, 'Sign in with passkey');
   const freeze = element('button', { type: 'button' }, 'Freeze a key…');
   freeze.addEventListener('click', async () => {
     if (name.reportValidity())
-      fault.textContent = await freezeAs(name.value).then(
+      problem.textContent = await freezeAs(name.value).then(
         (key) => (key ? `The key ${key} is frozen.` : ''),
         told,
       );
@@ -43,7 +43,7 @@ export async function askToSignIn(root: HTMLElement, why: string | undefined): P
     'form',
     {},
     field('Your name', name),
-    fault,
+    problem,
     element('div', { class: 'buttons' }, submit, freeze),
   );
   const link = signIn
@@ -76,13 +76,13 @@ export async function askToSignIn(root: HTMLElement, why: string | undefined): P
   await new Promise<void>((resolve) =>
     form.addEventListener('submit', async () => {
       submit.disabled = true;
-      fault.textContent = '';
+      problem.textContent = '';
       try {
         await signInAs(name.value);
         localStorage.setItem(LAST_NAME, name.value);
         resolve();
       } catch (error) {
-        fault.textContent =
+        problem.textContent =
           error instanceof DOMException
             ? 'No passkey was used. Check the name, and use the device that has your passkey.'
             : told(error);

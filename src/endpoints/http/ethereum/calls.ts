@@ -56,41 +56,48 @@ const FIELDS: readonly string[] = ['jsonrpc', 'id', 'method', 'params'];
 
 /** Parses a request body into its calls. Never throws: invalid input is returned as a call with a `fault`. */
 export function callsIn(body: Uint8Array): Calls {
-  const faulty = (number: number, message: string, hint?: string): Calls => ({
+  const invalidCall = (number: number, message: string, hint?: string): Calls => ({
     isBatch: false,
     calls: [{ id: 'null', fault: new CallError(number, message, hint) }],
   });
   const text = isUtf8(body) ? new TextDecoder().decode(body) : '';
   try {
     if (jsonOf(text, 'the body', 'USAGE') === undefined)
-      return faulty(NUMBERS.notJson, 'the body is not JSON');
+      return invalidCall(NUMBERS.notJson, 'the body is not JSON');
   } catch (error) {
     const { message, hint } = asMpcError(error);
-    return faulty(NUMBERS.notACall, message, hint);
+    return invalidCall(NUMBERS.notACall, message, hint);
   }
   const batch = entriesIn(text);
-  if (batch?.length === 0) return faulty(NUMBERS.notACall, 'the batch is empty');
+  if (batch?.length === 0) return invalidCall(NUMBERS.notACall, 'the batch is empty');
   if (batch !== undefined && batch.length > MAX_BATCH)
-    return faulty(NUMBERS.notACall, `the batch has more than ${MAX_BATCH} calls`, 'send smaller batches');
+    return invalidCall(
+      NUMBERS.notACall,
+      `the batch has more than ${MAX_BATCH} calls`,
+      'send smaller batches',
+    );
   return { isBatch: batch !== undefined, calls: (batch ?? [text]).map(callIn) };
 }
 
 function callIn(text: string): Call {
   const fields = fieldsIn(text);
   const id = fields?.get('id');
-  const faulty = (message: string, number: number = NUMBERS.notACall): Call => ({
+  const invalidCall = (message: string, number: number = NUMBERS.notACall): Call => ({
     id: id ?? 'null',
     fault: new CallError(number, message),
   });
-  if (fields === undefined) return faulty('the call is not an object');
+  if (fields === undefined) return invalidCall('the call is not an object');
   const unknown = [...fields.keys()].find((name) => !FIELDS.includes(name));
-  if (unknown !== undefined) return faulty(`a call has no field ${quoted(unknown, 40)}`);
-  if (valueIn(fields.get('jsonrpc') ?? 'null') !== '2.0') return faulty('the call lacks "jsonrpc": "2.0"');
+  if (unknown !== undefined) return invalidCall(`a call has no field ${quoted(unknown, 40)}`);
+  if (valueIn(fields.get('jsonrpc') ?? 'null') !== '2.0')
+    return invalidCall('the call lacks "jsonrpc": "2.0"');
   const method = valueIn(fields.get('method') ?? 'null');
-  if (typeof method !== 'string') return faulty('the call names no method');
+  if (typeof method !== 'string') return invalidCall('the call names no method');
   const written = fields.get('params') ?? 'null';
   const params = written === 'null' ? [] : entriesIn(written);
-  return params === undefined ? faulty('params is not a list', NUMBERS.parameters) : { id, method, params };
+  return params === undefined
+    ? invalidCall('params is not a list', NUMBERS.parameters)
+    : { id, method, params };
 }
 
 /** Formats a successful response. `id` and `result` must be JSON text. */

@@ -118,12 +118,14 @@ export class HttpNode implements SharedNode {
    * end. A transaction must not wait, because it could be cancelled, or its key frozen, in the meantime.
    */
   #checkSendable(method: string): void {
-    if (method === SEND && this.#limit.isPaused) throw this.#fault(PAUSED);
+    if (method === SEND && this.#limit.isPaused) throw this.#nodeError(PAUSED);
   }
 
   async #checkChain(): Promise<void> {
     const answer = await this.#exchange('eth_chainId', '[]').catch((error: unknown) => {
-      throw error instanceof NodeRefusal ? this.#fault(`does not name its chain: ${error.message}`) : error;
+      throw error instanceof NodeRefusal
+        ? this.#nodeError(`does not name its chain: ${error.message}`)
+        : error;
     });
     const chain = numberFrom(this, valueIn(answer), 'eth_chainId');
     if (chain !== BigInt(this.chain))
@@ -136,7 +138,9 @@ export class HttpNode implements SharedNode {
     using ending = anyOf(this.#signal, reader?.signal);
     using _timer = this.#clock.after(NODE_MILLIS, () =>
       ending.abort(
-        this.#fault(this.#limit.isPaused ? PAUSED : `gives no answer within ${NODE_MILLIS / 1000} seconds`),
+        this.#nodeError(
+          this.#limit.isPaused ? PAUSED : `gives no answer within ${NODE_MILLIS / 1000} seconds`,
+        ),
       ),
     );
     if (this.#limit.isPaused) await this.#limit.resumed(ending.signal);
@@ -155,12 +159,12 @@ export class HttpNode implements SharedNode {
         (number === LIMIT_EXCEEDED && (isOwnQuery || retryAfter !== undefined))
       ) {
         this.#limit.exceeded(retryAfter);
-        if (isOwnQuery) throw this.#fault(`limits its calls: ${words}`);
+        if (isOwnQuery) throw this.#nodeError(`limits its calls: ${words}`);
       }
       throw new NodeRefusal(number, words, isClean ? data : undefined);
     }
-    if (status !== 200) throw this.#fault(`answers with status ${status}`);
-    if (result === undefined) throw this.#fault('does not answer in JSON-RPC');
+    if (status !== 200) throw this.#nodeError(`answers with status ${status}`);
+    if (result === undefined) throw this.#nodeError('does not answer in JSON-RPC');
     this.#limit.served();
     return result;
   }
@@ -184,7 +188,7 @@ export class HttpNode implements SharedNode {
         });
         // Report only the error code, because the message of a network error contains the host name.
         const fail = ({ code = 'no reason' }: NodeJS.ErrnoException): void =>
-          reject(this.#fault(`cannot be reached (${code})`));
+          reject(this.#nodeError(`cannot be reached (${code})`));
         request.on('error', (error: NodeJS.ErrnoException) => {
           // Retry if the node closed an idle connection just as this request reused it.
           if (
@@ -206,11 +210,12 @@ export class HttpNode implements SharedNode {
             this.#limit.exceeded(retryAfter);
           // Some nodes send JSON-RPC errors with status 400. Any other status except 200 is an HTTP failure,
           // and not the node's response to the call.
-          if (status !== 200 && status !== 400) return abort(this.#fault(`answers with status ${status}`));
+          if (status !== 200 && status !== 400)
+            return abort(this.#nodeError(`answers with status ${status}`));
           response.on('data', (chunk: Buffer) => {
             try {
               if (body.length + chunk.length > MAX_ANSWER_BYTES)
-                throw this.#fault(
+                throw this.#nodeError(
                   `answers with more than ${MAX_ANSWER_BYTES} bytes`,
                   'ask for less at a time',
                 );
@@ -240,7 +245,7 @@ export class HttpNode implements SharedNode {
     return this.#secrets.reduce((rest, secret) => rest.replaceAll(secret, '...'), text);
   }
 
-  #fault(what: string, hint = 'check the node that `api.nodes` of the settings names'): MpcError {
+  #nodeError(what: string, hint = 'check the node that `api.nodes` of the settings names'): MpcError {
     return new MpcError('UNREACHABLE', `the node of chain ${this.chain} ${what}`, { hint });
   }
 }

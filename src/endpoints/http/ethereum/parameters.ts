@@ -11,7 +11,7 @@ import { valueIn } from '../../../core/json-parts.js';
 import { quoted } from '../../../core/untrusted.js';
 import type { TransactionParams } from '../../../service/ethereum/fill.js';
 
-const faulty = (what: string, hint = 'see docs/integrations/json-rpc.md'): MpcError =>
+const invalidParams = (what: string, hint = 'see docs/integrations/json-rpc.md'): MpcError =>
   new MpcError('USAGE', what, { hint });
 
 type Read<T> = (value: unknown, name: string) => T;
@@ -23,9 +23,12 @@ const isAddress = (value: unknown): value is string =>
   typeof value === 'string' && /^0x[0-9a-fA-F]{40}$/.test(value);
 
 const address: Read<string> = (value, name) => {
-  if (!isAddress(value)) throw faulty(`${name} is not an address`, 'write 0x and 40 hex digits');
+  if (!isAddress(value)) throw invalidParams(`${name} is not an address`, 'write 0x and 40 hex digits');
   if (hasWrongChecksum(value))
-    throw faulty(`${name} has a wrong checksum`, 'compare the address with its source: it may be mistyped');
+    throw invalidParams(
+      `${name} has a wrong checksum`,
+      'compare the address with its source: it may be mistyped',
+    );
   return value.toLowerCase();
 };
 
@@ -36,7 +39,7 @@ const address: Read<string> = (value, name) => {
 const quantity: Read<bigint> = (value, name) => {
   if (typeof value === 'string' && /^0x[0-9a-fA-F]{1,64}$/.test(value)) return BigInt(value);
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return BigInt(value);
-  throw faulty(
+  throw invalidParams(
     `${name} is not a number of JSON-RPC`,
     'write a text with 0x and up to 64 hex digits, such as "0x1a"',
   );
@@ -45,19 +48,19 @@ const quantity: Read<bigint> = (value, name) => {
 const bytes: Read<string> = (value, name) => {
   if (typeof value === 'string' && /^0x[0-9a-fA-F]*$/.test(value) && value.length % 2 === 0)
     return value.toLowerCase();
-  throw faulty(`${name} is not bytes in hex`, 'write 0x and two hex digits for each byte');
+  throw invalidParams(`${name} is not bytes in hex`, 'write 0x and two hex digits for each byte');
 };
 
 const word: Read<string> = (value, name) => {
   const hex = bytes(value, name);
-  if (hex.length !== 66) throw faulty(`${name} does not have 32 bytes`);
+  if (hex.length !== 66) throw invalidParams(`${name} does not have 32 bytes`);
   return hex;
 };
 
 const listOf =
   <T>(read: Read<T>): Read<T[]> =>
   (value, name) => {
-    if (!Array.isArray(value)) throw faulty(`${name} is not a list`);
+    if (!Array.isArray(value)) throw invalidParams(`${name} is not a list`);
     return value.map((each, at) => read(each, `${name}[${at}]`));
   };
 
@@ -71,7 +74,7 @@ class Fields {
   readonly #unread: Set<string>;
 
   constructor(value: unknown, name: string) {
-    if (!isObject(value)) throw faulty(`${name} is not an object`);
+    if (!isObject(value)) throw invalidParams(`${name} is not an object`);
     this.#object = value;
     this.#name = name;
     this.#unread = new Set(Object.keys(value).filter((field) => value[field] !== null));
@@ -87,13 +90,13 @@ class Fields {
       : undefined;
     const second = other === undefined ? undefined : this.optional(other, read);
     if (value !== undefined && second !== undefined && value !== second)
-      throw faulty(`${this.#name} has ${field} and ${other}, and they differ`, 'give one of them');
+      throw invalidParams(`${this.#name} has ${field} and ${other}, and they differ`, 'give one of them');
     return value ?? second;
   }
 
   required<T>(field: string, read: Read<T>, other?: string): T {
     const value = this.optional(field, read, other);
-    if (value === undefined) throw faulty(`${this.#name} lacks ${field}`);
+    if (value === undefined) throw invalidParams(`${this.#name} lacks ${field}`);
     return value;
   }
 
@@ -101,7 +104,7 @@ class Fields {
   end(): void {
     const [unknown] = this.#unread;
     if (unknown !== undefined)
-      throw faulty(
+      throw invalidParams(
         `${this.#name} has the field ${quoted(unknown, 40)}`,
         'remove the field: it would not be signed',
       );
@@ -120,7 +123,7 @@ const access: Read<Access> = (value, name) => {
 
 const parity: Read<number> = (value, name) => {
   const number = Number(quantity(value, name));
-  if (![0, 1, 27, 28].includes(number)) throw faulty(`${name} is neither 0 nor 1`);
+  if (![0, 1, 27, 28].includes(number)) throw invalidParams(`${name} is neither 0 nor 1`);
   return number % 27;
 };
 
@@ -140,7 +143,7 @@ const authorization: Read<Authorization> = (value, name) => {
 
 function checkChain(what: string, named: bigint | undefined, chain: number): void {
   if (named !== undefined && named !== BigInt(chain))
-    throw faulty(
+    throw invalidParams(
       `${what} is for chain ${named}, and this URL is for chain ${chain}`,
       'use the URL of that chain',
     );
@@ -148,7 +151,7 @@ function checkChain(what: string, named: bigint | undefined, chain: number): voi
 
 function valuesOf(params: readonly string[], ...names: readonly string[]): unknown[] {
   if (params.length !== names.length)
-    throw faulty(`the method takes [${names.join(', ')}], and params has ${params.length} entries`);
+    throw invalidParams(`the method takes [${names.join(', ')}], and params has ${params.length} entries`);
   return params.map(valueIn);
 }
 
@@ -163,7 +166,7 @@ const NOT_IN_TYPE = {
 const transactionType: Read<0 | 1 | 2 | 4> = (value, name) => {
   const type = Number(quantity(value, name));
   if (type === 0 || type === 1 || type === 2 || type === 4) return type;
-  throw faulty(`the transaction is of type ${type}`, 'use type 0, 1, 2 or 4: blobs are not signed');
+  throw invalidParams(`the transaction is of type ${type}`, 'use type 0, 1, 2 or 4: blobs are not signed');
 };
 
 /** Parses the parameters `[transaction]` of `eth_sendTransaction` and `eth_signTransaction`. */
@@ -194,17 +197,17 @@ export function transactionIn(
   const stray =
     type === undefined ? undefined : NOT_IN_TYPE[type].find((field) => given[field] !== undefined);
   if (stray !== undefined)
-    throw faulty(
+    throw invalidParams(
       `the transaction has ${stray}, and its other fields make it one of type ${type}`,
       'give the fields of one type',
     );
   if (given.to === undefined && given.data === '0x')
-    throw faulty(
+    throw invalidParams(
       'the transaction has neither to nor data',
       'name the receiver, or give the code of a new contract',
     );
   if (type === 4 && given.authorizationList === undefined)
-    throw faulty('a transaction of type 4 needs an authorizationList', 'give the list, or use type 2');
+    throw invalidParams('a transaction of type 4 needs an authorizationList', 'give the list, or use type 2');
   // A delegation with chain id 0 is valid on all chains. It passes this check, and the transaction decoder
   // evaluates it later.
   for (const { chainId } of given.authorizationList ?? [])
@@ -225,7 +228,8 @@ export interface Message {
 }
 
 function encoded(text: string, name: string): Uint8Array {
-  if (/\p{Surrogate}/u.test(text)) throw faulty(`${name} has half a character`, 'remove that character');
+  if (/\p{Surrogate}/u.test(text))
+    throw invalidParams(`${name} has half a character`, 'remove that character');
   return new TextEncoder().encode(text);
 }
 
@@ -275,7 +279,7 @@ export function typedDataIn(params: readonly string[], chain: number): Message {
   const text = typeof given === 'string' ? given : params[1]!;
   const data = jsonOf(text, 'the typed data', 'USAGE');
   if (!isObject(data) || !isObject(data.domain))
-    throw faulty('the typed data is not a JSON object with a domain', 'see EIP-712');
+    throw invalidParams('the typed data is not a JSON object with a domain', 'see EIP-712');
   const { chainId = null } = data.domain;
   const isDecimal = typeof chainId === 'string' && /^\d{1,78}$/.test(chainId);
   if (chainId !== null)
@@ -291,7 +295,7 @@ export function checkSwitch([first = 'null']: readonly string[], chain: number):
   const wanted = valueIn(first);
   const id = quantity(isObject(wanted) ? wanted.chainId : undefined, 'chainId');
   if (id !== BigInt(chain))
-    throw faulty(
+    throw invalidParams(
       `this URL is for chain ${chain}, not for chain ${id}`,
       `use the URL of chain ${id}, or ask for chain ${chain}`,
     );
