@@ -344,14 +344,14 @@ function* testProblems({ people, consoles, tests }: ApprovalPolicy): Generator<C
         hint: `use the field only in tests of ${NAMING.join(' and ')}`,
       };
   for (const [index, { approvals }] of tests.entries())
-    for (const [person, places] of Object.entries(approvals)) {
+    for (const [person, consoleParties] of Object.entries(approvals)) {
       const field = `tests[${index}].approvals.${person}`;
       if (!people.has(person))
         yield {
           what: `${field} is not in people`,
           hint: 'correct the name, or add this entry after the approver has joined the policy',
         };
-      const other = places.find((party) => !consoles.has(party));
+      const other = consoleParties.find((party) => !consoles.has(party));
       if (other !== undefined)
         yield { what: `${field} names ${show(other)}, which has no console`, hint: 'correct the name' };
     }

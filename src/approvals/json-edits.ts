@@ -14,7 +14,7 @@ export type Path = readonly (string | number)[];
  * The position of a value in the text. `start` and `end` delimit the value. `from` is the start of the
  * member's name, and equals `start` for an array item.
  */
-interface Place {
+interface JsonSpan {
   readonly key: string | number;
   readonly from: number;
   readonly start: number;
@@ -22,10 +22,10 @@ interface Place {
 }
 
 /** Returns the positions of the members or items of the object or array that begins at `start`. */
-function childrenOf(text: string, start: number): Place[] {
+function childrenOf(text: string, start: number): JsonSpan[] {
   const tokens = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s"{}[\],:]+/g;
   tokens.lastIndex = start + 1;
-  const children: Place[] = [];
+  const children: JsonSpan[] = [];
   let [depth, from, value, end] = [0, -1, -1, -1];
   let name: string | undefined;
   for (let match = tokens.exec(text); match !== null; match = tokens.exec(text)) {
@@ -47,9 +47,9 @@ function childrenOf(text: string, start: number): Place[] {
   return children;
 }
 
-function placeOf(text: string, path: Path): Place | undefined {
+function spanOf(text: string, path: Path): JsonSpan | undefined {
   const start = text.search(/\S/);
-  let place: Place | undefined = { key: '', from: start, start, end: text.trimEnd().length };
+  let place: JsonSpan | undefined = { key: '', from: start, start, end: text.trimEnd().length };
   for (const step of path) place = place && childrenOf(text, place.start).find(({ key }) => key === step);
   return place;
 }
@@ -92,7 +92,7 @@ export function textOf(value: unknown, step = '', indent = ''): string {
 }
 
 /** Appends a member or item to an object or array, in the same layout as the previous one. */
-function withLast(text: string, { start, end }: Place, label: string, value: unknown): string {
+function withLast(text: string, { start, end }: JsonSpan, label: string, value: unknown): string {
   const last = childrenOf(text, start).at(-1);
   const step = stepOf(text);
   if (last === undefined) {
@@ -108,23 +108,23 @@ function withLast(text: string, { start, end }: Place, label: string, value: unk
 
 /** Sets the value at `path`. Missing parent objects are created. */
 export function setAt(text: string, path: Path, value: unknown): string {
-  const place = placeOf(text, path);
+  const place = spanOf(text, path);
   if (place !== undefined) return spliced(text, place.start, place.end, textOf(value));
   const [above, name] = [path.slice(0, -1), String(path.at(-1))];
-  const parent = placeOf(text, above);
+  const parent = spanOf(text, above);
   if (parent === undefined) return setAt(text, above, { [name]: value });
   return withLast(text, parent, `${textOf(name)}: `, value);
 }
 
 /** Appends `value` to the array at `path`. The array is created if it is missing. */
 export function appendAt(text: string, path: Path, value: unknown): string {
-  const place = placeOf(text, path);
+  const place = spanOf(text, path);
   return place === undefined ? setAt(text, path, [value]) : withLast(text, place, '', value);
 }
 
 /** Removes the member or item at `path`, which must exist. */
 export function removeAt(text: string, path: Path): string {
-  const parent = placeOf(text, path.slice(0, -1));
+  const parent = spanOf(text, path.slice(0, -1));
   const children = parent === undefined ? [] : childrenOf(text, parent.start);
   const index = children.findIndex(({ key }) => key === path.at(-1));
   const [before, child, after] = [children[index - 1], children[index], children[index + 1]];

@@ -269,27 +269,27 @@ function judgeCalls(asked: Case, whole: readonly Verdict[]): Judgement {
       const { failures, distance } = explain(rule, left.reasons(rule));
       const placed = (failures.length > 0 ? failures : failuresOf(own)).map((failure) => ({
         ...failure,
-        reason: `${placeOf(left.part, asked)}: ${failure.reason}`,
+        reason: `${positionText(left.part, asked)}: ${failure.reason}`,
       }));
       return { rule, ...refusing({ failures: placed, distance }) };
     }
     const parts = now.left === undefined ? (now.shares.get(rule) ?? []) : divider.partsFor(rule);
     return parts.length === 0
       ? verdict
-      : { rule, ...own, reasons: [`only for ${placesOf(parts, asked)}`, ...own.reasons] };
+      : { rule, ...own, reasons: [`only for ${positionsText(parts, asked)}`, ...own.reasons] };
   });
   if (now.left !== undefined) return notApproved(judged);
   return approvedBy([...now.shares], judged, asked);
 }
 
 /** Describes the position of a part, such as `call 2` or `call 2 of message 1`. */
-function placeOf({ message, call }: Part, { request }: Case): string {
+function positionText({ message, call }: Part, { request }: Case): string {
   if (call === undefined) return `message ${message + 1}`;
   return request.messages.length === 1 ? `call ${call + 1}` : `call ${call + 1} of message ${message + 1}`;
 }
 
-function placesOf(parts: readonly Part[], asked: Case): string {
-  const places = parts.slice(0, 3).map((part) => placeOf(part, asked));
+function positionsText(parts: readonly Part[], asked: Case): string {
+  const places = parts.slice(0, 3).map((part) => positionText(part, asked));
   return `${places.join(', ')}${parts.length > places.length ? ` and ${parts.length - places.length} more` : ''}`;
 }
 
@@ -394,9 +394,9 @@ export function judgeApprovals(
   const people = new Set(counted.map(({ person }) => person));
   const places = new Set(counted.map((each) => each.console));
   const moreApprovers = approvals - people.size;
-  const morePlaces = consoles - places.size;
+  const missingConsoles = consoles - places.size;
   const isIndependent = independent(counted) >= Math.min(approvals, consoles);
-  if (moreApprovers <= 0 && morePlaces <= 0 && isIndependent)
+  if (moreApprovers <= 0 && missingConsoles <= 0 && isIndependent)
     return { state: 'allows', reasons: [], people: [], approvers: approvals === 0 ? [] : [...people] };
 
   const who = rule.of === undefined ? '' : ` of ${rule.of.join(', ')}`;
@@ -419,7 +419,7 @@ export function judgeApprovals(
 
   const reasons: string[] = [];
   if (moreApprovers > 0) reasons.push(`waits for ${moreApprovers} more${who}: ${others.join(', ')}`);
-  if (morePlaces > 0 && places.size > 0)
+  if (missingConsoles > 0 && places.size > 0)
     reasons.push(`waits for an approval at a console other than that of ${[...places].join(', ')}`);
   if (reasons.length === 0)
     reasons.push(`waits until ${consoles} approvers have approved at ${consoles} different consoles`);

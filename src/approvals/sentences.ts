@@ -19,7 +19,7 @@ import type { ApprovalPolicy, Rule } from './policy.js';
 import { capital, counted, joined, separated, some, word } from './wording.js';
 
 /** A rule together with the policy that contains it. */
-interface Place {
+interface RuleInPolicy {
   readonly rule: Rule;
   readonly policy: ApprovalPolicy;
 }
@@ -76,14 +76,19 @@ const TOLERANCE = ` (plus ${durationText(CLOCK_TOLERANCE)} for clock differences
 const OWN_ADDRESS = "the key's own address";
 
 /** Returns the wording for `@own` in recipients and arguments. */
-const payerOf = ({ rule }: Place): string =>
+const payerOf = ({ rule }: RuleInPolicy): string =>
   rule.account === undefined ? OWN_ADDRESS : 'the account that pays';
 
 /**
  * Describes a list of alternatives, each of which may be a value, a reference to a list, or `@own`. Addresses
  * are shown with their labels.
  */
-const listed = (texts: readonly string[], { policy }: Place, item = 'one', own = OWN_ADDRESS): string =>
+const listed = (
+  texts: readonly string[],
+  { policy }: RuleInPolicy,
+  item = 'one',
+  own = OWN_ADDRESS,
+): string =>
   joined(
     texts.map((text) => {
       if (meansOwn(text, policy.lists)) return own;
@@ -98,33 +103,33 @@ const listed = (texts: readonly string[], { policy }: Place, item = 'one', own =
 /** Builds the wording for a decoded field that must have one of the given values. */
 const is =
   (subject: string) =>
-  (texts: readonly string[], place: Place): string =>
-    `${subject} is ${listed(texts, place)}`;
+  (texts: readonly string[], context: RuleInPolicy): string =>
+    `${subject} is ${listed(texts, context)}`;
 
 /** Like {@link is}, but for a name, whose allowed values may be patterns. */
 const isCalled =
   (subject: string) =>
-  (texts: readonly string[], place: Place): string =>
-    is(subject)(texts, place) +
-    (itemsOf(texts, place.policy.lists).some(isPattern) ? ' (* is one label)' : '');
+  (texts: readonly string[], context: RuleInPolicy): string =>
+    is(subject)(texts, context) +
+    (itemsOf(texts, context.policy.lists).some(isPattern) ? ' (* is one label)' : '');
 
 /** Returns the unit in which the amounts or the fees of a rule are given. */
 export const unitOf = (rule: Rule, policy: ApprovalPolicy, sum: 'amount' | 'fee'): string =>
   sum === 'fee' && rule.chain !== undefined ? coinName(rule.chain, policy) : word(rule.asset ?? 'coins');
 
-const money = (amount: string, { rule, policy }: Place, sum: 'amount' | 'fee'): string =>
+const money = (amount: string, { rule, policy }: RuleInPolicy, sum: 'amount' | 'fee'): string =>
   `${separated(amount)} ${unitOf(rule, policy, sum)}`;
 
-type Words<K extends ConditionName> = (value: NonNullable<Rule[K]>, place: Place) => string;
+type Words<K extends ConditionName> = (value: NonNullable<Rule[K]>, context: RuleInPolicy) => string;
 
 /** The wordings of the conditions that appear at the beginning of the sentence, in this order. */
 const LEADING = {
   asset: (asset) => word(asset),
   chain: (chain, { policy }) => `on ${chainText(chain, policy)}`,
   key: (keys) => `with the key ${either(keys)}`,
-  to: (texts, place) => `to ${listed(texts, place, 'an address', payerOf(place))}`,
-  amount: (most, place) => `up to ${money(most, place, 'amount')} at a time`,
-  perDay: (most, place) => `up to ${money(most, place, 'amount')} in 24 hours`,
+  to: (texts, context) => `to ${listed(texts, context, 'an address', payerOf(context))}`,
+  amount: (most, context) => `up to ${money(most, context, 'amount')} at a time`,
+  perDay: (most, context) => `up to ${money(most, context, 'amount')} in 24 hours`,
 } satisfies { readonly [K in ConditionName]?: Words<K> };
 
 /** The wordings of the conditions that widen a rule. They follow "The rule also allows …". */
@@ -144,23 +149,23 @@ const CLAUSES = {
   client: (clients) => `the client is ${either(clients)}`,
   kind: (kinds) => `the message type is ${either(kinds)}`,
   path: (paths) => `the derived key has the path ${either(paths)}`,
-  account: (texts, place) =>
-    `the account that pays is ${texts.includes(ANY) ? 'any account' : listed(texts, place)}`,
+  account: (texts, context) =>
+    `the account that pays is ${texts.includes(ANY) ? 'any account' : listed(texts, context)}`,
   contract: is('the contract'),
   function: (names) => `the function is ${either(names)}`,
-  arguments: (all, place) =>
+  arguments: (all, context) =>
     joined(
       Object.entries(all).map(([name, wanted]) => {
         if (Array.isArray(wanted))
-          return `the argument ${name} is ${listed(wanted, place, 'one', payerOf(place))}`;
+          return `the argument ${name} is ${listed(wanted, context, 'one', payerOf(context))}`;
         const { min, max } = wanted;
         const ends = [min && `at least ${separated(min)}`, max && `at most ${separated(max)}`];
         return `the argument ${name} is ${ends.filter(Boolean).join(' and ')}`;
       }),
     ) || 'the call has any arguments',
-  value: (most, place) => `at most ${money(most, place, 'fee')} is attached to the calls`,
-  fee: (most, place) => `the fee is at most ${money(most, place, 'fee')}`,
-  feesPerDay: (most, place) => `the fees of 24 hours are at most ${money(most, place, 'fee')}`,
+  value: (most, context) => `at most ${money(most, context, 'fee')} is attached to the calls`,
+  fee: (most, context) => `the fee is at most ${money(most, context, 'fee')}`,
+  feesPerDay: (most, context) => `the fees of 24 hours are at most ${money(most, context, 'fee')}`,
   codeHash: (hashes) =>
     `the message makes a new contract whose code has ${joined(
       hashes.map((hash) => (hash === '*' ? 'any hash' : `the hash ${hash}`)),
@@ -178,9 +183,9 @@ const CLAUSES = {
   claimedHost: isCalled('each server with the claimed host key of the login'),
   criticalOptions: (options) => `the certificate has the critical option ${joined(options.map(word))}`,
   forceCommand: is('the forced command'),
-  sourceAddress: (networks, place) => `each source address lies within ${listed(networks, place)}`,
-  extensions: (names, place) =>
-    names.length === 0 ? 'the certificate has no extensions' : is('each extension')(names, place),
+  sourceAddress: (networks, context) => `each source address lies within ${listed(networks, context)}`,
+  extensions: (names, context) =>
+    names.length === 0 ? 'the certificate has no extensions' : is('each extension')(names, context),
   namespace: is('the namespace'),
   issuer: is('the issuer of the JWT'),
   subject: is('the subject of the JWT'),
@@ -191,24 +196,24 @@ const CLAUSES = {
 };
 
 /** Returns the wording of each condition in `table` that the rule has. */
-const wordsIn = (table: { readonly [K in ConditionName]?: Words<K> }, place: Place): string[] =>
+const wordsIn = (table: { readonly [K in ConditionName]?: Words<K> }, context: RuleInPolicy): string[] =>
   Object.entries(table).flatMap(([field, words]) => {
-    const value = place.rule[field as ConditionName];
-    return value === undefined || value === false ? [] : [words(value as never, place)];
+    const value = context.rule[field as ConditionName];
+    return value === undefined || value === false ? [] : [words(value as never, context)];
   });
 
 /** Describes who must approve. If `hasMembers` is true, the members of groups are listed too. */
-function peopleOf({ rule, policy }: Place, hasMembers: boolean): string {
+function peopleOf({ rule, policy }: RuleInPolicy, hasMembers: boolean): string {
   const { approvals, of } = rule;
   if (approvals === 0) return 'no human approval';
   const who = of?.map((name) => (name.startsWith('@') ? `the group ${word(name.slice(1))}` : word(name)));
   const isNamed = of !== undefined && !of.some((name) => name.startsWith('@'));
   const members = hasMembers && !isNamed ? ` (${some(approversOf(rule, policy)) || 'nobody'})` : '';
   const consoles = consolesOf(rule);
-  const places = consoles === 1 ? 'at any console' : `at ${consoles} different consoles`;
+  const consolesText = consoles === 1 ? 'at any console' : `at ${consoles} different consoles`;
   const many =
     who === undefined ? `any ${counted(approvals, 'person', 'people')}` : `${approvals} of ${joined(who)}`;
-  return `the approval of ${many}${members}, ${places}`;
+  return `the approval of ${many}${members}, ${consolesText}`;
 }
 
 const actionOf = ({ operation, asset }: Rule): string =>
@@ -225,11 +230,11 @@ export interface RuleWords {
 }
 
 export function wordsOfRule(rule: Rule, policy: ApprovalPolicy): RuleWords {
-  const place = { rule, policy };
+  const context = { rule, policy };
   const { operation, asset, key, to, amount, perDay } = rule;
-  const [onlyIf, also] = [wordsIn(CLAUSES, place), wordsIn(WIDENING, place)];
+  const [onlyIf, also] = [wordsIn(CLAUSES, context), wordsIn(WIDENING, context)];
   const { amount: atATime, perDay: aDay, ...object } = LEADING;
-  const limits = joined(wordsIn({ amount: atATime, perDay: aDay }, place));
+  const limits = joined(wordsIn({ amount: atATime, perDay: aDay }, context));
   // Also state what the rule leaves unrestricted, because that matters as much as its conditions.
   const open = [
     operation === 'sign' && key === undefined && 'with any key',
@@ -240,9 +245,9 @@ export function wordsOfRule(rule: Rule, policy: ApprovalPolicy): RuleWords {
   const subject = [
     actionOf(rule),
     ...(isAnything ? ['any readable message'] : []),
-    ...wordsIn(object, place),
+    ...wordsIn(object, context),
   ];
-  const needs = `${limits && `, ${limits},`} needs ${peopleOf(place, true)}.`;
+  const needs = `${limits && `, ${limits},`} needs ${peopleOf(context, true)}.`;
   return { sentence: capital([...subject, ...open].join(' ')) + needs, onlyIf, also };
 }
 
@@ -260,13 +265,13 @@ export function textOfRule(rule: Rule, policy: ApprovalPolicy): string {
  * Returns one phrase for each property of a rule. The phrases are used to compare two versions of the rule.
  */
 export function phrasesOfRule(rule: Rule, policy: ApprovalPolicy): string[] {
-  const place = { rule, policy };
+  const context = { rule, policy };
   const asset = (name: string): string => `the asset is ${word(name)}`;
   return [
     `for ${ACTIONS[rule.operation]}`,
-    `needs ${peopleOf(place, false)}`,
-    ...wordsIn({ ...LEADING, asset }, place),
-    ...wordsIn(CLAUSES, place).map((words) => `only if ${words}`),
-    ...wordsIn(WIDENING, place).map((words) => `also allows ${words}`),
+    `needs ${peopleOf(context, false)}`,
+    ...wordsIn({ ...LEADING, asset }, context),
+    ...wordsIn(CLAUSES, context).map((words) => `only if ${words}`),
+    ...wordsIn(WIDENING, context).map((words) => `also allows ${words}`),
   ];
 }

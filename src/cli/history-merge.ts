@@ -3,7 +3,7 @@ import { loadCluster, partiesOf } from '../config/cluster.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import type { Ledger } from '../storage/history/ledger.js';
 import { ClusterCheck, logFilesOf } from '../storage/history/log-set.js';
-import { placeOf, verifyFiles } from './actions/audit.js';
+import { locationOf, verifyFiles } from './actions/audit.js';
 
 /**
  * Verifies the logs and reads them into `ledger`. Returns notes for the user on what the ledger covers.
@@ -31,9 +31,13 @@ export async function readLedger(
   });
   cluster.check();
   if (problems[0] !== undefined)
-    throw new MpcError('FILE', `the audit logs do not verify: ${placeOf(problems[0])}${problems[0].fault}`, {
-      hint: 'keep the files as they are, and list all problems: ecdsa-mpc audit verify FILE...',
-    });
+    throw new MpcError(
+      'FILE',
+      `the audit logs do not verify: ${locationOf(problems[0])}${problems[0].fault}`,
+      {
+        hint: 'keep the files as they are, and list all problems: ecdsa-mpc audit verify FILE...',
+      },
+    );
   ledger.finish();
   const parties = [...new Set(logs.flatMap(({ party }) => party ?? []))].sort();
   const absent = [...new Set([...ledger.parties, ...configuredParties(config)])].filter(

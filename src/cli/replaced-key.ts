@@ -26,9 +26,9 @@ export function replacedKeyOfSettings(
 ): ReplacedKey | undefined {
   if (lossesOf(store).recoveryKeys.length === 0) return undefined;
   try {
-    const place = loadSetting({ ...settingsSource(options, self), replacesRecoveryKey: true }, 'backup');
-    if (place === undefined) return undefined;
-    const recipient = fingerprint(recipientFromText(readRecipientText(place.to)));
+    const setting = loadSetting({ ...settingsSource(options, self), replacesRecoveryKey: true }, 'backup');
+    if (setting === undefined) return undefined;
+    const recipient = fingerprint(recipientFromText(readRecipientText(setting.to)));
     const error = replacedKeyError(store, recipient);
     return error && { recipient, error };
   } catch (error) {

@@ -62,34 +62,34 @@ export function* contractProblems(
   );
   for (const [index, contract] of catalog.contracts.entries()) {
     const field = `contracts[${index}]`;
-    const place = prefix ?? `${field}.`;
+    const fieldPrefix = prefix ?? `${field}.`;
     const { chain, address, name } = contract;
-    if (hasWrongChecksum(address)) yield checksumProblem(`${place}address`, address);
+    if (hasWrongChecksum(address)) yield checksumProblem(`${fieldPrefix}address`, address);
     const key = `${chain} ${address.toLowerCase()}`;
     const owner = owners.get(key);
     if (owner !== undefined)
       yield {
-        what: `${place}address ${show(address)} is that of ${owner} on the same chain`,
+        what: `${fieldPrefix}address ${show(address)} is that of ${owner} on the same chain`,
         hint: 'list each contract once, with all its functions',
       };
     owners.set(key, field);
     if ((symbols.get(`${chain} ${skeleton(name)}`) ?? address.toLowerCase()) !== address.toLowerCase())
       yield {
-        what: `${place}name ${show(name)} is the symbol of a token at another address`,
+        what: `${fieldPrefix}name ${show(name)} is the symbol of a token at another address`,
         hint: 'correct the address, or give the contract a name of its own',
       };
-    yield* functionProblems(contract, place, catalog);
+    yield* functionProblems(contract, fieldPrefix, catalog);
   }
 }
 
 function* functionProblems(
   { chain, functions }: Contract,
-  place: string,
+  fieldPrefix: string,
   catalog: Partial<Catalog>,
 ): Generator<ConfigProblem> {
   const texts = new Map<string, string>();
   for (const [index, entry] of functions.entries()) {
-    const field = `${place}functions[${index}]`;
+    const field = `${fieldPrefix}functions[${index}]`;
     const problem =
       problemOf(() => signatureOf(entry), `${field} ${show(entry.abi)} `) ??
       problemOf(() => rolesOf(entry, chain, catalog), `${field}.`);

@@ -11,8 +11,8 @@ import { type Output, pathField, systemText } from './setting-fields.js';
 export type MonitorAddress = Output<typeof monitorSchema>;
 export type ApiAddress = Readonly<z.output<typeof apiSchema>>;
 export type ConsoleAddress = Output<typeof consoleSchema>;
-export type SshAgentPlace = Output<typeof sshAgentSchema>;
-export type Pkcs11Place = Output<typeof pkcs11Schema>;
+export type SshAgentSettings = Output<typeof sshAgentSchema>;
+export type Pkcs11Settings = Output<typeof pkcs11Schema>;
 
 const listenField = (example: string) =>
   z

@@ -45,9 +45,9 @@ export function parseKnownHosts(text: string): ReadonlyMap<string, string> {
       wholeKey(unwrapped(entry.slice(names.length, names.length + 4096))) ??
       (written === undefined ? undefined : Buffer.from(written, 'base64'));
     if (key === undefined) continue;
-    const place = marker === undefined ? fingerprintOf(key) : `${marker} ${fingerprintOf(key)}`;
-    const before = hosts.get(place);
-    hosts.set(place, before === undefined ? names : `${before} ${names}`);
+    const mapKey = marker === undefined ? fingerprintOf(key) : `${marker} ${fingerprintOf(key)}`;
+    const before = hosts.get(mapKey);
+    hosts.set(mapKey, before === undefined ? names : `${before} ${names}`);
   }
   return hosts;
 }

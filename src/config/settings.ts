@@ -40,8 +40,8 @@ export type {
   ApiAddress,
   ConsoleAddress,
   MonitorAddress,
-  Pkcs11Place,
-  SshAgentPlace,
+  Pkcs11Settings,
+  SshAgentSettings,
 } from './endpoint-settings.js';
 
 /**
@@ -59,7 +59,7 @@ export type Settings = ReturnType<typeof settingsOf> & {
  */
 export type ApprovalRule = Readonly<z.output<typeof ruleField>> | ApprovalCommand;
 export type ApprovalCommand = Output<typeof commandSchema>;
-export type BackupPlace = Output<typeof backupSchema>;
+export type BackupSettings = Output<typeof backupSchema>;
 
 /**
  * An executable that the user provides and the daemon runs, such as an approval hook. See

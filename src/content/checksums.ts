@@ -75,9 +75,9 @@ const BASE58_DIGITS = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxy
  * byte is written as `1`.
  */
 export function base58Payload(text: string, length: number): Uint8Array | undefined {
-  const places = Array.from(text, (digit) => BASE58_DIGITS.indexOf(digit));
-  if (places.includes(-1)) return undefined;
-  const value = places.reduce((sum, place) => sum * 58n + BigInt(place), 0n);
+  const digitValues = Array.from(text, (digit) => BASE58_DIGITS.indexOf(digit));
+  if (digitValues.includes(-1)) return undefined;
+  const value = digitValues.reduce((sum, digitValue) => sum * 58n + BigInt(digitValue), 0n);
   const zeros = /^1*/.exec(text)![0].length;
   if (zeros + Math.ceil(value.toString(16).length / 2) !== length + 4) return undefined;
   const payload = bigintToBytes(value >> 32n, length);

@@ -99,13 +99,13 @@ const withSymbol = (sum: bigint, symbol: number): bigint =>
  * `text` contains a character that descriptors do not allow.
  */
 export function descriptorChecksum(text: string): string | undefined {
-  const places = [...text].map((character) => CHARACTERS.indexOf(character));
-  if (places.includes(-1)) return undefined;
+  const positions = [...text].map((character) => CHARACTERS.indexOf(character));
+  if (positions.includes(-1)) return undefined;
   const symbols: number[] = [];
-  for (let at = 0; at < places.length; at += 3) {
-    const three = places.slice(at, at + 3);
-    const groups = three.reduce((sum, place) => sum * 3 + (place >> 5), 0);
-    symbols.push(...three.map((place) => place & 31), groups);
+  for (let at = 0; at < positions.length; at += 3) {
+    const three = positions.slice(at, at + 3);
+    const groups = three.reduce((sum, position) => sum * 3 + (position >> 5), 0);
+    symbols.push(...three.map((position) => position & 31), groups);
   }
   const sum = [...symbols, ...new Array<number>(8).fill(0)].reduce(withSymbol, 1n) ^ 1n;
   const characterAt = (_: unknown, at: number) =>

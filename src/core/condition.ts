@@ -59,24 +59,24 @@ export class Condition {
  * Limits the number of concurrent users of a resource. Further users wait for a slot, in order of arrival.
  */
 export class Semaphore {
-  #places: number;
+  #slots: number;
   #free: number;
   readonly #waiting = new Set<() => void>();
 
-  constructor(places: number) {
-    this.#places = places;
-    this.#free = places;
+  constructor(slots: number) {
+    this.#slots = slots;
+    this.#free = slots;
   }
 
   /** Whether no slot is held and nobody is waiting for one. */
   get isUnused(): boolean {
-    return this.#free === this.#places;
+    return this.#free === this.#slots;
   }
 
   /** Changes the number of slots. Users who already hold a slot keep it. */
-  resize(places: number): void {
-    this.#free += places - this.#places;
-    this.#places = places;
+  resize(slots: number): void {
+    this.#free += slots - this.#slots;
+    this.#slots = slots;
     this.#letIn();
   }
 

@@ -68,7 +68,7 @@ export async function capacityOf({
     folderUsage(store.folder, FILE_LIMITS),
     backups.auto && folderUsage(backups.auto.folder),
   ]);
-  for (const [place, usages] of Object.entries({ state, backup }))
-    for (const [name, usage] of Object.entries(usages)) capacity[`${place}:${name}`] = usage;
+  for (const [folderName, usages] of Object.entries({ state, backup }))
+    for (const [name, usage] of Object.entries(usages)) capacity[`${folderName}:${name}`] = usage;
   return capacity;
 }

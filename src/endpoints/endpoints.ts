@@ -60,12 +60,15 @@ export interface Endpoint {
 /** The endpoints, in the order in which they are opened. */
 const NAMES = ['control', 'monitor', 'sshAgent', 'pkcs11', 'api', 'console', 'formerConsole'] as const;
 type EndpointName = (typeof NAMES)[number];
-type Places = { readonly [N in EndpointName]: NonNullable<Settings[N]> };
+type EndpointSettings = { readonly [N in EndpointName]: NonNullable<Settings[N]> };
 
 // The HTTP servers and the PKCS#11 token are imported dynamically, so a daemon loads them only if they are
 // configured.
 const LISTEN: {
-  readonly [N in EndpointName]: (place: Places[N], context: EndpointContext) => Promise<Endpoint>;
+  readonly [N in EndpointName]: (
+    endpointSettings: EndpointSettings[N],
+    context: EndpointContext,
+  ) => Promise<Endpoint>;
 } = {
   control: (path, { service, logger }) =>
     ControlServer.listen({
@@ -107,11 +110,12 @@ const LISTEN: {
     };
   },
 
-  sshAgent: (place, { service, logger }) => SshAgent.listen(place, service, noticeTo(logger, 'ssh-agent')),
+  sshAgent: (endpointSettings, { service, logger }) =>
+    SshAgent.listen(endpointSettings, service, noticeTo(logger, 'ssh-agent')),
 
-  async pkcs11(place, { service, logger }) {
+  async pkcs11(endpointSettings, { service, logger }) {
     const { Pkcs11Server } = await import('./pkcs11/server.js');
-    return await Pkcs11Server.listen(place, service, noticeTo(logger, 'pkcs11'));
+    return await Pkcs11Server.listen(endpointSettings, service, noticeTo(logger, 'pkcs11'));
   },
 
   async api(address, { service, identity, version, logger, metrics }) {
@@ -163,11 +167,13 @@ async function listenConsole(
  * `PORT` or `FILE`.
  */
 export async function* openEndpoints(settings: Settings, context: EndpointContext): AsyncGenerator<Endpoint> {
-  const listen = <N extends EndpointName>(name: N, place: Places[N]): Promise<Endpoint> =>
-    LISTEN[name](place, context);
+  const listen = <N extends EndpointName>(
+    name: N,
+    endpointSettings: EndpointSettings[N],
+  ): Promise<Endpoint> => LISTEN[name](endpointSettings, context);
   for (const name of NAMES) {
-    const place = settings[name];
-    if (place !== undefined) yield await listen(name, place);
+    const endpointSettings = settings[name];
+    if (endpointSettings !== undefined) yield await listen(name, endpointSettings);
   }
   recordSocket(context.service.context.store.folder, settings.control);
 }

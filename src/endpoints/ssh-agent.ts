@@ -5,7 +5,7 @@
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
-import type { SshAgentPlace } from '../config/settings.js';
+import type { SshAgentSettings } from '../config/settings.js';
 import { certificateTypeOf, issuedCertificate } from '../content/ssh/certificate-fields.js';
 import { SESSION_BIND } from '../content/ssh/login.js';
 import { Fields, keyBlob, signatureBlob, string, uint32 } from '../content/ssh/wire.js';
@@ -70,7 +70,7 @@ export class SshAgent {
   readonly #certificates: CertificateFiles;
   #signingBytes = 0;
 
-  private constructor({ certificates = [] }: SshAgentPlace, service: Service, notice: Notice) {
+  private constructor({ certificates = [] }: SshAgentSettings, service: Service, notice: Notice) {
     this.#certificates = new CertificateFiles(certificates, (what) => notice(`ssh-agent: ${what}`));
     this.#service = service;
     this.#notice = notice;
@@ -86,9 +86,9 @@ export class SshAgent {
    * Listens on the socket. Throws `FILE` if another process is listening there, or if other users outside the
    * configured group could access the socket.
    */
-  static async listen(place: SshAgentPlace, service: Service, notice: Notice): Promise<SshAgent> {
-    const agent = new SshAgent(place, service, notice);
-    await listenAlone(agent.#server, place.socket, place.group);
+  static async listen(settings: SshAgentSettings, service: Service, notice: Notice): Promise<SshAgent> {
+    const agent = new SshAgent(settings, service, notice);
+    await listenAlone(agent.#server, settings.socket, settings.group);
     return agent;
   }
 

@@ -84,11 +84,15 @@ function* resealed(
   for (const file of [...disk.list().filter(isKeyFile), ...OWN_FILES]) {
     const bytes = disk.read(file, SEALED_MAX_BYTES, hintFor(file));
     if (bytes === undefined) continue;
-    const place = { party, file, keyId: isKeyFile(file) ? fromHex(file.split('.')[0]!)! : new Uint8Array(0) };
-    const opened = open(oldKey, place, bytes);
+    const identity = {
+      party,
+      file,
+      keyId: isKeyFile(file) ? fromHex(file.split('.')[0]!)! : new Uint8Array(0),
+    };
+    const opened = open(oldKey, identity, bytes);
     if (opened === undefined) throw oldFiles.damaged(file);
     using content = opened.content;
-    yield [file, seal(newKey, place, content.bytes, opened.version)];
+    yield [file, seal(newKey, identity, content.bytes, opened.version)];
   }
   using from = new Seals((purpose) => oldFiles.deriveKey(purpose));
   using to = new Seals((purpose) => newFiles.deriveKey(purpose));

@@ -76,19 +76,19 @@ const aborted = scenarioOf('a session that the cheat aborts', async () => {
 });
 
 /** A frame that the cheat sends: a kind, and of messages a round. */
-interface Place {
+interface SentFrame {
   readonly kind: string;
   readonly round: string | undefined;
 }
 
-const printPlace = ({ kind, round }: Place): string => (round === undefined ? kind : `${kind} ${round}`);
+const printPlace = ({ kind, round }: SentFrame): string => (round === undefined ? kind : `${kind} ${round}`);
 
 const isAt =
-  ({ kind, round }: Place) =>
+  ({ kind, round }: SentFrame) =>
   (frame: Frame): boolean =>
     frame.kind === kind && (frame.kind !== 'round' || frame.round === round);
 
-interface Said extends Place {
+interface Said extends SentFrame {
   readonly to: string;
   readonly from: string;
   readonly bytes: Uint8Array;
@@ -190,21 +190,21 @@ class Frames {
   }
 
   /** The frames of a kind that the cheat sent, each once. */
-  places(kind: string): readonly Place[] {
+  places(kind: string): readonly SentFrame[] {
     const sent = this.#said.filter((said) => said.from === CHEAT && said.to === VICTIM && said.kind === kind);
     return [...new Map(sent.map((said) => [said.round, said])).values()];
   }
 
-  bytes(place: Place, from: string, to: string, said = this.#said): Uint8Array | undefined {
+  bytes(place: SentFrame, from: string, to: string, said = this.#said): Uint8Array | undefined {
     return said.find((one) => one.from === from && one.to === to && isSame(one, place))?.bytes;
   }
 
-  fieldsIn(place: Place, path: FieldPath): readonly { readonly path: FieldPath }[] {
+  fieldsIn(place: SentFrame, path: FieldPath): readonly { readonly path: FieldPath }[] {
     const { header } = takeApart(this.bytes(place, CHEAT, VICTIM)!);
     return leafPaths(at(header, path) as Plain, path).map((inner) => ({ path: inner }));
   }
 
-  rows(place: Place, path: FieldPath): readonly Row[] {
+  rows(place: SentFrame, path: FieldPath): readonly Row[] {
     const expect = EXPECTED[`${place.kind}.${path[0]}`];
     return [[VICTIM], [VICTIM, 'bob']].flatMap((receivers) => {
       const forged = receivers.map((to) => [to, this.#forged(place, path, to)] as const);
@@ -221,7 +221,7 @@ class Frames {
     });
   }
 
-  #forged(place: Place, path: FieldPath, to: string): ReadonlyMap<string, Uint8Array> {
+  #forged(place: SentFrame, path: FieldPath, to: string): ReadonlyMap<string, Uint8Array> {
     const { header: honestHeader, parts } = takeApart(this.bytes(place, CHEAT, to)!);
     const found = at(honestHeader, path);
     if (found === ABSENT) return new Map();
@@ -249,7 +249,7 @@ class Frames {
     return forged;
   }
 
-  async falsify(place: Place, { forged, expect, name }: Row): Promise<void> {
+  async falsify(place: SentFrame, { forged, expect, name }: Row): Promise<void> {
     let hits = 0;
     const intercept: Intercept = (from, to, bytes) => {
       if (from !== CHEAT) return undefined;
@@ -267,7 +267,7 @@ class Frames {
   }
 
   wholeRows(
-    place: Place,
+    place: SentFrame,
   ): readonly { readonly name: string; readonly deed: Deed; readonly expect: Expect }[] {
     const { unheard, again, late, different } = WHOLE[place.kind]!;
     const own = this.bytes(place, CHEAT, VICTIM)!;
@@ -303,7 +303,7 @@ class Frames {
     ];
   }
 
-  async deliver(place: Place, deed: Deed, expect: Expect, name: string): Promise<void> {
+  async deliver(place: SentFrame, deed: Deed, expect: Expect, name: string): Promise<void> {
     const attack = new Delivery(isAt(place), deed);
     const failed = await play(this.#scenario, attack);
     assert.ok(attack.hits > 0, 'the cheat did not come to act');
@@ -312,7 +312,7 @@ class Frames {
   }
 }
 
-const isSame = (a: Place, b: Place): boolean => a.kind === b.kind && a.round === b.round;
+const isSame = (a: SentFrame, b: SentFrame): boolean => a.kind === b.kind && a.round === b.round;
 
 interface Whole {
   readonly unheard: Expect;

@@ -39,26 +39,26 @@ const BAD: ReadonlyMap<string, Uint8Array> = new Map([
   ['a point of another curve', curveByName('secp256k1').G.toBytes()],
 ]);
 
-interface Place {
+interface PointLocation {
   readonly step: string;
   readonly round: string;
   readonly path: string;
 }
 
-const KEYGEN: readonly Place[] = ['F.0', 'F.1', 'proof.0.A'].map((path) => ({
+const KEYGEN: readonly PointLocation[] = ['F.0', 'F.1', 'proof.0.A'].map((path) => ({
   step: 'keygen',
   round: 'open',
   path: `broadcast.${path}`,
 }));
-const CONFIRM: Place = { step: 'keygen', round: 'confirm', path: 'direct.proof.A' };
-const PRESIGN: readonly Place[] = ['R', 'pk', 'GammaU', 'GammaV'].map((path) => ({
+const CONFIRM: PointLocation = { step: 'keygen', round: 'confirm', path: 'direct.proof.A' };
+const PRESIGN: readonly PointLocation[] = ['R', 'pk', 'GammaU', 'GammaV'].map((path) => ({
   step: 'presign',
   round: 'open',
   path: `direct.items.0.${path}`,
 }));
 
 /** Rounds with points. For a refresh those before its set-up, which has none. */
-const REFRESH: Place = { step: 'refresh', round: 'open', path: 'broadcast.F.0' };
+const REFRESH: PointLocation = { step: 'refresh', round: 'open', path: 'broadcast.F.0' };
 
 const keygen = (party: TestParty) => keygenAt(party, curve, policy);
 const presign = (party: TestParty) => presigners.presignAs(party);
@@ -94,7 +94,11 @@ test('these are all points of key generation and presigning', async () => {
   assert.deepEqual([...seen].sort(), listed.sort());
 });
 
-async function assertRefused(act: (party: TestParty) => Promise<unknown>, place: Place, bytes: Uint8Array) {
+async function assertRefused(
+  act: (party: TestParty) => Promise<unknown>,
+  place: PointLocation,
+  bytes: Uint8Array,
+) {
   const { path, ...at } = place;
   const cheat = tamper({ from: CHEAT, to: 'alice', ...at }, setField(path, bytes));
   const outcomes = await runParties(parties, act, { intercept: cheat.intercept });

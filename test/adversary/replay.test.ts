@@ -82,13 +82,13 @@ describe('proof of knowledge of a', () => {
 });
 
 describe('proofs of the set-up', () => {
-  type Place = (ctx: ProofContext) => ProofContext;
-  const here: Place = (ctx) => ctx;
+  type ContextChange = (ctx: ProofContext) => ProofContext;
+  const here: ContextChange = (ctx) => ctx;
 
   /** Mallory's jobs, which make the three proofs in the given contexts. */
   function jobsFor(
     index: number,
-    { prm = here, mod = here, fac = here }: Record<string, Place>,
+    { prm = here, mod = here, fac = here }: Record<string, ContextChange>,
   ): Substitute[] {
     const primes = testSafePrimes[1024];
     const key = PrivateKey.fromPrimes(primes[2]!, primes[3 + index]!);
@@ -112,7 +112,7 @@ describe('proofs of the set-up', () => {
   const UNSEEN = { P: 0n, Q: 0n, A: 0n, B: 0n, T: 0n, sigma: 0n, z1: 0n, z2: 0n, w1: 0n, w2: 0n, v: 0n };
 
   /** Runs a set-up of alice with one cheat for each of `proofs` and one honest party. Returns how it ended for alice. */
-  async function setUpWith(proofs: readonly Record<string, Place>[]) {
+  async function setUpWith(proofs: readonly Record<string, ContextChange>[]) {
     const cheats = [...proofs, {}].map((_, index) => `cheat-${index}`);
     const outcomes = await runParties(['alice', ...cheats], (party) => {
       const index = cheats.indexOf(party.self);

@@ -12,7 +12,7 @@ const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-certs-'));
 after(() => rmSync(folder, { recursive: true }));
 
 /** Creates a folder with a copy of the repository's cluster file. */
-function place(name: string): string {
+function clusterFolder(name: string): string {
   const cwd = join(folder, name);
   mkdirSync(cwd);
   cpSync(join(REPOSITORY, 'cluster.json'), join(cwd, 'cluster.json'));
@@ -22,7 +22,7 @@ function place(name: string): string {
 const DATE = '\\d{4}-\\d\\d-\\d\\d';
 
 test('certs creates the missing files, and reports them', async () => {
-  const cwd = place('fresh');
+  const cwd = clusterFolder('fresh');
   const made = await command(['certs'], { cwd });
   assert.deepEqual([made.status, made.stderr], [0, '']);
   assert.match(
@@ -45,7 +45,7 @@ test('certs creates the missing files, and reports them', async () => {
 });
 
 test('certs --json prints one object', async () => {
-  const { stdout } = await command(['--json', 'certs'], { cwd: place('json') });
+  const { stdout } = await command(['--json', 'certs'], { cwd: clusterFolder('json') });
   const { event, files } = JSON.parse(stdout);
   assert.equal(event, 'certs');
   assert.equal(files.length, 10);
@@ -62,7 +62,7 @@ async function says(cwd: string, ...args: string[]): Promise<string> {
 const SHA256 = 'SHA-256 [0-9a-f]{64}';
 
 test('ca, request, sign, install and check issue and renew certificates without any key leaving its machine', async () => {
-  const [authority, alice] = [place('authority'), place('alice')];
+  const [authority, alice] = [clusterFolder('authority'), clusterFolder('alice')];
   const ca = await says(authority, 'ca');
   assert.match(
     ca,
@@ -136,7 +136,7 @@ test('ca, request, sign, install and check issue and renew certificates without 
 });
 
 test('the subcommands of certs print one object each with --json', async () => {
-  const cwd = place('json-subcommands');
+  const cwd = clusterFolder('json-subcommands');
   const object = async (...args: string[]) => JSON.parse(await says(cwd, '--json', ...args));
   const keysOf = async (...args: string[]) => Object.keys(await object(...args));
   assert.deepEqual(await keysOf('ca'), ['event', 'files', 'caFingerprint']);
@@ -165,7 +165,7 @@ test('the subcommands of certs print one object each with --json', async () => {
 });
 
 test('certs --if-none does nothing if the cluster has a CA certificate', async () => {
-  const cwd = place('if-none');
+  const cwd = clusterFolder('if-none');
   assert.match((await command(['certs', '--if-none'], { cwd })).stdout, /^made /);
   for (const name of ['rootCA-key.pem', 'bob-cert.pem', 'bob-key.pem']) rmSync(join(cwd, 'certs', name));
   assert.deepEqual(await command(['certs', '--if-none'], { cwd }), { status: 0, stdout: '', stderr: '' });

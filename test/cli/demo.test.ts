@@ -18,14 +18,14 @@ import { until } from '../support/until.js';
 
 reuseProcesses();
 
-const place = clusterFolders();
+const makeCluster = clusterFolders();
 
 /**
  * Creates a cluster whose parties do not search for primes while they wait. Only the long test run
  * (`TORTURE=1`) uses Paillier.
  */
-const idlePlace = (name: string) =>
-  place(name, ['alice', 'bob'], { multiplication: either('ot', 'paillier') });
+const makeIdleCluster = (name: string) =>
+  makeCluster(name, ['alice', 'bob'], { multiplication: either('ot', 'paillier') });
 
 /** Waits until nobody listens on the ports. */
 async function abandoned(ports: readonly number[]): Promise<void> {
@@ -45,7 +45,7 @@ async function isRefused(port: number): Promise<boolean> {
 }
 
 test('a demo goes through every step with every party, and its backups can be verified and opened offline', async () => {
-  const { cwd } = await place('whole', ['alice', 'bob', 'charlie'], {
+  const { cwd } = await makeCluster('whole', ['alice', 'bob', 'charlie'], {
     curve: 'secp256k1',
     multiplication: either('ot', 'paillier'),
     policy: { threshold: 2, of: ['alice', 'bob', 'charlie'] },
@@ -110,7 +110,7 @@ test('a demo goes through every step with every party, and its backups can be ve
 });
 
 test('a party that fails stops the demo, which names the party and exits with its status', async (t) => {
-  const { cwd, ports } = await idlePlace('port');
+  const { cwd, ports } = await makeIdleCluster('port');
   const squatter = createServer().listen(ports[1], HOST);
   t.after(() => squatter.close());
   await once(squatter, 'listening');
@@ -130,7 +130,7 @@ test('a party that fails stops the demo, which names the party and exits with it
 });
 
 test('detects problems that would make every party fail before it starts any party', async () => {
-  const { cwd } = await place('faulty', ['alice', 'bob']);
+  const { cwd } = await makeCluster('faulty', ['alice', 'bob']);
   rmSync(join(cwd, 'certs', 'bob-key.pem'));
   const missing = await command(['demo'], { cwd });
   assert.deepEqual([missing.status, missing.stdout], [2, '']);
@@ -140,7 +140,7 @@ test('detects problems that would make every party fail before it starts any par
 });
 
 test('an interrupted demo stops all of its parties', async () => {
-  const { cwd, ports } = await place('interrupted', ['alice', 'bob']);
+  const { cwd, ports } = await makeCluster('interrupted', ['alice', 'bob']);
   const running = startCommand(['demo'], { cwd });
   await running.prints(/\[bob\] mTLS transport established/);
   running.child.kill('SIGINT');
@@ -151,7 +151,7 @@ test('an interrupted demo stops all of its parties', async () => {
 });
 
 test('a party that is killed ends the demo, which says so', async () => {
-  const { cwd, ports } = await idlePlace('murder');
+  const { cwd, ports } = await makeIdleCluster('murder');
   const suicide = `if (process.argv.includes('--self=bob')) process.kill(process.pid, 'SIGKILL')`;
   const NODE_OPTIONS = `--import=data:text/javascript,${encodeURIComponent(suicide)}`;
   const { status, stderr } = await command(['demo', '--json'], {
@@ -164,7 +164,7 @@ test('a party that is killed ends the demo, which says so', async () => {
 });
 
 test('the parties exit when the demo process is killed', async () => {
-  const { cwd, ports } = await idlePlace('killed');
+  const { cwd, ports } = await makeIdleCluster('killed');
   const running = startCommand(['demo'], { cwd });
   await running.prints(/\[bob\] mTLS transport established/);
   running.child.kill('SIGKILL');
@@ -173,7 +173,7 @@ test('the parties exit when the demo process is killed', async () => {
 });
 
 test('a party alone waits for the others until it is interrupted', async () => {
-  const { cwd, ports } = await idlePlace('alone');
+  const { cwd, ports } = await makeIdleCluster('alone');
   const running = startCommand(['--self', 'alice', '--json'], { cwd });
   await running.prints(/"listening"/);
   running.child.kill('SIGTERM');
@@ -185,7 +185,7 @@ test('a party alone waits for the others until it is interrupted', async () => {
 });
 
 test('a party whose peer never connects exits with status 3 and names the peer', async () => {
-  const { cwd } = await idlePlace('unreachable');
+  const { cwd } = await makeIdleCluster('unreachable');
   const { status, stdout, stderr } = await command(['--self=alice', '--connect-timeout=500ms', '--json'], {
     cwd,
   });

@@ -50,7 +50,7 @@ const refusal = async (...args: readonly string[]): Promise<string> =>
  * and sends the change to 1/0.
  */
 async function draft(): Promise<Psbt> {
-  const placeOf = ({ internalKey, bitcoinAddress, fingerprint, path }: Key) => {
+  const outputFieldsOf = ({ internalKey, bitcoinAddress, fingerprint, path }: Key) => {
     const { output, address } = payments.p2tr({ internalPubkey: internalKey!, network });
     assert.equal(address, bitcoinAddress);
     const origin = { masterFingerprint: Buffer.from(fingerprint!, 'hex'), path: `m/${path}` };
@@ -58,11 +58,11 @@ async function draft(): Promise<Psbt> {
     return { script: output!, ...(path === undefined ? {} : { ...named, tapInternalKey: internalKey! }) };
   };
   const psbt = new Psbt({ network });
-  for (const { script, ...fields } of [key, await key.derive('0/5')].map(placeOf))
+  for (const { script, ...fields } of [key, await key.derive('0/5')].map(outputFieldsOf))
     psbt.addInput({ hash: randomBytes(32), index: 0, witnessUtxo: { script, value: 50_000n }, ...fields });
   return psbt
     .addOutput({ address: PAYEE, value: 70_000n })
-    .addOutput({ ...placeOf(await key.derive('1/0')), value: 29_000n });
+    .addOutput({ ...outputFieldsOf(await key.derive('1/0')), value: 29_000n });
 }
 
 const SIGN = ['sign', '--key=vault', '--message-file=payment.psbt'];

@@ -19,12 +19,12 @@ import {
   keyOf,
   own,
   PAYEE,
-  type Place,
   psbtOf,
   rootOf,
   shared,
   signedBy,
   single,
+  type WalletScript,
 } from '../support/input/psbts.js';
 
 const listing = (...descriptors: string[]): Context => ({
@@ -33,7 +33,7 @@ const listing = (...descriptors: string[]): Context => ({
 });
 const context = listing(descriptorOf());
 const payment = { address: PAYEE, value: 30_000_000n };
-const paying = (coin: Place, change: Place): Psbt =>
+const paying = (coin: WalletScript, change: WalletScript): Psbt =>
   psbtOf([coin], [payment, { ...change, value: 69_990_000n }]);
 const usual = paying(shared('m/0/5'), shared('m/1/6'));
 const read = (psbt: Psbt, by = context): Promise<DecodedMessage> =>
@@ -204,7 +204,7 @@ test('reports why a descriptor is invalid, without quoting any key', () => {
 });
 
 test('names the listed wallet that receives a payment, if the PSBT proves that it owns the address', async () => {
-  const readTo = (place: Place) => read(paying(single('m/0/5'), place));
+  const readTo = (place: WalletScript) => read(paying(single('m/0/5'), place));
   const { script, bip32Derivation } = shared('m/0/7');
   const { summary, fields } = await readTo({ script, bip32Derivation });
   assert.ok(summary.includes(`${address.fromOutputScript(script)} (the wallet "Reserve", index 7)`), summary);

@@ -22,17 +22,17 @@ import {
   type Output,
   own,
   PAYEE,
-  type Place,
   psbtOf,
   signedBy,
   single,
+  type WalletScript,
 } from '../support/input/psbts.js';
 
 const context = { key: keyOf(own) };
 const BTC = 10n ** 8n;
 const coin = single('m/0/5');
 const payment = { address: PAYEE, value: 30_000_000n };
-const rest = (place: Place): Output => ({ ...place, value: 69_990_000n });
+const rest = (place: WalletScript): Output => ({ ...place, value: 69_990_000n });
 const hex = (text: string): Buffer => Buffer.from(text, 'hex');
 
 const read = (psbt: Psbt, by: Context = context): Promise<DecodedMessage> =>
@@ -45,10 +45,10 @@ const valuesOf = ({ fields }: DecodedMessage, name: string): string[] =>
 
 /** Returns the same script, with a different key origin in its derivation entry. */
 const named = (
-  { script, bip32Derivation: [derivation] }: Place,
+  { script, bip32Derivation: [derivation] }: WalletScript,
   path: string,
   fingerprint = '00000000',
-): Place => ({
+): WalletScript => ({
   script,
   bip32Derivation: [{ ...derivation!, path, masterFingerprint: hex(fingerprint) }],
 });

@@ -8,7 +8,7 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, afterEach, before, beforeEach, type TestContext, test } from 'node:test';
-import type { Pkcs11Place } from '#src/config/settings.js';
+import type { Pkcs11Settings } from '#src/config/settings.js';
 import { MpcError } from '#src/core/errors.js';
 import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
 import { MAX_SESSIONS } from '#src/endpoints/pkcs11/application.js';
@@ -63,7 +63,7 @@ let asked: { readonly request: ApprovalRequest; readonly signal: AbortSignal }[]
 let notices: string[];
 
 const params = (line: object): Promise<object> => handleLine(parts, line, nobody());
-const listen = (place: Partial<Pkcs11Place>): Promise<Pkcs11Server> =>
+const listen = (place: Partial<Pkcs11Settings>): Promise<Pkcs11Server> =>
   Pkcs11Server.listen({ socket: join(folder, 'p.sock'), ...place }, new Service(parts), (what) =>
     notices.push(what),
   );

@@ -63,11 +63,11 @@ const HEAVY = [
   readonly job: string;
 }[];
 
-type Place = (typeof HEAVY)[number];
+type HeavyStep = (typeof HEAVY)[number];
 
 /** Runs the protocol that has the round, and wipes the result. */
 const protocolOf =
-  ({ name, step }: Pick<Place, 'name' | 'step'>, states = keys[name]) =>
+  ({ name, step }: Pick<HeavyStep, 'name' | 'step'>, states = keys[name]) =>
   async (party: TestParty): Promise<void> => {
     const multiplication = testMultiplication(curve, parties.indexOf(party.self), name);
     using _result =
@@ -192,7 +192,7 @@ const plusOne = <T>(values: readonly T[], next: (value: T) => T): readonly T[] =
   values.map((value, i) => (i === 0 ? next(value) : value));
 
 interface Bad {
-  readonly place: Pick<Place, 'name' | 'step' | 'round'>;
+  readonly place: Pick<HeavyStep, 'name' | 'step' | 'round'>;
   /** Replaces one of bob's jobs. */
   readonly job: Substitute;
   readonly reason: RegExp;
@@ -263,7 +263,7 @@ for (const { place, job, reason, echo } of BAD) {
 
 /** Alice's jobs on messages of bob while charlie's opening is missing. */
 async function workOnBob(
-  place: Pick<Place, 'name' | 'step' | 'round'>,
+  place: Pick<HeavyStep, 'name' | 'step' | 'round'>,
   change: (run: Run) => Partial<Run>,
   reason: RegExp,
 ) {

@@ -104,14 +104,14 @@ test('all clients share one quota, and each leaves capacity for the next', () =>
   ]) {
     const quota = new Quota(limits);
     const fill = (client: string, count: number) => {
-      const places = Array.from({ length: count }, () => quota.take(client, 1));
+      const slots = Array.from({ length: count }, () => quota.take(client, 1));
       assert.throws(() => quota.take(client, 1), FULL);
-      return places;
+      return slots;
     };
     const first = fill('a', 8);
     fill('b', 4);
     fill('c', 2);
-    for (const place of first) place[Symbol.dispose]();
+    for (const slot of first) slot[Symbol.dispose]();
     fill('a', 5);
   }
 });

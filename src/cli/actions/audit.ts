@@ -58,7 +58,7 @@ export const verifyFiles: typeof verifyLogs = (paths, options) => {
   return verifyLogs(paths, { ...options, peopleChecker: approverChecker });
 };
 
-export const placeOf = ({ file, line }: LogProblem): string =>
+export const locationOf = ({ file, line }: LogProblem): string =>
   file === undefined ? '' : `${displayPath(file)}${line === undefined ? '' : `, line ${line}`}: `;
 
 export async function verify(
@@ -96,7 +96,7 @@ function tellVerdict({ logs, faults: problems, missing, signatures, policyDiffer
     printLine(displayPath(log.file));
     for (const [name, value] of factsOf(log)) printLine(`  ${`${name}:`.padEnd(12)} ${value}`);
   }
-  for (const problem of problems) printLine(`✗ ${placeOf(problem)}${problem.fault}`);
+  for (const problem of problems) printLine(`✗ ${locationOf(problem)}${problem.fault}`);
   for (const { party, what } of missing) printLine(`! Missing in the log of ${party}: ${what}`);
   if (signatures !== undefined) {
     const { made, confirmed, undecided } = signatures;

@@ -2,7 +2,7 @@
 import { dirname, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { loadCluster } from '../../config/cluster.js';
-import type { BackupPlace } from '../../config/settings.js';
+import type { BackupSettings } from '../../config/settings.js';
 import { loadSetting } from '../../config/settings.js';
 import { fromHex } from '../../core/bytes.js';
 import { type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
@@ -25,8 +25,8 @@ import { asParty, requireSelf } from '../party-command.js';
 import { settingsSource } from '../party-files.js';
 import type { PartyKeys } from '../party-keys.js';
 import { printJson, printLine, tellResult } from '../ui.js';
+import { backupDestination } from './backup-destination.js';
 import { readBackup } from './backup-files.js';
-import { backupPlace } from './backup-place.js';
 
 interface CreateOptions extends SharedOptions {
   readonly key?: string;
@@ -40,7 +40,7 @@ interface CreateOptions extends SharedOptions {
  * The destination of backups: the recovery key as text (the form that API calls use), the key's fingerprint,
  * and the absolute path of the folder.
  */
-interface Place {
+interface BackupFolderTarget {
   readonly to: string;
   readonly recipient: string;
   readonly folder: string;
@@ -53,10 +53,10 @@ export async function create(options: CreateOptions, context: CommandContext): P
   const self = requireSelf(options);
   await asParty(self, options, async (emit) => {
     const { key, all, out } = options;
-    const settings = (): BackupPlace | undefined => loadSetting(settingsSource(options, self), 'backup');
+    const settings = (): BackupSettings | undefined => loadSetting(settingsSource(options, self), 'backup');
     const to = options.to ?? settings()?.to ?? missing('--to', 'backup.to');
     if (!all && out !== undefined) {
-      const params = { key, backup: backupPlace(to, out) };
+      const params = { key, backup: backupDestination(to, out) };
       const result = await withDaemonOrStore({ self, options, context, emit }, (party) =>
         party.run('backup', params),
       );
@@ -68,12 +68,12 @@ export async function create(options: CreateOptions, context: CommandContext): P
     }
     const folder = resolve(options.folder ?? out ?? configuredFolder(options, self));
     const text = readRecipientText(to);
-    const place = { to: text, recipient: fingerprint(recipientFromText(text)), folder };
+    const target = { to: text, recipient: fingerprint(recipientFromText(text)), folder };
     makeFolder(folder);
     checkWritable(folder);
     await withDaemonOrStore({ self, options, context, emit: () => {} }, async (party) => {
       const only = all ? undefined : (await party.findKey(key, undefined)).keyId;
-      await backUpAll(party, self, place, only, options);
+      await backUpAll(party, self, target, only, options);
     });
   });
 }
@@ -100,7 +100,7 @@ function missing(flag: string, setting: string): never {
 async function backUpAll(
   party: PartyKeys,
   self: PartyName,
-  place: Place,
+  target: BackupFolderTarget,
   only: string | undefined,
   { json }: SharedOptions,
 ): Promise<void> {
@@ -114,16 +114,16 @@ async function backUpAll(
   for (const [at, key] of keys.entries()) {
     const { keyId, name } = key;
     const step = `${at + 1}/${keys.length} ${keyLabel(key)}`;
-    if (hasBackup(self, key, place) && hasManifest(self, key, place)) {
+    if (hasBackup(self, key, target) && hasManifest(self, key, target)) {
       present.push(keyId);
       say(`✓ ${step}: has its backup already`);
       continue;
     }
     try {
-      const file = freeFile(self, key, place);
-      const result = await party.run('backup', { key: keyId, backup: { to: place.to, file } });
-      if (result.epoch === key.epoch && !hasManifest(self, key, place))
-        throw new MpcError('BACKUP', `${displayPath(manifestFile(self, key, place))} could not be updated`, {
+      const file = freeFile(self, key, target);
+      const result = await party.run('backup', { key: keyId, backup: { to: target.to, file } });
+      if (result.epoch === key.epoch && !hasManifest(self, key, target))
+        throw new MpcError('BACKUP', `${displayPath(manifestFile(self, key, target))} could not be updated`, {
           hint: 'see why: ecdsa-mpc status',
         });
       made.push(keyId);
@@ -136,7 +136,7 @@ async function backUpAll(
       say(`✗ ${step}: ${reason}`);
     }
   }
-  const { folder } = place;
+  const { folder } = target;
   const total = made.length + present.length + left.length;
   if (json)
     printJson({ event: 'result', party: self, command: 'backup create', folder, made, present, left });
@@ -170,10 +170,10 @@ async function listKeys(party: PartyKeys): Promise<{ keys: KeyDescription[]; dam
  * has a valid manifest, it must name the same sharing, unless the key is still waiting for its attributes
  * after a recovery.
  */
-function hasBackup(self: PartyName, key: KeyDescription, place: Place): boolean {
+function hasBackup(self: PartyName, key: KeyDescription, target: BackupFolderTarget): boolean {
   const { epoch, backups } = key;
-  const { recipient, folder } = place;
-  const named = validManifest(manifestFile(self, key, place))?.sharing;
+  const { recipient, folder } = target;
+  const named = validManifest(manifestFile(self, key, target))?.sharing;
   return backups.some((each) => {
     if (each.void || each.epoch !== epoch || each.recipient !== recipient || dirname(each.file) !== folder)
       return false;
@@ -188,15 +188,15 @@ function hasBackup(self: PartyName, key: KeyDescription, place: Place): boolean 
   });
 }
 
-const manifestFile = (self: PartyName, { keyId }: KeyDescription, { folder }: Place): string =>
+const manifestFile = (self: PartyName, { keyId }: KeyDescription, { folder }: BackupFolderTarget): string =>
   join(folder, manifestName(self, fromHex(keyId)!));
 
 /**
  * Whether the folder holds a manifest with the key's current epoch and attributes. Always true for a
  * recovered key whose attributes are not verified yet.
  */
-function hasManifest(self: PartyName, key: KeyDescription, place: Place): boolean {
-  const { sharing, attributes } = validManifest(manifestFile(self, key, place)) ?? {};
+function hasManifest(self: PartyName, key: KeyDescription, target: BackupFolderTarget): boolean {
+  const { sharing, attributes } = validManifest(manifestFile(self, key, target)) ?? {};
   const found = [sharing?.epoch, attributes?.name ?? undefined, attributes?.kinds, attributes?.state];
   return key.awaitsTerms ?? isDeepStrictEqual(found, [key.epoch, key.name, key.kinds, key.state]);
 }
@@ -204,5 +204,9 @@ function hasManifest(self: PartyName, key: KeyDescription, place: Place): boolea
 /**
  * Returns an unused path for a backup, with a file name similar to those of the daemon's automatic backups.
  */
-const freeFile = (self: PartyName, { keyId, epoch }: KeyDescription, { recipient, folder }: Place): string =>
+const freeFile = (
+  self: PartyName,
+  { keyId, epoch }: KeyDescription,
+  { recipient, folder }: BackupFolderTarget,
+): string =>
   freeBackupFile(folder, `${self}-${keyId.slice(0, 8)}-epoch-${epoch}-to-${recipient.slice(0, 8)}`);

@@ -15,7 +15,7 @@ import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { tellResult } from '../ui.js';
 import { withSelf } from '../with-self.js';
-import { backupOf, type NewShareOptions } from './backup-place.js';
+import { backupOf, type NewShareOptions } from './backup-destination.js';
 
 export interface BatchOperationOptions extends SharedOptions, NewShareOptions {
   readonly key?: string;
@@ -41,12 +41,12 @@ export async function performBatchOperation(
 ): Promise<void> {
   const self = requireSelf(options);
   const body = async (sink: EventSink): Promise<void> => {
-    const place = backupOf(options);
+    const destination = backupOf(options);
     const params = {
       ...changes(),
       except: options.except && [...options.except],
       again: options.again,
-      backups: place && { to: place.to, folder: resolve(place.file) },
+      backups: destination && { to: destination.to, folder: resolve(destination.file) },
     };
     const progress = new Progress(self, name === 'refresh-all' ? 'refreshed' : 'reshared');
     const emit: EventSink = (event) =>

@@ -3,7 +3,7 @@ import { runOperation } from '../daemon-or-store.js';
 import type { CommandContext } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { tellResult } from '../ui.js';
-import { backupLines, backupOf } from './backup-place.js';
+import { backupLines, backupOf } from './backup-destination.js';
 import { type BatchOperationOptions, isForAll, performBatchOperation } from './batch-operation.js';
 
 export async function refresh(options: BatchOperationOptions, context: CommandContext): Promise<void> {

@@ -23,7 +23,7 @@ import { checkOutputFiles, talkOf, tellSignatures } from '../signature-output.js
 import { type Format, signatureWriter, signedWriter, type Writer } from '../signing.js';
 import { tellResult } from '../ui.js';
 import { WaitingTeller } from '../waiting.js';
-import { backupLines } from './backup-place.js';
+import { backupLines } from './backup-destination.js';
 import { findDurable } from './requests-durable.js';
 
 interface WaitOptions extends SharedOptions {

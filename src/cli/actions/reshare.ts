@@ -6,7 +6,7 @@ import { runOperation } from '../daemon-or-store.js';
 import { type CommandContext, parseJson } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { tellResult } from '../ui.js';
-import { backupLines, backupOf } from './backup-place.js';
+import { backupLines, backupOf } from './backup-destination.js';
 import { type BatchOperationOptions, isForAll, performBatchOperation } from './batch-operation.js';
 
 interface ReshareOptions extends BatchOperationOptions {

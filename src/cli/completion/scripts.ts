@@ -3,30 +3,30 @@
  * words, skipping the values of options, and then looks up its completions in built-in tables. The scripts
  * never run ecdsa-mpc.
  *
- * This folder implements shell completion for bash, zsh and fish. `src/cli/completion/places.ts` collects the
+ * This folder implements shell completion for bash, zsh and fish. `src/cli/completion/command-completions.ts` collects the
  * data for the tables from the command tree.
  */
 import type { Command } from 'commander';
-import { type Place, placesOf, type Values } from './places.js';
+import { allCompletionsOf, type CommandCompletions, type Values } from './command-completions.js';
 
 export const completionScript = (program: Command, shell: 'bash' | 'zsh' | 'fish'): string =>
-  ({ bash, zsh, fish })[shell](placesOf(program));
+  ({ bash, zsh, fish })[shell](allCompletionsOf(program));
 
 /**
  * Generates the lookup functions that the bash and zsh scripts share. For a command, or a command and one of
  * its options, the lookup sets the shell variables `names`, `flags`, `offers` and `paths`.
  */
-function tables(places: readonly Place[]): string {
+function tables(completions: readonly CommandCompletions[]): string {
   const set = ({ words, paths }: Values): string => `offers='${words.join(' ')}' paths='${paths}'`;
   const namesOf = (all: readonly { readonly name: string }[]): string =>
     all.map(({ name }) => name).join(' ');
   const byValues = new Map<string, string[]>();
-  for (const { path, flags } of places)
+  for (const { path, flags } of completions)
     for (const { name, values } of flags)
       if (values !== undefined)
         byValues.set(set(values), [...(byValues.get(set(values)) ?? []), `'${path} ${name}'`]);
   const rows = [
-    ...places.map(
+    ...completions.map(
       ({ path, commands, flags, values }) =>
         `'${path}') names='${namesOf(commands)}' flags='${namesOf(flags)}' ${set(values)}`,
     ),
@@ -52,8 +52,8 @@ _ecdsa_mpc_place() {
 }`;
 }
 
-const bash = (places: readonly Place[]): string => `# bash completion for ecdsa-mpc
-${tables(places)}
+const bash = (completions: readonly CommandCompletions[]): string => `# bash completion for ecdsa-mpc
+${tables(completions)}
 
 _ecdsa_mpc() {
   local names flags offers paths line head='' current=\${COMP_WORDS[COMP_CWORD]}
@@ -74,8 +74,8 @@ _ecdsa_mpc() {
 complete -F _ecdsa_mpc ecdsa-mpc
 `;
 
-const zsh = (places: readonly Place[]): string => `#compdef ecdsa-mpc
-${tables(places)}
+const zsh = (completions: readonly CommandCompletions[]): string => `#compdef ecdsa-mpc
+${tables(completions)}
 
 _ecdsa_mpc() {
   local names flags offers paths
@@ -106,7 +106,7 @@ function fishValues({ words, paths }: Values): string {
   return `${paths === 'files' ? '-F' : '-f'}${offers.length === 0 ? '' : ` -a ${fishText(offers.join(' '))}`}`;
 }
 
-function fishLines({ path, commands, flags, values }: Place): string[] {
+function fishLines({ path, commands, flags, values }: CommandCompletions): string[] {
   const begin = `complete -c ecdsa-mpc -n '__ecdsa_mpc_at "${path}"'`;
   return [
     ...commands.map(({ name, description }) => `${begin} -a ${name} -d ${fishText(description)}`),
@@ -118,8 +118,10 @@ function fishLines({ path, commands, flags, values }: Place): string[] {
   ];
 }
 
-function fish(places: readonly Place[]): string {
-  const valued = places.flatMap(({ flags }) => flags.flatMap(({ name, values }) => (values ? [name] : [])));
+function fish(completions: readonly CommandCompletions[]): string {
+  const valued = completions.flatMap(({ flags }) =>
+    flags.flatMap(({ name, values }) => (values ? [name] : [])),
+  );
   return `# fish completion for ecdsa-mpc
 function __ecdsa_mpc_at
     set -l place ''
@@ -129,7 +131,7 @@ function __ecdsa_mpc_at
             set is_value 0
         else if contains -- $word ${[...new Set(valued)].join(' ')}
             set is_value 1
-        else if contains -- "$place/$word" ${places
+        else if contains -- "$place/$word" ${completions
           .map(({ path }) => path)
           .join(' ')
           .trim()}
@@ -141,6 +143,6 @@ end
 
 complete -c ecdsa-mpc -e
 complete -c ecdsa-mpc -f
-${places.flatMap(fishLines).join('\n')}
+${completions.flatMap(fishLines).join('\n')}
 `;
 }

@@ -24,7 +24,7 @@ export interface Home {
 }
 
 /** The location of a change output in the wallet of the inputs. */
-interface Place {
+interface ChangeLocation {
   /**
    * The path of the key that can spend the output. For a multisig wallet, the paths of all signers that are
    * derived from the signing key.
@@ -38,7 +38,7 @@ interface Place {
   readonly branch?: string | undefined;
 }
 
-export interface Change extends Payment, Place {}
+export interface Change extends Payment, ChangeLocation {}
 
 export interface Outputs {
   readonly payments: readonly Payment[];
@@ -59,7 +59,7 @@ export function outputsOf(
   const network = networkOf(context.key);
   const homeOf = homesIn(context);
   const [payments, change, data]: [Payment[], Change[], Uint8Array[]] = [[], [], []];
-  const outputs: (readonly [Payment, Place | undefined])[] = [];
+  const outputs: (readonly [Payment, ChangeLocation | undefined])[] = [];
   /** For each branch, the total of its inputs minus the total of its outputs. */
   const surplus = new Map<string, bigint>();
   const add = (branch: string, amount: bigint): unknown =>
@@ -78,7 +78,7 @@ export function outputsOf(
     const address = addressOn(network, script);
     if (address === undefined)
       throw refusal(`${which} has no address`, 'pay to an address: raw scripts cannot be decoded');
-    const place = placeOf(script, output, inputs, keys);
+    const place = changeLocationOf(script, output, inputs, keys);
     if (place?.branch !== undefined) add(place.branch, -amount);
     outputs.push([{ address, amount, home: place ? undefined : homeOf(script, bip32Derivation) }, place]);
   }
@@ -155,12 +155,12 @@ function homesIn({
  * Returns the location of an output that pays back to the wallet of the inputs. Returns undefined if the
  * output is a payment.
  */
-function placeOf(
+function changeLocationOf(
   script: Uint8Array,
   output: ReturnType<Transaction['getOutput']>,
   inputs: readonly Input[],
   keys: OwnKeys,
-): Place | undefined {
+): ChangeLocation | undefined {
   const derivations = keys.isTaproot ? taprootDerivations(output) : (output.bip32Derivation ?? []);
   const { wallet } = inputs[0]!;
   if (wallet !== undefined) {

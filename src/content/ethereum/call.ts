@@ -48,7 +48,7 @@ const OWNER_ARGUMENTS: ReadonlyMap<string, number> = new Map(
     'safeBatchTransferFrom(address,address,uint256[],uint256[],bytes)': 0,
     'withdraw(uint256,address,address)': 2,
     'redeem(uint256,address,address)': 2,
-  }).map(([abi, place]) => [signatureOf({ abi }).selector, place]),
+  }).map(([abi, position]) => [signatureOf({ abi }).selector, position]),
 );
 
 /**
@@ -56,13 +56,13 @@ const OWNER_ARGUMENTS: ReadonlyMap<string, number> = new Map(
  * the caller.
  */
 function withOwner(action: Action, { data, value }: Call, { account, library }: Scene): Action {
-  const place = OWNER_ARGUMENTS.get(selectorOf(data));
-  if (place === undefined || data.length < 36 + 32 * place) return action;
+  const position = OWNER_ARGUMENTS.get(selectorOf(data));
+  if (position === undefined || data.length < 36 + 32 * position) return action;
   // Unrelated functions can have the same signature as a vault's `withdraw` or `redeem`. So for these two,
   // the argument must also be named `owner` or `from`.
-  const name = Object.keys(action.facts.arguments ?? {})[place] ?? '';
-  if (place > 0 && !/^_*(owner|from)_*$/.test(name)) return action;
-  const owner = library.addr.addChecksum(toHex(data.subarray(16 + 32 * place, 36 + 32 * place)));
+  const name = Object.keys(action.facts.arguments ?? {})[position] ?? '';
+  if (position > 0 && !/^_*(owner|from)_*$/.test(name)) return action;
+  const owner = library.addr.addChecksum(toHex(data.subarray(16 + 32 * position, 36 + 32 * position)));
   if (owner === account) return action;
   if (value !== 0n)
     throw refusal(`the call spends from ${owner}, and attaches coin of ${account}`, 'set the value to 0');

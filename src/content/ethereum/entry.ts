@@ -42,13 +42,13 @@ function follow(text: string, parameters: readonly Parameter[]) {
   for (const part of text.split('.')) {
     const [, name, brackets = ''] = /^([\w$]+)((?:\[(?:-?\d{1,4})?\])*)$/.exec(part) ?? [];
     if (type.kind !== 'tuple') return undefined;
-    const place: number = type.members.findIndex((member) => member.name === name);
-    if (place < 0) return undefined;
-    selection.push(place);
+    const position: number = type.members.findIndex((member) => member.name === name);
+    if (position < 0) return undefined;
+    selection.push(position);
     const indices = Array.from(brackets.matchAll(/\[(.*?)\]/g), ([, index]) =>
       index ? Number(index) : 'all',
     );
-    for (type = type.members[place]!.type; type.kind === 'list'; type = type.item) {
+    for (type = type.members[position]!.type; type.kind === 'list'; type = type.item) {
       const index = indices.shift() ?? 'all';
       const { length = Number.POSITIVE_INFINITY } = type;
       if (index !== 'all' && (index >= length || index < -length)) return undefined;

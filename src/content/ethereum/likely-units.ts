@@ -34,7 +34,7 @@ export const isLargest = ({ type = '', value }: Leaf): boolean =>
   /^uint(96|\d{3})$/.test(type) && value === 2n ** BigInt(type.slice('uint'.length)) - 1n;
 
 /** Splits the path of a value into the path of the enclosing tuple and the member name. */
-function placeOf({ path, name }: Leaf): readonly [owner: string, member: string] {
+function splitPath({ path, name }: Leaf): readonly [owner: string, member: string] {
   return [path.slice(0, path.lastIndexOf('.') + 1), name.replace(/^(.*\.)?_*/, '')];
 }
 
@@ -53,12 +53,13 @@ interface Guess {
 
 /** Returns a guess for each number that is probably an amount of a listed token. */
 export function likelyAmounts(leaves: readonly Leaf[], { chain, context }: Scene): ReadonlyMap<Leaf, Guess> {
-  const keyOf = (leaf: Leaf): string => placeOf(leaf)[0] + (isLikelyReceiver(leaf) ? 'to' : placeOf(leaf)[1]);
+  const keyOf = (leaf: Leaf): string =>
+    splitPath(leaf)[0] + (isLikelyReceiver(leaf) ? 'to' : splitPath(leaf)[1]);
   const all = leaves.filter(({ type }) => type === 'address');
   const addresses = new Map(grouped(all, keyOf).map((group) => [keyOf(group[0]!), group]));
   const guesses = new Map<Leaf, Guess>();
   for (const leaf of leaves.filter(({ type }) => type?.startsWith('uint'))) {
-    const [owner, member] = placeOf(leaf);
+    const [owner, member] = splitPath(leaf);
     const [, names = [], end] = PAIRS.find(([numbers]) => numbers.test(member)) ?? [];
     // Items of parallel lists belong together if they have the same index.
     const index = Number(/\[(\d+)\]$/.exec(leaf.path)?.[1] ?? Number.NaN);

@@ -18,7 +18,7 @@ import type { Step } from './steps.js';
 import { WRAPPERS, type Wrapper } from './wrappers.js';
 
 /** The position of a call in the nesting of the message. */
-interface Place {
+interface CallNesting {
   /** The number of wrappers around the call. */
   readonly depth: number;
   /** The risk flags that the call inherits from those wrappers. */
@@ -26,7 +26,7 @@ interface Place {
   readonly purse?: number | undefined;
 }
 
-const TOP: Place = { depth: 0, riskFlags: [] };
+const TOP: CallNesting = { depth: 0, riskFlags: [] };
 
 /** The risk flags of a wrapper that cannot be decoded. It could contain anything, so the worst is assumed. */
 const WORST: readonly RiskFlag[] = ['calls', 'delegatecalls', 'self-calls', 'unread-bytes'];
@@ -58,13 +58,13 @@ export class CallReader {
    * Decodes a call and its inner calls. Returns the function name if the call is a wrapper, and undefined
    * otherwise.
    */
-  read(move: Move, outer: Place = TOP): string | undefined {
+  read(move: Move, outer: CallNesting = TOP): string | undefined {
     const { chain, context } = this.scene;
-    const place = { ...outer, riskFlags: riskFlagsOf(outer.riskFlags, move.riskFlags) };
+    const nesting = { ...outer, riskFlags: riskFlagsOf(outer.riskFlags, move.riskFlags) };
     const isDelegated = move.way === 'delegatecall';
     if (isDelegated && contractAt(context.contracts, chain, move.to)?.delegate !== true) {
       this.#fail(
-        place,
+        nesting,
         riskFlagsOfUndecoded(move),
         `a delegatecall to ${move.to}, whose code can take over the account`,
         refusal(
@@ -75,13 +75,13 @@ export class CallReader {
       return undefined;
     }
     const wrapper = this.#wrapperOf(move);
-    if (wrapper === undefined) this.#readLeaf(move, place);
-    else this.#readWrapper(wrapper, move, place);
+    if (wrapper === undefined) this.#readLeaf(move, nesting);
+    else this.#readWrapper(wrapper, move, nesting);
     return wrapper?.signature.name;
   }
 
   /** Decodes the inner calls of a wrapper. */
-  readContents({ fields, moves, hasRefund }: Contents, { depth, riskFlags, purse }: Place = TOP): void {
+  readContents({ fields, moves, hasRefund }: Contents, { depth, riskFlags, purse }: CallNesting = TOP): void {
     if (depth >= MAX_DEPTH)
       throw refusal(
         `the message has calls inside more than ${MAX_DEPTH} wrappers`,
@@ -142,7 +142,7 @@ export class CallReader {
     return listed === undefined || listed.text === text ? wrapper : undefined;
   }
 
-  #readWrapper({ signature, sort, open }: Wrapper, move: Move, outer: Place): void {
+  #readWrapper({ signature, sort, open }: Wrapper, move: Move, outer: CallNesting): void {
     const { scene } = this;
     const { to, value, account, way } = move;
     const isDelegated = way === 'delegatecall';
@@ -166,7 +166,7 @@ export class CallReader {
       ...(isSelfCall(move) && !(way === 'entry' && sort === 'account') ? (['self-calls'] as const) : []),
       ...(rest.length > 0 ? (['unread-bytes'] as const) : []),
     ]);
-    const place = { ...outer, riskFlags };
+    const nesting = { ...outer, riskFlags };
     const label = outer.depth === 0 ? '' : `wrapper ${++this.#wrappers} `;
     this.#show(label, [
       ...moveFields(move, scene),
@@ -183,23 +183,23 @@ export class CallReader {
     // own.
     if (value !== 0n && !isDelegated && to !== account && contents.moves[0]!.way !== 'shared') {
       const payment = readCall({ to, value, data: new Uint8Array() }, { ...scene, account });
-      this.#add(payment, account, place, this.#nextCall);
+      this.#add(payment, account, nesting, this.#nextCall);
     }
-    this.readContents({ ...contents, fields: [] }, place);
+    this.readContents({ ...contents, fields: [] }, nesting);
     const last = this.steps.length;
     const range = first === last ? `call ${first}` : `calls ${first} to ${last}`;
     if (label !== '') this.fields.splice(at, 0, { name: `${label}holds`, value: range });
   }
 
-  #readLeaf(move: Move, place: Place): void {
+  #readLeaf(move: Move, nesting: CallNesting): void {
     try {
       const action = readLeaf(move, { ...this.scene, account: move.account });
       // The value attached to a `multicall` is shown once, with the wrapper, and not again for each inner
       // call.
       const own = action.fields.filter(({ name }) => move.way !== 'shared' || name !== 'attached');
       const fields = [...moveFields(move, this.scene), ...own];
-      const isAlone = place.depth === 0 && this.steps.length === 0;
-      this.#add({ ...action, fields }, move.account, place, isAlone ? '' : this.#nextCall);
+      const isAlone = nesting.depth === 0 && this.steps.length === 0;
+      this.#add({ ...action, fields }, move.account, nesting, isAlone ? '' : this.#nextCall);
     } catch (error) {
       if (!isRefusal(error)) throw error;
       const what =
@@ -208,14 +208,14 @@ export class CallReader {
           : isSelfCall(move) && move.way !== 'entry'
             ? 'a self-call that cannot be read, and can change who controls the account'
             : `a call of ${move.to} that cannot be read`;
-      this.#fail(place, riskFlagsOfUndecoded(move), what, unlistedWrapper(move, this.scene) ?? error, move);
+      this.#fail(nesting, riskFlagsOfUndecoded(move), what, unlistedWrapper(move, this.scene) ?? error, move);
     }
   }
 
   #add(
     { what, isWarning, fields, facts, outflows, riskFlags: own = [] }: Action,
     account: string,
-    { riskFlags, purse }: Place,
+    { riskFlags, purse }: CallNesting,
     label: string,
   ): void {
     // Show the payer whenever it differs from that of the previous call. The initial payer is the signing
@@ -241,7 +241,7 @@ export class CallReader {
   }
 
   #fail(
-    { depth, riskFlags, purse }: Place,
+    { depth, riskFlags, purse }: CallNesting,
     flags: readonly RiskFlag[],
     what: string,
     error: MpcError,

@@ -6,7 +6,13 @@
 import { recipientText, withGist } from '../outflows.js';
 import { tokens, type Unit, unitAt } from './assets.js';
 import { outflowOf, recipientOf } from './shown.js';
-import { addressShown, deadlineField, type KnownType, placeOf, type TypedScene } from './typed-meaning.js';
+import {
+  addressContextOf,
+  addressShown,
+  deadlineField,
+  type KnownType,
+  type TypedScene,
+} from './typed-meaning.js';
 
 interface CowOrder {
   readonly sellToken: string;
@@ -36,7 +42,7 @@ export const ORDER_TYPES: readonly KnownType[] = [
       const [unit, most] = [unitOf(order.sellToken, scene), order.sellAmount + order.feeAmount];
       const [sold, bought] = [tokens(unit, most), tokens(unitOf(order.buyToken, scene), order.buyAmount)];
       const isOwn = /^0x0+$/.test(order.receiver);
-      const to = recipientOf(order.receiver, placeOf(scene));
+      const to = recipientOf(order.receiver, addressContextOf(scene));
       const summary = `an order to sell up to ${sold} for at least ${bought}${isOwn ? '' : ` to ${recipientText(to)}`} on ${scene.where}`;
       return {
         ...withGist(summary, [], isOwn ? [] : [outflowOf(unit, most, to)]),

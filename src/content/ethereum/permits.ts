@@ -7,13 +7,13 @@ import type { Token } from '../catalog.js';
 import { tokenAt, tokens } from './assets.js';
 import { payeeText } from './shown.js';
 import {
+  addressContextOf,
   addressInLine,
   addressShown,
   dateOf,
   deadlineField,
   type KnownType,
   type Meaning,
-  placeOf,
   type TypedScene,
   warned,
 } from './typed-meaning.js';
@@ -103,7 +103,7 @@ function payment(
   const sum = tokens(token, value);
   const amount = decimal(value, token.decimals);
   return {
-    summary: `a payment of ${sum} to ${payeeText(to, placeOf(scene))}${outOf} on ${scene.where}`,
+    summary: `a payment of ${sum} to ${payeeText(to, addressContextOf(scene))}${outOf} on ${scene.where}`,
     fields: [
       ...fields,
       { name: 'to', value: addressShown(to, scene) },

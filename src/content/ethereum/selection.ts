@@ -11,7 +11,7 @@ import type { Leaf, Tree } from './abi.js';
 export type Selection = readonly (number | 'all')[];
 
 /** The position of a selected value: the list index that was taken at each `all` step. */
-type Place = readonly number[];
+type ListIndexes = readonly number[];
 
 /**
  * Returns the values that a selection leads to, each with its position. If an index is beyond the end of its
@@ -20,8 +20,8 @@ type Place = readonly number[];
 export function selected(
   selection: Selection,
   tree: Tree | undefined,
-  place: Place = [],
-): readonly { readonly leaf: Leaf | undefined; readonly place: Place }[] {
+  place: ListIndexes = [],
+): readonly { readonly leaf: Leaf | undefined; readonly place: ListIndexes }[] {
   const [step, ...steps] = selection;
   if (step === undefined || tree === undefined) return [{ leaf: tree as Leaf | undefined, place }];
   const items = tree as readonly Tree[];
@@ -35,7 +35,7 @@ export function selected(
  * is the selection's only value, or the value at the same index of a parallel list, or the value in the
  * enclosing tuple.
  */
-export function partnersIn(selection: Selection, tree: Tree): (place: Place) => Leaf | undefined {
+export function partnersIn(selection: Selection, tree: Tree): (place: ListIndexes) => Leaf | undefined {
   const depth = selection.filter((step) => step === 'all').length;
   const partners = new Map(selected(selection, tree).map(({ leaf, place }) => [place.join(), leaf]));
   return (place) => (place.length < depth ? undefined : partners.get(place.slice(0, depth).join()));

@@ -13,7 +13,7 @@ import { NO_ADDRESS, type Scene } from './action.js';
 import { contractName, PERMIT2, tokenAt, type Unit } from './assets.js';
 
 /** The context that is needed to look up the name of an address. */
-export type Place = Pick<Scene, 'chain' | 'signer' | 'context'> & Partial<Pick<Scene, 'account'>>;
+export type AddressContext = Pick<Scene, 'chain' | 'signer' | 'context'> & Partial<Pick<Scene, 'account'>>;
 
 export const hexText = (bytes: Uint8Array): string => `0x${toHex(bytes)}`;
 
@@ -24,17 +24,17 @@ export const hexText = (bytes: Uint8Array): string => `0x${toHex(bytes)}`;
 export const UNLISTED_ACCOUNT = 'an unlisted account';
 
 /** Returns the name of a listed token or contract. */
-function catalogName(address: string, { chain, context }: Place): string | undefined {
+function catalogName(address: string, { chain, context }: AddressContext): string | undefined {
   const name =
     tokenAt(context.tokens, chain, address)?.symbol ?? contractName(context.contracts, chain, address);
   return name === UNLISTED_ACCOUNT ? undefined : name;
 }
 
 /** Formats an address for a display field, with every name and role that is known for it. */
-export function addressText(address: string, place: Place): string {
-  const { chain, signer, account, context } = place;
+export function addressText(address: string, addressContext: AddressContext): string {
+  const { chain, signer, account, context } = addressContext;
   const token = tokenAt(context.tokens, chain, address);
-  const name = catalogName(address, place);
+  const name = catalogName(address, addressContext);
   const remarks = [
     address === signer && 'this key',
     address !== signer && address === account && 'the account that calls',
@@ -48,20 +48,20 @@ export function addressText(address: string, place: Place): string {
   );
 }
 
-const nameOf = (address: string, place: Place): string | undefined =>
-  listedName(address, place.context) ??
-  catalogName(address, place) ??
-  (address === place.signer ? 'this key' : undefined);
+const nameOf = (address: string, addressContext: AddressContext): string | undefined =>
+  listedName(address, addressContext.context) ??
+  catalogName(address, addressContext) ??
+  (address === addressContext.signer ? 'this key' : undefined);
 
 /** Formats an address for a summary, with its name if it has one. */
-export const addressInSummary = (address: string, place: Place): string =>
-  labelled(address, nameOf(address, place));
+export const addressInSummary = (address: string, addressContext: AddressContext): string =>
+  labelled(address, nameOf(address, addressContext));
 
 /**
  * Whether an address is unknown: it is in no list, and is neither the key's address nor the paying account.
  */
-export const isUnlistedAddress = (address: string, place: Place): boolean =>
-  address !== place.account && nameOf(address, place) === undefined;
+export const isUnlistedAddress = (address: string, addressContext: AddressContext): boolean =>
+  address !== addressContext.account && nameOf(address, addressContext) === undefined;
 
 /** Matches addresses that nobody owns: 0x…dEaD, the precompiles, and common placeholders. */
 const BURN_ADDRESS = /^0x(0{36}|dead0{16}|(dead){10}|e{40}|f{40})/i;
@@ -76,7 +76,7 @@ const BURN_ADDRESS = /^0x(0{36}|dead0{16}|(dead){10}|e{40}|f{40})/i;
  */
 type Receipt = 'coin' | 'token' | 'argument';
 
-export function lossAt(address: string, { chain, context }: Place, as: Receipt): string | undefined {
+export function lossAt(address: string, { chain, context }: AddressContext, as: Receipt): string | undefined {
   if (address === NO_ADDRESS) return 'the zero address, which nobody owns';
   if (as === 'argument' && /^0x0{39}[12]$/.test(address)) return undefined;
   if (BURN_ADDRESS.test(address)) return 'a burn address, which nobody owns';
@@ -84,18 +84,22 @@ export function lossAt(address: string, { chain, context }: Place, as: Receipt):
   return as === 'coin' ? undefined : keeper && `the contract of ${keeper}, which is no wallet`;
 }
 
-export function recipientOf(address: string, place: Place, as: Receipt = 'token'): Recipient {
+export function recipientOf(
+  address: string,
+  addressContext: AddressContext,
+  as: Receipt = 'token',
+): Recipient {
   return {
     address,
-    name: nameOf(address, place),
-    loss: lossAt(address, place, as),
-    isOwn: address === place.account,
+    name: nameOf(address, addressContext),
+    loss: lossAt(address, addressContext, as),
+    isOwn: address === addressContext.account,
   };
 }
 
 /** Formats a recipient for a summary, with a warning if the funds would be lost. */
-export const payeeText = (address: string, place: Place, as?: Receipt): string =>
-  recipientText(recipientOf(address, place, as));
+export const payeeText = (address: string, addressContext: AddressContext, as?: Receipt): string =>
+  recipientText(recipientOf(address, addressContext, as));
 
 export function outflowOf({ symbol, decimals }: Unit, value: bigint, to: Recipient): Outflow {
   return { asset: symbol, amount: decimal(value, decimals), to };

@@ -7,7 +7,7 @@ import { type Context, type DecodedFields, type Field, type InnerCall, timeText 
 import type { Summary } from '../outflows.js';
 import type { RiskFlag } from '../risk-flags.js';
 import type { Library } from './action.js';
-import { addressInSummary, addressText, type Place } from './shown.js';
+import { type AddressContext, addressInSummary, addressText } from './shown.js';
 import type { Struct } from './typed-values.js';
 
 /**
@@ -67,13 +67,17 @@ export interface KnownType {
  * Returns the context for looking up address names. Typed data without a chain uses chain 0, which is never
  * listed, so that no token or contract is found for it.
  */
-export const placeOf = ({ chain = 0, signer, context }: TypedScene): Place => ({ chain, signer, context });
+export const addressContextOf = ({ chain = 0, signer, context }: TypedScene): AddressContext => ({
+  chain,
+  signer,
+  context,
+});
 
 export const addressShown = (address: string, scene: TypedScene): string =>
-  addressText(address, placeOf(scene));
+  addressText(address, addressContextOf(scene));
 
 export const addressInLine = (address: string, scene: TypedScene): string =>
-  addressInSummary(address, placeOf(scene));
+  addressInSummary(address, addressContextOf(scene));
 
 /**
  * Returns the result for a known type at an unknown contract: a warning, and no additional decoded fields.

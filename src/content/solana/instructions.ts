@@ -40,14 +40,14 @@ export type Step =
   | { readonly is: 'memo'; readonly text: string };
 
 /** An instruction with the context that is needed to decode it. `own` is the address of the signing key. */
-interface Place extends Instruction {
+interface InstructionContext extends Instruction {
   readonly index: number;
   readonly message: Message;
   readonly own: string;
   readonly context: Context;
 }
 
-const refuse = ({ index }: Place, what: string, hint: string): MpcError =>
+const refuse = ({ index }: InstructionContext, what: string, hint: string): MpcError =>
   refusal(`instruction ${index + 1} ${what}`, hint);
 
 /**
@@ -66,72 +66,83 @@ export async function stepsOf(message: Message, own: string, context: Context): 
   return steps;
 }
 
-function stepOf(place: Place): Step | Promise<Step> {
-  const { program, accounts, data } = place;
+function stepOf(instructionContext: InstructionContext): Step | Promise<Step> {
+  const { program, accounts, data } = instructionContext;
   if (program === TOKEN_2022 || (program === ACCOUNT_PROGRAM && accounts.includes(TOKEN_2022)))
     throw refuse(
-      place,
+      instructionContext,
       'is for Token-2022, whose tokens can take fees and run programs that the message does not show',
       'pay in SOL, or in a token of the first token program',
     );
-  if (program === SYSTEM_PROGRAM && has(place, /^02000000.{16}$/, 2)) {
-    checkOwn(place, accounts[0]!);
+  if (program === SYSTEM_PROGRAM && has(instructionContext, /^02000000.{16}$/, 2)) {
+    checkOwn(instructionContext, accounts[0]!);
     return { is: 'transfer', to: accounts[1]!, amount: data.readBigUInt64LE(4) };
   }
-  if (program === SYSTEM_PROGRAM && has(place, /^04000000$/, 3) && accounts[1] === RECENT_HASHES) {
-    if (place.index > 0)
-      throw refuse(place, 'advances a nonce, and is not the first', 'put AdvanceNonceAccount first');
+  if (
+    program === SYSTEM_PROGRAM &&
+    has(instructionContext, /^04000000$/, 3) &&
+    accounts[1] === RECENT_HASHES
+  ) {
+    if (instructionContext.index > 0)
+      throw refuse(
+        instructionContext,
+        'advances a nonce, and is not the first',
+        'put AdvanceNonceAccount first',
+      );
     return { is: 'nonce', account: accounts[0]!, authority: accounts[2]! };
   }
-  if (program === TOKEN_PROGRAM && has(place, /^0c.{18}$/, 4)) return tokenTransfer(place);
+  if (program === TOKEN_PROGRAM && has(instructionContext, /^0c.{18}$/, 4))
+    return tokenTransfer(instructionContext);
   if (program === TOKEN_PROGRAM && data[0] === 3)
-    throw refuse(place, 'is a Transfer, which does not name its token', 'use TransferChecked');
-  if (isCreation(place)) return creation(place);
-  if (program === BUDGET_PROGRAM && has(place, /^(0[124].{8}|03.{16})$/, 0)) {
+    throw refuse(instructionContext, 'is a Transfer, which does not name its token', 'use TransferChecked');
+  if (isCreation(instructionContext)) return creation(instructionContext);
+  if (program === BUDGET_PROGRAM && has(instructionContext, /^(0[124].{8}|03.{16})$/, 0)) {
     const value = data.length === 9 ? data.readBigUInt64LE(1) : BigInt(data.readUInt32LE(1));
     return { is: 'budget', setting: SETTINGS[data[0]! - 1]!, value };
   }
-  if (MEMO_PROGRAMS.includes(program)) return memo(place);
+  if (MEMO_PROGRAMS.includes(program)) return memo(instructionContext);
   throw refuse(
-    place,
+    instructionContext,
     `of the program ${program} is not known here, or has unusual accounts or data`,
     'use only transfers of SOL, TransferChecked, the creation of associated accounts, memos, the compute budget and AdvanceNonceAccount',
   );
 }
 
-function checkOwn(place: Place, payer: string): void {
-  if (payer !== place.own)
+function checkOwn(instructionContext: InstructionContext, payer: string): void {
+  if (payer !== instructionContext.own)
     throw refuse(
-      place,
-      `pays from ${payer}, and the key is ${place.own}`,
+      instructionContext,
+      `pays from ${payer}, and the key is ${instructionContext.own}`,
       'put only payments of this key into the transaction, or name another key or path',
     );
 }
 
-function tokenAt(place: Place, mint: string): Token {
-  const token = place.context.tokens?.find(({ chain, address }) => chain === SOLANA && address === mint);
+function tokenAt(instructionContext: InstructionContext, mint: string): Token {
+  const token = instructionContext.context.tokens?.find(
+    ({ chain, address }) => chain === SOLANA && address === mint,
+  );
   if (token !== undefined) return token;
   throw refuse(
-    place,
+    instructionContext,
     `is for the token ${mint}, which is not listed`,
-    `list it in tokens of ${catalogFile(place.context)}, with "chain": "solana", address, symbol and decimals`,
+    `list it in tokens of ${catalogFile(instructionContext.context)}, with "chain": "solana", address, symbol and decimals`,
   );
 }
 
-async function tokenTransfer(place: Place): Promise<Step> {
-  const { data, message, own, context } = place;
-  const [source = '', mint = '', destination = '', authority = ''] = place.accounts;
-  const token = tokenAt(place, mint);
+async function tokenTransfer(instructionContext: InstructionContext): Promise<Step> {
+  const { data, message, own, context } = instructionContext;
+  const [source = '', mint = '', destination = '', authority = ''] = instructionContext.accounts;
+  const token = tokenAt(instructionContext, mint);
   if (data[9] !== token.decimals)
     throw refuse(
-      place,
+      instructionContext,
       `gives ${token.symbol} ${data[9]} decimals, and the list of tokens ${token.decimals}`,
       'correct the transaction or the list',
     );
-  checkOwn(place, authority);
+  checkOwn(instructionContext, authority);
   if (source !== associatedAccount(own, mint))
     throw refuse(
-      place,
+      instructionContext,
       `pays from ${source}, which is not the associated account of the key`,
       `pay from ${associatedAccount(own, mint)}`,
     );
@@ -140,36 +151,39 @@ async function tokenTransfer(place: Place): Promise<Step> {
   const to = await ownerOf(destination, mint, known, context);
   if (to === undefined)
     throw refuse(
-      place,
+      instructionContext,
       `pays to the token account ${destination}, whose owner is not known`,
       'put the idempotent creation of that associated account before it, or add the owner to a list of the approval policy',
     );
   return { is: 'transfer', to, amount: data.readBigUInt64LE(1), token };
 }
 
-function creation(place: Place): Step {
-  const [payer = '', account, to = '', mint = '', system, program, rent = RENT] = place.accounts;
-  const token = tokenAt(place, mint);
+function creation(instructionContext: InstructionContext): Step {
+  const [payer = '', account, to = '', mint = '', system, program, rent = RENT] = instructionContext.accounts;
+  const token = tokenAt(instructionContext, mint);
   if (system !== SYSTEM_PROGRAM || program !== TOKEN_PROGRAM || rent !== RENT)
     throw refuse(
-      place,
+      instructionContext,
       'creates a token account with unusual programs',
       "build it with Solana's own library",
     );
   if (account !== associatedAccount(to, mint))
     throw refuse(
-      place,
+      instructionContext,
       `creates ${account}, which is not the associated account of ${to}`,
       'derive the account from its owner and the mint',
     );
   return { is: 'creation', to, payer, token };
 }
 
-function memo(place: Place): Step {
-  const text = utf8(place.data);
-  if (text === undefined || place.accounts.some((account) => !place.message.signers.includes(account)))
+function memo(instructionContext: InstructionContext): Step {
+  const text = utf8(instructionContext.data);
+  if (
+    text === undefined ||
+    instructionContext.accounts.some((account) => !instructionContext.message.signers.includes(account))
+  )
     throw refuse(
-      place,
+      instructionContext,
       'is a memo that is not UTF-8, or names an account that does not sign',
       'write the memo as a text, without accounts',
     );

@@ -121,15 +121,15 @@ function messageOf(cursor: Cursor): Message {
       'compile the message without lookup tables',
     );
   if (!cursor.isAtEnd) throw malformed('has bytes after its end');
-  const twice = accounts.find((account, place) => accounts.indexOf(account) !== place);
+  const twice = accounts.find((account, index) => accounts.indexOf(account) !== index);
   if (twice !== undefined) throw malformed(`lists the account ${twice} twice`);
   const used = new Set(compiled.flatMap(({ program, places }) => [program, ...places]));
   if (Math.max(...used) >= accounts.length) throw malformed('names an account that it does not list');
-  const idle = accounts.find((_, place) => place >= signers && !used.has(place));
+  const idle = accounts.find((_, index) => index >= signers && !used.has(index));
   if (idle !== undefined) throw malformed(`lists the account ${idle}, which no instruction uses`);
   const instructions = compiled.map(({ program, places, data }) => ({
     program: accounts[program]!,
-    accounts: places.map((place) => accounts[place]!),
+    accounts: places.map((index) => accounts[index]!),
     data,
   }));
   return { version, signers: accounts.slice(0, signers), blockHash, instructions };

@@ -152,7 +152,8 @@ function portsOf(host: string, lines: string): readonly (string | undefined)[] {
 const isAtEveryPort = memoized((hosts: Hosts, fingerprint: string, host: string): boolean => {
   const own = new Set(portsOf(host, hosts.get(fingerprint) ?? ''));
   return [...hosts].every(
-    ([place, lines]) => place.startsWith('@revoked') || portsOf(host, lines).every((port) => own.has(port)),
+    ([entryKey, lines]) =>
+      entryKey.startsWith('@revoked') || portsOf(host, lines).every((port) => own.has(port)),
   );
 });
 

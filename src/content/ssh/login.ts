@@ -139,22 +139,22 @@ function readUserKey({ algorithm, key }: Login, context: Context): readonly Fiel
 }
 
 /** The decoded information about the server of a login. `words` is the end of the summary. */
-type Place = Pick<DecodedMessage, 'fields' | 'facts' | 'riskFlags'> & { readonly words: string };
+type LoginServer = Pick<DecodedMessage, 'fields' | 'facts' | 'riskFlags'> & { readonly words: string };
 
-const UNBOUND: Place = {
+const UNBOUND: LoginServer = {
   words: 'on ANY server: the login names none',
   fields: [{ name: 'server', value: 'not named: it can be any server that trusts this key' }],
   facts: {},
   riskFlags: ['unbound-logins'],
 };
 
-function readServer({ hostKey }: Login, { hosts }: Context): Place {
+function readServer({ hostKey }: Login, { hosts }: Context): LoginServer {
   if (hostKey === undefined) return UNBOUND;
   const { host, servers, words, fields } = serverOf(hostKey, 'server', hosts);
   return { words: `on ${words}`, fields, facts: { host, ...(servers && { servers }) } };
 }
 
-function readClaim(login: Login, { hostKey, signature }: Claim, { hosts }: Context): Place {
+function readClaim(login: Login, { hostKey, signature }: Claim, { hosts }: Context): LoginServer {
   if (login.hostKey !== undefined) throw unreadable();
   if (!isSignatureOf(hostKey, login.session, signature))
     throw refusal(

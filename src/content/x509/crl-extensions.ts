@@ -5,7 +5,7 @@ import { visible } from '../../core/untrusted.js';
 import { exactly } from './asn1.js';
 import { Cursor, tagged } from './cursor.js';
 import { asType, asValue, type Given, type Reader, type Readers, saying } from './extension.js';
-import { access, distributionPoints, issuerNames, pointWords } from './places.js';
+import { access, distributionPoints, issuerNames, pointWords } from './name-extensions.js';
 import { asTime, NEXT_PUBLICATION } from './revocation.js';
 import { elementOf, flagsIn, isShortest, notDer, TAGS } from './values.js';
 

@@ -17,8 +17,8 @@ import {
   type Statement,
   saying,
 } from './extension.js';
+import { access, constraints, distributionPoints, issuerNames } from './name-extensions.js';
 import { alternativeOf } from './names.js';
-import { access, constraints, distributionPoints, issuerNames } from './places.js';
 import { policies, policyConstraints } from './policies.js';
 import { CRL_PURPOSE, purposeName, purposeWords } from './purposes.js';
 import { timestamps } from './timestamps.js';

@@ -39,7 +39,7 @@ export const ATTRIBUTES: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** The attributes that describe a location and not an identity. */
-export const PLACES: readonly string[] = [
+export const LOCATION_ATTRIBUTES: readonly string[] = [
   ...['C', 'L', 'ST', 'street', 'postalAddress', 'postalCode', 'postOfficeBox'],
   ...['jurisdictionC', 'jurisdictionL', 'jurisdictionST'],
 ];

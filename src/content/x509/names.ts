@@ -2,7 +2,7 @@
 import type { AttributeTypeAndValue, GeneralName, Name, OtherName } from '@peculiar/asn1-x509';
 import { visible } from '../../core/untrusted.js';
 import { excerpt, type Field, refusal } from '../message-type.js';
-import { ATTRIBUTES, OTHER_NAMES, PLACES } from './identifiers.js';
+import { ATTRIBUTES, LOCATION_ATTRIBUTES, OTHER_NAMES } from './identifiers.js';
 import { derText, elementOf, stringOf, textIn } from './values.js';
 
 /** One attribute of a distinguished name. */
@@ -84,7 +84,7 @@ export const nameText = (name: Name): string => visible(plainName(name));
  */
 export const namesInSubject = (subject: Name): readonly string[] =>
   attributesOf(subject)
-    .filter(({ type }) => !PLACES.includes(type.replace(';DER', '')))
+    .filter(({ type }) => !LOCATION_ATTRIBUTES.includes(type.replace(';DER', '')))
     .map(({ type, value }) => (type === 'CN' && !value.includes('=') ? value : `${type}=${value}`));
 
 /** A decoded general name, such as a subject alternative name. */

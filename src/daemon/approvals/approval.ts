@@ -133,11 +133,11 @@ function deciderOf(
         return { decision: 'approved', by: 'rule' };
       };
     case 'command': {
-      const places = new Map<PartyName, Semaphore>();
+      const semaphores = new Map<PartyName, Semaphore>();
       return async (request, signal) => {
         const { from } = request;
-        const own = places.get(from) ?? new Semaphore(maxCommands ?? MAX_COMMANDS);
-        places.set(from, own);
+        const own = semaphores.get(from) ?? new Semaphore(maxCommands ?? MAX_COMMANDS);
+        semaphores.set(from, own);
         using _place = await own.enter(signal);
         return await decideByCommand(rule, request, { environment, signal });
       };

@@ -33,7 +33,7 @@ export class Notifier {
   /** The script to run. Changing it affects only notifications that are queued afterwards. */
   program: UserProgram | undefined;
   readonly #options: NotifierOptions;
-  readonly #places = new Semaphore(MAX_RUNNING);
+  readonly #slots = new Semaphore(MAX_RUNNING);
   readonly #queued = { count: 0, bytes: 0 };
   /** Whether a notification has been dropped since the queue was last empty. */
   #isBehind = false;
@@ -70,7 +70,7 @@ export class Notifier {
 
   async #run(program: UserProgram, input: () => object, over: AbortSignal | undefined): Promise<void> {
     const { failed, signal } = this.#options;
-    using place = await this.#places.enter(over ?? signal).catch(() => undefined);
+    using place = await this.#slots.enter(over ?? signal).catch(() => undefined);
     if (place === undefined || signal.aborted) return;
     try {
       const { status, late, killedBy, line } = await runProgram(program, input(), { signal });

@@ -43,7 +43,7 @@ export class RefreshPreviews {
           holder === self ? this.#verdict(self, key) : (answers.get(holder)?.verdicts[at] ?? 'wait'),
         );
         return {
-          deniedBy: holders.filter((_, place) => verdicts[place] === 'deny'),
+          deniedBy: holders.filter((_, position) => verdicts[position] === 'deny'),
           needsApprovers: verdicts.includes('wait'),
         };
       }),

@@ -25,12 +25,12 @@ export async function runBatchOperation(batchOperation: OwnRequest, run: BatchOp
   const { daemon, planned, tally } = run;
   const tree = treeOf(planned.map(({ entry }) => entry));
   let hasFailed = false;
-  for (const [place, { key, content }] of planned.entries())
+  for (const [position, { key, content }] of planned.entries())
     try {
       const request = inBatchOperation(
         await daemon.read(content),
         batchOperation.request.id,
-        tree.proofOf(place),
+        tree.proofOf(position),
       );
       tally.done(key, await runKey(batchOperation, request, run));
     } catch (cause) {

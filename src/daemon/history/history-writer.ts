@@ -38,7 +38,7 @@ export interface HistoryOptions {
 }
 
 /** The writer's position in the audit log and in the history files. */
-interface Place {
+interface HistoryPosition {
   readonly follower: LogFollower;
   /** The number of the last history line. */
   n: number;
@@ -48,7 +48,7 @@ interface Place {
 
 export class HistoryWriter {
   readonly #options: HistoryOptions;
-  #place: Place | undefined;
+  #position: HistoryPosition | undefined;
   #timer: Disposable | undefined;
   #writing = Promise.resolve();
   #hasFailed = false;
@@ -87,19 +87,19 @@ export class HistoryWriter {
     // show a result that the audit log does not have.
     const last = await durable().catch(() => undefined);
     if (last === undefined || clock.millis() > this.#deadline) return;
-    const written = this.#place?.last;
+    const written = this.#position?.last;
     // If the size is not as expected, somebody has removed or rewritten the file. Find the position again.
-    if (written !== undefined && sizeOf(written.path) !== written.size) this.#place = undefined;
-    this.#place ??= this.#begin();
-    for (const lines of this.#place.follower.read(last)) {
-      this.#append(lines, this.#place);
+    if (written !== undefined && sizeOf(written.path) !== written.size) this.#position = undefined;
+    this.#position ??= this.#begin();
+    for (const lines of this.#position.follower.read(last)) {
+      this.#append(lines, this.#position);
       if (clock.millis() > this.#deadline) return;
       await setImmediate();
     }
     this.#hasFailed = false;
   }
 
-  #begin(): Place {
+  #begin(): HistoryPosition {
     const { folder, nameOf } = this.#options;
     const newest = newestLine(folder, (error) => {
       throw error;
@@ -107,15 +107,15 @@ export class HistoryWriter {
     return { follower: new LogFollower(folder, newest, nameOf), n: newest?.n ?? 0 };
   }
 
-  #append(lines: readonly NewLine[], place: Place): void {
+  #append(lines: readonly NewLine[], position: HistoryPosition): void {
     const { folder } = this.#options;
     for (let start = 0, end = 0; start < lines.length; start = end) {
       const month = monthOf(lines[start]!.time);
       let text = '';
-      for (; lines[end]?.time.startsWith(month); end += 1) text += this.#textOf(lines[end]!, place);
+      for (; lines[end]?.time.startsWith(month); end += 1) text += this.#textOf(lines[end]!, position);
       const path = monthFile(folder, month);
-      if (path !== place.last?.path) makeFolder(historyFolder(folder));
-      place.last = { path, size: appendLines(path, text) };
+      if (path !== position.last?.path) makeFolder(historyFolder(folder));
+      position.last = { path, size: appendLines(path, text) };
     }
   }
 
@@ -123,9 +123,9 @@ export class HistoryWriter {
    * Returns the text of a line. An invalid line is reported and skipped, so that it does not block the later
    * ones.
    */
-  #textOf(line: NewLine, place: Place): string {
-    const text = checkedTextOf({ ...line, n: place.n + 1 });
-    if (text !== undefined) place.n += 1;
+  #textOf(line: NewLine, position: HistoryPosition): string {
+    const text = checkedTextOf({ ...line, n: position.n + 1 });
+    if (text !== undefined) position.n += 1;
     else
       this.#options.failed(
         new MpcError(
@@ -139,7 +139,7 @@ export class HistoryWriter {
   #fail(cause: unknown): void {
     if (!this.#hasFailed) this.#options.failed(asMpcError(cause));
     this.#hasFailed = true;
-    this.#place = undefined;
+    this.#position = undefined;
     this.recorded();
   }
 }

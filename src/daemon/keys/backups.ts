@@ -3,7 +3,7 @@
  * and every backup is first recorded in the audit log.
  */
 import type { ClusterConfig } from '../../config/cluster.js';
-import type { BackupPlace } from '../../config/settings.js';
+import type { BackupSettings } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { AutoBackup } from '../../party/backups/auto-backup.js';
 import { checkNotReplaced } from '../../party/backups/replaced-key.js';
@@ -20,7 +20,7 @@ export class Backups {
 
   /** Throws `FILE` or `BACKUP` if the configured recovery key is missing or invalid. */
   constructor(
-    place: BackupPlace | undefined,
+    place: BackupSettings | undefined,
     cluster: ClusterConfig,
     self: PartyName,
     log: Pick<Recording, 'record' | 'sync'>,

@@ -197,10 +197,10 @@ export class RefreshSchedule implements Disposable {
     const due = possible.filter((key) => this.#ageOf(key) >= period);
     this.#ready = new Map(due.map(({ keyId }) => [printId(keyId), this.#ready.get(printId(keyId)) ?? now]));
     const turn = due.reduce((earliest, key) => {
-      const place = inForce(key).sharing.parties.toSorted().indexOf(self);
+      const position = inForce(key).sharing.parties.toSorted().indexOf(self);
       return Math.min(
         earliest,
-        this.#ready.get(printId(key.keyId))! + place * Math.min(TURN_MILLIS, period / 4),
+        this.#ready.get(printId(key.keyId))! + position * Math.min(TURN_MILLIS, period / 4),
       );
     }, Infinity);
     const wait = Math.max(turn, this.#restUntil) - now;

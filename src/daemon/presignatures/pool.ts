@@ -148,19 +148,19 @@ export class PresignaturePool implements Disposable {
   }
 
   /**
-   * Returns the semaphore that lets at most `places` sessions create presignatures of this kind at a time.
+   * Returns the semaphore that lets at most `maxSessions` sessions create presignatures of this kind at a time.
    * Waiting requests then share a session, which halves the cost of each presignature. Enter the semaphore
    * immediately, because an unused one may be discarded.
    */
-  turnOf(kind: PresignatureKind, places = 1): Semaphore {
+  turnOf(kind: PresignatureKind, maxSessions = 1): Semaphore {
     const name = kindName(kind);
     const known = this.#turns.get(name);
-    known?.resize(places);
+    known?.resize(maxSessions);
     if (known !== undefined) return known;
     // Discard unused semaphores. Clients choose the key and the quorum, so the map could otherwise grow
     // without limit.
     for (const [other, { isUnused }] of this.#turns) if (isUnused) this.#turns.delete(other);
-    const turn = new Semaphore(places);
+    const turn = new Semaphore(maxSessions);
     this.#turns.set(name, turn);
     return turn;
   }

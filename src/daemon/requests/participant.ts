@@ -469,7 +469,7 @@ export class Participant implements Disposable {
   /** Waits for the request's turn among the requests of the same peer, and then records and decodes it. */
   async #read(open: PeerRequest): Promise<ValidRequest> {
     const { request, signal } = open;
-    using _place = await this.#requests.pacing.turnOf(request, signal);
+    using _turn = await this.#requests.pacing.turnOf(request, signal);
     // The request may have ended since it was given its turn.
     signal.throwIfAborted();
     using _decoding = this.pendingDecodes.begin();

@@ -81,7 +81,7 @@ export class Scheduler {
    * that have become too old.
    */
   readonly #new = new Set<OwnRequest>();
-  readonly #places = new Semaphore(MAX_RUNNING);
+  readonly #sessionSlots = new Semaphore(MAX_RUNNING);
   /**
    * The queues of approved requests that wait for a session. The requests in one queue can share a session.
    */
@@ -141,7 +141,7 @@ export class Scheduler {
     const { signal } = headStart;
     try {
       using _lock = await this.#context.locks.of(own.request.facts.key).share(signal);
-      using _place = await this.#places.enter(signal);
+      using _slot = await this.#sessionSlots.enter(signal);
       signal.throwIfAborted();
       await headStart.begun(beginAttempt(this.#context, [own], 'prepared', { headStart }));
     } catch {
@@ -244,7 +244,7 @@ export class Scheduler {
   async #runAgain(own: OwnRequest): Promise<Outcome | undefined> {
     const { signal } = own;
     using _lock = await this.#context.locks.of(own.request.facts.key).share(signal);
-    using _place = await this.#places.enter(signal);
+    using _slot = await this.#sessionSlots.enter(signal);
     signal.throwIfAborted();
     return own.isApproved && own.chosen === own.cutOff
       ? (await beginAttempt(this.#context, [own], 'again'))[0]
@@ -301,7 +301,7 @@ export class Scheduler {
       using _session = session;
       using _turn = turn;
       using _lock = await locks.of(facts.key).share(signal);
-      using _place = await this.#places.enter(signal);
+      using _slot = await this.#sessionSlots.enter(signal);
       await queue.serve(
         (waiting) => groupOf(waiting, ready()),
         (group) => {
@@ -376,7 +376,7 @@ export class Scheduler {
       if (!own.isApproved) return undefined;
       const { chosen } = own;
       using _lock = await this.#lockExclusively(own, lock);
-      using _place = await this.#places.enter(signal);
+      using _slot = await this.#sessionSlots.enter(signal);
       signal.throwIfAborted();
       this.#listeners.waits(own);
       // Check the choice again, because an approval may have been lost while the request waited for the key

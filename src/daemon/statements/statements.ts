@@ -109,7 +109,7 @@ export class Statements {
     this.reports = new SuspensionReports(context, this.prohibitions);
     this.decisions = new Decisions(context, options.requests, this.prohibitions);
     this.#freezes = new ApproverFreezes(context, (statement) => {
-      const [subject, slot] = this.#placeOf(statement);
+      const [subject, slot] = this.#subjectAndSlotOf(statement);
       return [...this.#peers].flatMap(([name, { deferred }]) =>
         deferred.get(subject)?.has(slot) ? name : [],
       );
@@ -302,13 +302,13 @@ export class Statements {
     }
   }
 
-  #placeOf(statement: Statement): [subject: string, slot: string] {
+  #subjectAndSlotOf(statement: Statement): [subject: string, slot: string] {
     const rules = this.#rules[statement.type];
     return [rules.subject(statement), `${statement.type} ${rules.slot(statement)}`];
   }
 
   #defer(peer: Peer, statement: Statement): void {
-    const [subject, slot] = this.#placeOf(statement);
+    const [subject, slot] = this.#subjectAndSlotOf(statement);
     const slots = peer.deferred.get(subject) ?? new Map<string, Statement>();
     const bytes = peer.bytes + sizeOf(statement) - (slots.has(slot) ? sizeOf(slots.get(slot)!) : 0);
     // Suspensions and freezes get a larger limit. A recovery waits for them, so old rejections must not be

@@ -176,8 +176,8 @@ export class SignIn {
 function decoysOf(name: string, policy: ApprovalPolicy | undefined, otherSecret: Uint8Array): string[] {
   const people = [...(policy?.people.values() ?? [])];
   const secret = people[0]?.passkeys[0]?.key ?? otherSecret;
-  const bytes = (place: number, length: number): Buffer =>
-    Buffer.from(hash('sign-in decoy', [secret, name, BigInt(place)], length));
+  const bytes = (index: number, length: number): Buffer =>
+    Buffer.from(hash('sign-in decoy', [secret, name, BigInt(index)], length));
   const model = people[bytes(0, 4).readUInt32BE() % people.length];
   const lengths = model?.passkeys.map(({ id }) => Buffer.from(id, 'base64url').length) ?? [32];
   return lengths.map((length, at) => bytes(at + 1, length).toString('base64url'));

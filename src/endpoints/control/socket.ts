@@ -38,7 +38,7 @@ const fits = (path: string): boolean => Buffer.byteLength(path) <= MAX_PATH_BYTE
  * Checks that `path` is a safe location for a socket. Throws `FILE` if the path is too long, or if its folder
  * would not restrict the socket to this user and the members of `group`.
  */
-export function checkPlace(path: string, group?: string): void {
+export function checkSocketPath(path: string, group?: string): void {
   if (!fits(path))
     throw new MpcError(
       'FILE',
@@ -60,7 +60,7 @@ export function checkPlace(path: string, group?: string): void {
 export function socketOf(path: string, group?: string): SocketFile | undefined {
   if (!fits(path) || !exists(dirname(path))) return undefined;
   const socket = socketAt(path, OTHER_PATH_HINT);
-  if (socket !== undefined) checkPlace(path, group);
+  if (socket !== undefined) checkSocketPath(path, group);
   return socket;
 }
 
@@ -94,7 +94,7 @@ export function judgeConnect(path: string, { code }: NodeJS.ErrnoException): 'le
  * access the socket.
  */
 export async function listenAlone(server: Server, path: string, group?: string): Promise<void> {
-  checkPlace(path, group);
+  checkSocketPath(path, group);
   const found = socketOf(path, group);
   if (found !== undefined) {
     if (await isAnswered(path)) throw runningAlready(path);

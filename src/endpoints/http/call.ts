@@ -17,7 +17,7 @@ import { similarNames } from '../../core/similar.js';
 import { quoted } from '../../core/untrusted.js';
 import type { EndState } from '../../daemon/requests/states.js';
 import { type CallParams, paramsSchema } from '../../service/clients/clients.js';
-import type { Place } from '../../service/clients/quota.js';
+import type { QuotaSlot } from '../../service/clients/quota.js';
 import type { ClientSession } from '../../service/clients/session.js';
 import { parse } from '../../service/parse.js';
 import type { Signed } from './authenticate.js';
@@ -65,16 +65,20 @@ export const fail = (status: 400 | 404 | 405 | 413, message: string): never => {
 const MARKS = new Set([0x5b, 0x7b, 0x3a, 0x2c]);
 
 /**
- * Reads a request body of at most `max` bytes, and counts its size against the quota slot `place`. Throws an
+ * Reads a request body of at most `max` bytes, and counts its size against the quota slot `quotaSlot`. Throws an
  * `HTTPException` if the body is too long or incomplete, and `UNREACHABLE` if the quota is exceeded.
  */
-export async function bodyOf(incoming: IncomingMessage, max: number, place?: Place): Promise<Uint8Array> {
+export async function bodyOf(
+  incoming: IncomingMessage,
+  max: number,
+  quotaSlot?: QuotaSlot,
+): Promise<Uint8Array> {
   const body = new CollectedBytes();
   try {
     // Do not destroy the connection if the loop exits early, because the error response still has to be sent.
     for await (const chunk of incoming.iterator({ destroyOnReturn: false })) {
       if (body.length + chunk.length > max) fail(413, `the body has more than ${max} bytes`);
-      place?.grow(chunk.length);
+      quotaSlot?.grow(chunk.length);
       body.add(chunk);
     }
   } catch (error) {

@@ -41,9 +41,9 @@ function partsOf(der: Uint8Array): Certificate {
  * reported to `skip`, because other tools may be writing to a folder while it is read. Throws `FILE` if one
  * of the given paths does not exist.
  */
-export function readCertificates(places: readonly string[], skip: (why: string) => void): Certificate[] {
+export function readCertificates(paths: readonly string[], skip: (why: string) => void): Certificate[] {
   const found = new Map<string, { readonly from: number; readonly certificate: Certificate }>();
-  for (const [index, path] of places.flatMap(filesAt).entries()) {
+  for (const [index, path] of paths.flatMap(filesAt).entries()) {
     const saved = savedIn(path, skip);
     if (index >= MAX_CERTIFICATES || found.size + saved.length > MAX_CERTIFICATES) {
       skip(
@@ -63,13 +63,13 @@ export function readCertificates(places: readonly string[], skip: (why: string) 
   return [...found.values()].sort((a, b) => b.from - a.from).map(({ certificate }) => certificate);
 }
 
-const filesAt = (place: string): readonly string[] =>
-  isPlainFile(place)
-    ? [place]
-    : listFolder(place)
+const filesAt = (fileOrFolder: string): readonly string[] =>
+  isPlainFile(fileOrFolder)
+    ? [fileOrFolder]
+    : listFolder(fileOrFolder)
         .filter((name) => ENDINGS.test(name))
         .sort()
-        .map((name) => join(place, name));
+        .map((name) => join(fileOrFolder, name));
 
 /**
  * Returns each certificate in a file, still encoded as PEM or DER. An empty file is not reported as a

@@ -9,7 +9,7 @@
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Pkcs11Place } from '../../config/settings.js';
+import type { Pkcs11Settings } from '../../config/settings.js';
 import { UndecodableError } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
@@ -45,10 +45,10 @@ export class Pkcs11Server {
   #waiting = 0;
   #waitingBytes = 0;
 
-  private constructor(place: Pkcs11Place, service: Service, notice: Notice) {
+  private constructor(settings: Pkcs11Settings, service: Service, notice: Notice) {
     this.#service = service;
     this.#log = (reason, cause) => notice(`pkcs11: ${legible(reason, MAX_REASON)}`, cause);
-    this.#token = new Token(service.context.store, place, this.#log);
+    this.#token = new Token(service.context.store, settings, this.#log);
     this.#connections = new Connections(service.context.clock);
     this.#server = createServer((socket) => {
       socket.on('error', () => {}); // A 'close' event always follows.
@@ -61,9 +61,9 @@ export class Pkcs11Server {
    * Listens on the socket. Throws `FILE` if another process is listening there, if other users outside the
    * configured group could access the socket, or if a certificate file or folder is missing.
    */
-  static async listen(place: Pkcs11Place, service: Service, notice: Notice): Promise<Pkcs11Server> {
-    const endpoint = new Pkcs11Server(place, service, notice);
-    await listenAlone(endpoint.#server, place.socket, place.group);
+  static async listen(settings: Pkcs11Settings, service: Service, notice: Notice): Promise<Pkcs11Server> {
+    const endpoint = new Pkcs11Server(settings, service, notice);
+    await listenAlone(endpoint.#server, settings.socket, settings.group);
     return endpoint;
   }
 

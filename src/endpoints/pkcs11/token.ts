@@ -4,7 +4,7 @@
  * build chains. An object keeps the same handle for all applications until the daemon exits.
  */
 import { createHash, createPublicKey } from 'node:crypto';
-import type { Pkcs11Place } from '../../config/settings.js';
+import type { Pkcs11Settings } from '../../config/settings.js';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import { asMpcError } from '../../core/errors.js';
 import { publicKeyPem } from '../../crypto/curve/pem.js';
@@ -46,7 +46,7 @@ const NAMELESS = { label: '', id: new Uint8Array() };
 
 export class Token {
   readonly #store: PublicStore;
-  readonly #place: Pick<Pkcs11Place, 'keys' | 'certificates'>;
+  readonly #settings: Pick<Pkcs11Settings, 'keys' | 'certificates'>;
   readonly #log: (reason: string) => void;
   /** The objects that have handles. An object's handle is its index plus 1. */
   readonly #targets: Target[] = [];
@@ -59,11 +59,11 @@ export class Token {
   /** Throws `FILE` when a file or folder of certificates is missing. */
   constructor(
     store: PublicStore,
-    place: Pick<Pkcs11Place, 'keys' | 'certificates'>,
+    settings: Pick<Pkcs11Settings, 'keys' | 'certificates'>,
     log: (reason: string) => void,
   ) {
     this.#store = store;
-    this.#place = place;
+    this.#settings = settings;
     this.#log = log;
     this.#readCertificates();
   }
@@ -81,8 +81,8 @@ export class Token {
   }
 
   #readCertificates(): void {
-    if (this.#place.certificates === undefined) return;
-    this.#certificates = readCertificates(this.#place.certificates, this.#log).map((certificate) => ({
+    if (this.#settings.certificates === undefined) return;
+    this.#certificates = readCertificates(this.#settings.certificates, this.#log).map((certificate) => ({
       ...certificate,
       id: createHash('sha256').update(certificate.der).digest(),
     }));
@@ -161,7 +161,7 @@ export class Token {
   }
 
   #isShown(key: ListedKey): boolean {
-    const isNamed = this.#place.keys?.some((each) => each === key.terms.name || each === toHex(key.keyId));
+    const isNamed = this.#settings.keys?.some((each) => each === key.terms.name || each === toHex(key.keyId));
     return (
       (isNamed ?? true) && key.terms.state === 'enabled' && signsSha256(key) && !isPending(newestOf(key))
     );

@@ -8,7 +8,7 @@
  */
 import { dirname, join, resolve } from 'node:path';
 import type { ClusterConfig } from '../../config/cluster.js';
-import type { BackupPlace } from '../../config/settings.js';
+import type { BackupSettings } from '../../config/settings.js';
 import { equalBytes } from '../../core/bytes.js';
 import { Semaphore } from '../../core/condition.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -55,7 +55,7 @@ export class AutoBackup {
   readonly #turn = new Semaphore(1);
 
   /** Throws `FILE` or `BACKUP` if the recovery key cannot be loaded. The folder need not exist. */
-  constructor({ to, folder }: BackupPlace, cluster: Pick<ClusterConfig, 'path'>, self: PartyName) {
+  constructor({ to, folder }: BackupSettings, cluster: Pick<ClusterConfig, 'path'>, self: PartyName) {
     this.#recipient = recipientFromText(readRecipientText(to));
     this.fingerprint = fingerprint(this.#recipient);
     this.folder = folder ?? defaultBackupFolder(cluster, self);

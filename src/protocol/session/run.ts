@@ -57,7 +57,7 @@ export type MessageOf<R> =
         : { readonly broadcast: B; readonly direct: D }
     : never;
 
-interface Place {
+interface RoundHeader {
   readonly step: string;
   readonly name: string;
   readonly maxBytes: number;
@@ -65,23 +65,23 @@ interface Place {
 
 /** A round in which each party sends the same message to all. */
 export const broadcastRound = <B>(
-  place: Place & { readonly broadcast: z.ZodType<B>; readonly echo?: 'own' | 'rides' },
-): Round<B, never> => ({ echo: 'own', ...place });
+  header: RoundHeader & { readonly broadcast: z.ZodType<B>; readonly echo?: 'own' | 'rides' },
+): Round<B, never> => ({ echo: 'own', ...header });
 
 /** A round in which each party sends every peer a message of its own. */
-export const directRound = <D>(place: Place & { readonly direct: z.ZodType<D> }): Round<never, D> => ({
-  ...place,
+export const directRound = <D>(header: RoundHeader & { readonly direct: z.ZodType<D> }): Round<never, D> => ({
+  ...header,
   echo: 'none',
 });
 
 /** A round whose messages have two parts: one is the same for all peers, the other is for one peer. */
 export const mixedRound = <B, D>(
-  place: Place & {
+  header: RoundHeader & {
     readonly broadcast: z.ZodType<B>;
     readonly direct: z.ZodType<D>;
     readonly echo?: 'own' | 'rides';
   },
-): Round<B, D> => ({ echo: 'own', ...place });
+): Round<B, D> => ({ echo: 'own', ...header });
 
 /** Size of an echo or confirmation in bytes: one transcript hash. */
 export const DIGEST_BYTES = 32;

@@ -14,7 +14,7 @@ export interface QuotaLimits {
 }
 
 /** A slot in a quota. It stays reserved until it is disposed, which must happen only once. */
-export interface Place extends Disposable {
+export interface QuotaSlot extends Disposable {
   /** Reserves `bytes` more bytes. Throws like {@link Quota.take}. */
   grow(bytes: number): void;
 }
@@ -35,7 +35,7 @@ export class Quota {
   }
 
   /** Reserves a slot of `bytes` bytes. Throws `UNREACHABLE` if `client` would exceed its quota. */
-  take(client: string, bytes: number): Place {
+  take(client: string, bytes: number): QuotaSlot {
     this.#add(client, 1, bytes);
     let taken = bytes;
     return {

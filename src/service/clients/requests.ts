@@ -230,15 +230,15 @@ export class ClientRequests {
     const name = `${client} ${hash}`;
     const same = this.#repeated(name, rules);
     if (same !== undefined) return await same;
-    const place = this.#open.take(client, bytes);
+    const slot = this.#open.take(client, bytes);
     const answer: Answer = { name, request: this.#begin(client, act), rules, isRefusedByRules: false };
     this.#byCall.set(name, answer);
     try {
       const request = await answer.request;
-      void this.#follow(request, answer, place);
+      void this.#follow(request, answer, slot);
       return request;
     } catch (error) {
-      place[Symbol.dispose]();
+      slot[Symbol.dispose]();
       this.#byCall.delete(name);
       throw error;
     }
@@ -251,14 +251,14 @@ export class ClientRequests {
   }
 
   /** Waits until an open request ends, then releases its quota and remembers its outcome. */
-  async #follow(request: RecentRequest, answer: Answer, place: Disposable): Promise<void> {
+  async #follow(request: RecentRequest, answer: Answer, slot: Disposable): Promise<void> {
     let end: End;
     try {
       end = { result: await request.outcome };
     } catch (error) {
       end = { error: describeError(asMpcError(error)) };
     }
-    place[Symbol.dispose]();
+    slot[Symbol.dispose]();
     const isAnswer = 'result' in end ? end.result.signatures !== undefined : end.error.code === 'REJECTED';
     if (!isAnswer) this.#byCall.delete(answer.name);
     answer.isRefusedByRules = request.isRefusedByRules;
@@ -336,11 +336,11 @@ export class Announcements {
    */
   add(client: string, key: string, digest: string, announced: Announced): void {
     const name = `${client} ${key} ${digest}`;
-    const place = this.#quota.take(client, JSON.stringify(announced.item).length);
+    const slot = this.#quota.take(client, JSON.stringify(announced.item).length);
     this.#kept.get(name)?.forget();
     const forget = (): void => {
       timer[Symbol.dispose]();
-      place[Symbol.dispose]();
+      slot[Symbol.dispose]();
       this.#kept.delete(name);
     };
     const timer = this.#clock.after(REMEMBERED_MILLIS, forget);

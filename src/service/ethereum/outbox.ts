@@ -278,13 +278,13 @@ export class Outbox {
     const { hash, blockNumber: block } = receipt;
     const winner = rivals.find(({ head }) => head.hash === hash);
     const outcome = winner && (await this.#outcomeOf(winner, receipt));
-    const place = { block, final: block <= final };
+    const blockFields = { block, final: block <= final };
     for (const each of rivals) {
       const spedUp = winner !== undefined && isSamePayment(each, winner, rivals);
-      const lost = { ...place, replacedBy: hash, spedUp };
+      const lost = { ...blockFields, replacedBy: hash, spedUp };
       if (isUnsigned(each)) await this.#options.overtaken(each, { nonce, hash, isSame: spedUp });
       else if (each === winner && each.head.state !== undefined)
-        this.#store.advance(each, outcome!, { ...place, replacedBy: undefined, spedUp: undefined });
+        this.#store.advance(each, outcome!, { ...blockFields, replacedBy: undefined, spedUp: undefined });
       else if (!isWatched(each)) continue;
       else if (each.head.state === 'refused') this.#store.advance(each, 'refused', lost);
       else this.#store.advance(each, 'replaced', { ...lost, stopped: true });

@@ -279,9 +279,9 @@ export class TransactionStore {
     const isNews = head.state !== tracked.head.state || head.replacedBy !== tracked.head.replacedBy;
     this.#byRequest.delete(tracked.request);
     if (head.nonce !== tracked.head.nonce) setIn(this.#byNonce, nonceOf(tracked.head), tracked, false);
-    this.#placeLate(tracked, false);
+    this.#updateLateIndex(tracked, false);
     tracked.head = head;
-    this.#place(tracked, true);
+    this.#updateIndexes(tracked, true);
     this.#track(tracked);
     if (isNews && head.state !== undefined)
       this.#context.record({ event: 'transaction', request: tracked.request, transaction: summaryOf(head) });
@@ -352,11 +352,11 @@ export class TransactionStore {
 
   #index(tracked: TrackedTransaction): TrackedTransaction {
     this.#byName.set(tracked.head.name, tracked);
-    this.#place(tracked, true);
+    this.#updateIndexes(tracked, true);
     return tracked;
   }
 
-  #place(tracked: TrackedTransaction, isKept: boolean): void {
+  #updateIndexes(tracked: TrackedTransaction, isKept: boolean): void {
     const account = accountOf(tracked.head);
     setIn(this.#byAccount, account, tracked, isKept);
     setIn(
@@ -367,10 +367,10 @@ export class TransactionStore {
     );
     setIn(this.#byNonce, nonceOf(tracked.head), tracked, isKept);
     setIn(this.#byPayment, paymentOf(tracked.head), tracked, isKept && tracked.head.sends);
-    this.#placeLate(tracked, isKept);
+    this.#updateLateIndex(tracked, isKept);
   }
 
-  #placeLate(tracked: TrackedTransaction, isKept: boolean): void {
+  #updateLateIndex(tracked: TrackedTransaction, isKept: boolean): void {
     const { late, hash, replacedBy } = tracked.head;
     for (const each of late ? [hash, replacedBy] : [])
       if (each !== undefined) setIn(this.#lateByHash, each, tracked, isKept);
@@ -403,7 +403,7 @@ export class TransactionStore {
     const { name } = tracked.head;
     if (this.#byName.get(name) === tracked) this.#byName.delete(name);
     this.#byRequest.delete(tracked.request);
-    this.#place(tracked, false);
+    this.#updateIndexes(tracked, false);
   }
 }
 

@@ -471,10 +471,10 @@ export class Transactions {
   async #turnOf(account: string): Promise<Disposable> {
     const turn = this.#turns.get(account) ?? new Semaphore(1);
     this.#turns.set(account, turn);
-    const place = await turn.enter(this.#service.context.signal);
+    const permit = await turn.enter(this.#service.context.signal);
     return {
       [Symbol.dispose]: () => {
-        place[Symbol.dispose]();
+        permit[Symbol.dispose]();
         if (turn.isUnused) this.#turns.delete(account);
       },
     };

@@ -39,7 +39,7 @@ export interface SignatureCounts {
 }
 
 /** The location of a record. */
-export interface Place {
+export interface RecordLocation {
   readonly file: string;
   readonly line: number;
 }
@@ -63,14 +63,14 @@ interface ToldRequest {
   /** The recipients, contracts and names in the messages, if the logs record decoded fields. */
   payees?: Map<string, string>;
   /** The location of the first record that mentions the request. */
-  readonly first: Place;
+  readonly first: RecordLocation;
   /** The time of the latest record that mentions the request. */
   time: string;
   readonly parts: Map<PartyName, Part>;
   /** Set only if any quorum may sign the request. Otherwise there is one attempt, which `facts` describes. */
   attempts?: Attempt[];
   /** The record in which a signer reports the signature. `signed` is the attempt that produced it. */
-  done?: Place;
+  done?: RecordLocation;
   signed?: Attempt | undefined;
   /** Whether a holder was notified that other parties signed without it. */
   isSignedByOthers?: boolean;
@@ -93,7 +93,7 @@ export class Agreement {
    * Adds a record from the log of `party`. If it contradicts an earlier record, returns a description of the
    * contradiction.
    */
-  take(record: AuditRecord, party: PartyName, place: Place): string | undefined {
+  take(record: AuditRecord, party: PartyName, place: RecordLocation): string | undefined {
     if (record.event === 'command' || record.event === 'command-signed') {
       const signing = asRequestRecord(record);
       return signing && this.take(signing, party, place);
@@ -286,7 +286,7 @@ function takeAttempt(record: AuditRecord, party: PartyName, { attempts }: ToldRe
  * Stores that the attempt of `party` produced a signature. If another attempt also produced one, returns a
  * description of both.
  */
-function takeSignature(told: ToldRequest, party: PartyName, place: Place): string | undefined {
+function takeSignature(told: ToldRequest, party: PartyName, place: RecordLocation): string | undefined {
   const { done, signed } = told;
   const attempt = told.attempts?.find(({ signers }) => signers.has(party));
   if (done !== undefined && signed !== undefined && signed !== attempt)

@@ -31,8 +31,8 @@ export class BatchMerkleTree {
   }
 
   /** Returns the Merkle proof for the id at this index: the siblings on the path to the root. */
-  proofOf(place: number): string[] {
-    return this.#levels.flatMap((level, height) => level[(place >> height) ^ 1] ?? []);
+  proofOf(index: number): string[] {
+    return this.#levels.flatMap((level, height) => level[(index >> height) ^ 1] ?? []);
   }
 }
 

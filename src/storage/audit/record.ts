@@ -443,9 +443,9 @@ export function recordLine(
   const n = head.n + 1;
   // These fields override those of the event, because an event that is carried over into the next file may
   // still have its old number, time and hashes.
-  const place = { n, time: time.toISOString(), previous: head.hash, hash: NO_HASH };
+  const chainFields = { n, time: time.toISOString(), previous: head.hash, hash: NO_HASH };
   const schema: z.ZodType<AuditRecord> = SCHEMA_OF_EVENT.get(event.event) ?? recordSchema;
-  const parsed = compiled(schema).safeParse(Object.assign({}, printed, place));
+  const parsed = compiled(schema).safeParse(Object.assign({}, printed, chainFields));
   invariant(parsed.success, `not an event of the audit log: ${parsed.error && problemOf(parsed.error)}`);
   const record = parsed.data;
   const text = textOf(record);

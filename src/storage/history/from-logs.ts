@@ -133,7 +133,7 @@ export function* unwrittenLines(
 }
 
 /** How far a file of the log has been read. */
-interface Place {
+interface ReadPosition {
   offset: number;
   readonly isNew: IsNew;
 }
@@ -143,7 +143,7 @@ export class LogFollower {
   readonly #folder: string;
   readonly #ends: Ends;
   /** The read position in each file, by the hash of the file's first record. */
-  readonly #places = new Map<string, Place>();
+  readonly #positions = new Map<string, ReadPosition>();
   /** The paths of the archived files that have no unread records. */
   readonly #finished: Set<string>;
   /** The hash of the first record of `audit.log`. Set once all earlier files have been read. */
@@ -156,7 +156,7 @@ export class LogFollower {
     this.#finished = new Set(auditFiles(folder));
     for (const { file, first, isNew } of filesAfter(folder, mark)) {
       this.#finished.delete(file.path);
-      this.#places.set(first.hash, { offset: 0, isNew });
+      this.#positions.set(first.hash, { offset: 0, isNew });
     }
   }
 
@@ -184,9 +184,9 @@ export class LogFollower {
   }
 
   *#readFile({ file, first }: LogFile, last: number): Generator<readonly NewLine[]> {
-    const place = this.#places.get(first.hash) ?? { offset: 0, isNew: () => true };
-    this.#places.set(first.hash, place);
-    for (const block of file.forwards(place.offset)) {
+    const position = this.#positions.get(first.hash) ?? { offset: 0, isNew: () => true };
+    this.#positions.set(first.hash, position);
+    for (const block of file.forwards(position.offset)) {
       const lines: NewLine[] = [];
       let start = 0;
       while (start < block.length) {
@@ -194,10 +194,10 @@ export class LogFollower {
         const record = recordIn(block.toString('utf8', start, end));
         if (record !== undefined && record.n > last) break;
         const line = record && lineOf(this.#ends, record);
-        if (line !== undefined && place.isNew(record!)) lines.push(line);
+        if (line !== undefined && position.isNew(record!)) lines.push(line);
         start = end;
       }
-      place.offset += start;
+      position.offset += start;
       yield lines;
       if (start < block.length) return;
     }

@@ -178,10 +178,10 @@ async function* linesWith(
  */
 function updated(line: Line, texts: readonly string[] | undefined): Line {
   if (texts === undefined) return line;
-  const place = ({ n }: AnyLine): number => n || Number.MAX_SAFE_INTEGER;
+  const sequenceOf = ({ n }: AnyLine): number => n || Number.MAX_SAFE_INTEGER;
   const [newest] = texts
     .flatMap((text) => lineIn(text) ?? [])
-    .sort((one, other) => place(other) - place(one));
+    .sort((one, other) => sequenceOf(other) - sequenceOf(one));
   return { ...line, transaction: newest?.transaction };
 }
 

@@ -61,7 +61,7 @@ export interface List extends Start {
 }
 
 /** The position of a frame. */
-export interface Place {
+export interface FramePosition {
   readonly file: string;
   readonly offset: number;
 }
@@ -106,7 +106,7 @@ export class Seals implements Disposable {
   /**
    * Builds a frame from a list and the sealed values of its changes. The values form the end of the frame.
    */
-  sealFrame({ file, offset }: Place, list: List, values: readonly Uint8Array[]): Uint8Array {
+  sealFrame({ file, offset }: FramePosition, list: List, values: readonly Uint8Array[]): Uint8Array {
     const clear = encodeList(list);
     const head = Buffer.alloc(FRAME_HEAD_BYTES);
     const listBytes = NONCE_BYTES + clear.length + TAG_BYTES;
@@ -122,7 +122,7 @@ export class Seals implements Disposable {
    * Decrypts the list of a frame of this length. Returns undefined if the list is damaged, or was not written
    * at this position.
    */
-  openList({ file, offset }: Place, length: number, sealed: Uint8Array): List | undefined {
+  openList({ file, offset }: FramePosition, length: number, sealed: Uint8Array): List | undefined {
     const clear = open(this.#key(`file ${file}`), `${offset} ${length}`, sealed);
     return clear && decodeList(bufferOf(clear));
   }

@@ -35,11 +35,11 @@ export function notedAfter(records: readonly Uint8Array[], sharing: Sharing): re
  * sharings of its epoch.
  */
 function isNotedLater(sharing: Sharing, confirmed: Sharing, noted: readonly Sharing[]): boolean {
-  const placeOf = ({ shid }: Sharing): number => {
+  const indexOfNote = ({ shid }: Sharing): number => {
     const at = noted.findIndex((each) => equalBytes(each.shid, shid));
     return at < 0 ? noted.length : at;
   };
-  return placeOf(sharing) < placeOf(confirmed);
+  return indexOfNote(sharing) < indexOfNote(confirmed);
 }
 
 /** Returns the `stored` sharings that `confirmed` replaces. `confirmed` must be either stored or `noted`. */

@@ -42,7 +42,7 @@ const TAG_BYTES = 16;
 const FORMAT = 'ecdsa-mpc keystore file';
 
 /** The identity of a file, to which its encryption is bound. */
-export interface Place {
+export interface FileIdentity {
   readonly party: PartyName;
   readonly keyId: Uint8Array;
   /** The name of the file in the folder. */
@@ -57,20 +57,20 @@ const sealedSchema = z.strictObject({
   sealed: z.custom<Uint8Array>((value) => value instanceof Uint8Array && value.length >= TAG_BYTES),
 });
 
-const associatedData = ({ party, keyId, file }: Place, version: number): Uint8Array =>
+const associatedData = ({ party, keyId, file }: FileIdentity, version: number): Uint8Array =>
   encode({ format: FORMAT, version, party, keyId, file });
 
 /** Encrypts `content`, and returns the bytes of the file. The caller keeps ownership of `content`. */
 export function seal(
   key: Secret,
-  place: Place,
+  identity: FileIdentity,
   content: Uint8Array,
   version: number = FILE_VERSION,
 ): Uint8Array {
   invariant(content.length <= CONTENT_MAX_BYTES, 'a stored file would be too long');
   const nonce = randomBytes(NONCE_BYTES);
   const cipher = createCipheriv('aes-256-gcm', key.bytes, nonce, { authTagLength: TAG_BYTES });
-  cipher.setAAD(associatedData(place, version));
+  cipher.setAAD(associatedData(identity, version));
   const sealed = new Uint8Array(Buffer.concat([cipher.update(content), cipher.final(), cipher.getAuthTag()]));
   return encodeAs(sealedSchema, { format: FORMAT, version, nonce, sealed });
 }
@@ -99,7 +99,7 @@ export interface Opened {
  * Decrypts a file. Returns undefined if it is damaged, or was written for another party, key, file name or
  * folder. The caller must dispose of the content.
  */
-export function open(key: Secret, place: Place, bytes: Uint8Array): Opened | undefined {
+export function open(key: Secret, identity: FileIdentity, bytes: Uint8Array): Opened | undefined {
   let fields: z.output<typeof sealedSchema>;
   try {
     fields = decodeAs(compiled(sealedSchema), bytes, SEALED_MAX_BYTES);
@@ -109,7 +109,7 @@ export function open(key: Secret, place: Place, bytes: Uint8Array): Opened | und
   }
   const { version, nonce, sealed } = fields;
   const decipher = createDecipheriv('aes-256-gcm', key.bytes, nonce, { authTagLength: TAG_BYTES });
-  decipher.setAAD(associatedData(place, version));
+  decipher.setAAD(associatedData(identity, version));
   decipher.setAuthTag(sealed.subarray(-TAG_BYTES));
   const clear = decipher.update(sealed.subarray(0, -TAG_BYTES));
   const content = Secret.own(new Uint8Array(clear.buffer, clear.byteOffset, clear.length));

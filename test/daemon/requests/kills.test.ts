@@ -27,13 +27,13 @@ const isStep = (sent: Sent): boolean =>
     ? either(['sign', 'schnorr'].includes(sent.frame.step), true)
     : either(['end'], ['request', 'answer', 'begin', 'hello', 'hello echo', 'end']).includes(nameOf(sent));
 
-const placeOf = (sent: Sent): string => `${nameOf(sent)} from ${sent.from} to ${sent.to}`;
+const killPointOf = (sent: Sent): string => `${nameOf(sent)} from ${sent.from} to ${sent.to}`;
 
-/** Makes one payment, and kills `victim` at the frame that `place` describes. */
-async function payThroughKill(payments: Payments, receiver: string, victim: PartyName, place: string) {
+/** Makes one payment, and kills `victim` at the frame that `killPoint` describes. */
+async function payThroughKill(payments: Payments, receiver: string, victim: PartyName, killPoint: string) {
   const before = payments.sums();
   payments.sent = [];
-  const killed = payments.killAt(victim, (sent) => placeOf(sent) === place);
+  const killed = payments.killAt(victim, (sent) => killPointOf(sent) === killPoint);
   const payment = await payments.pay(receiver);
   await killed;
   await payments.start(victim, payment);
@@ -86,14 +86,14 @@ for (const [curve, signers, parties, receiver] of CASES)
     const payment = await payments.pay(receiver);
     await payments.end(payment);
     await payments.rest();
-    const places = new Set(payments.sent.filter(isStep).map(placeOf));
-    assert.ok(places.size >= 5);
+    const killPoints = new Set(payments.sent.filter(isStep).map(killPointOf));
+    assert.ok(killPoints.size >= 5);
     const { quorum } = payment.content;
     for (const victim of quorum)
-      for (const place of places)
-        await payThroughKill(payments, receiver, victim, place).catch((cause: unknown) => {
-          throw new Error(`${victim} was killed at ${place}: ${cause}`, { cause });
+      for (const killPoint of killPoints)
+        await payThroughKill(payments, receiver, victim, killPoint).catch((cause: unknown) => {
+          throw new Error(`${victim} was killed at ${killPoint}: ${cause}`, { cause });
         });
     await assertAgreement(payments.daemons);
-    count(context, 'kills during lasting signings', quorum.length * places.size);
+    count(context, 'kills during lasting signings', quorum.length * killPoints.size);
   });

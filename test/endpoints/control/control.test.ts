@@ -29,7 +29,7 @@ import {
   ControlServer,
 } from '#src/endpoints/control/server.js';
 import {
-  checkPlace,
+  checkSocketPath,
   judgeConnect,
   listenAlone,
   MAX_PATH_BYTES,
@@ -370,7 +370,7 @@ test('a connection error distinguishes a dead daemon from an unusable socket', (
     code: 'FILE',
     message: /a socket of another type \(EPROTOTYPE\)/,
   });
-  assert.throws(() => checkPlace('/x\0y'), { code: 'FILE' });
+  assert.throws(() => checkSocketPath('/x\0y'), { code: 'FILE' });
 });
 
 test('fails if the daemon dies before its response is complete', async () => {

@@ -22,7 +22,7 @@ type Node =
   | { readonly kind: 'leaf'; readonly samples: readonly Plain[] };
 
 /** Where a value stands. Values are replayed by the name of their field. */
-interface Place {
+interface FieldLocation {
   readonly schema: Schema | undefined;
   readonly name: string;
 }
@@ -240,7 +240,7 @@ export class Forger {
     return this.#dice.oneIn(2) ? choices[this.#habit(place) % choices.length]! : this.#dice.pick(choices);
   }
 
-  #change(place: Place, value: Plain): Plain {
+  #change(place: FieldLocation, value: Plain): Plain {
     const { schema, name } = place;
     const dice = this.#dice;
     const replayed = (): Plain => dice.pick(this.#seen.named(name)) ?? value;
@@ -255,7 +255,7 @@ export class Forger {
     return this.#choose(`${name} whole`, [...changes, replayed, ...nulls])();
   }
 
-  #changeInside({ schema, name }: Place, value: Plain): Plain {
+  #changeInside({ schema, name }: FieldLocation, value: Plain): Plain {
     const node = schema === undefined ? nodeOfValue(value) : nodeOf(schema);
     switch (node.kind) {
       case 'wrapped':
@@ -294,7 +294,7 @@ export class Forger {
     return this.#mend({ ...value, ...Object.fromEntries(changes) }, value);
   }
 
-  #changeList(item: Place, list: readonly Plain[]): Plain {
+  #changeList(item: FieldLocation, list: readonly Plain[]): Plain {
     const dice = this.#dice;
     // Without a schema nothing tells what an empty list holds. Most lists hold names.
     if (list.length === 0)

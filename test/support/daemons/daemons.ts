@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
-import type { BackupPlace } from '#src/config/settings.js';
+import type { BackupSettings } from '#src/config/settings.js';
 import { randomBytes, toHex } from '#src/core/bytes.js';
 import { type Clock, systemClock } from '#src/core/clock.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
@@ -78,7 +78,7 @@ export interface DaemonSettings {
   /** Whether the audit log records notes and facts. */
   readonly facts?: boolean;
   /** Default: refreshed shares are backed up nowhere. */
-  readonly backup?: BackupPlace;
+  readonly backup?: BackupSettings;
   readonly refreshEveryMillis?: number;
   /** Told of each request that begins to wait for people. */
   readonly waits?: WaitListener;

@@ -24,7 +24,7 @@ export const PAYEE = 'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4';
 export const fingerprintOf = (root: HDKey): string => root.fingerprint.toString(16).padStart(8, '0');
 
 /** A script, and what a wallet writes beside it. */
-export interface Place {
+export interface WalletScript {
   readonly script: Uint8Array;
   readonly bip32Derivation: { masterFingerprint: Uint8Array; pubkey: Uint8Array; path: string }[];
   readonly witnessScript?: Uint8Array;
@@ -43,7 +43,7 @@ const FORMS = {
 };
 
 /** The address of one key, such as `m/0/5`. */
-export function single(path: string, form: keyof typeof FORMS = 'wpkh', root = own): Place {
+export function single(path: string, form: keyof typeof FORMS = 'wpkh', root = own): WalletScript {
   const derivation = derivationOf(root, path);
   return { script: FORMS[form](derivation.pubkey).output!, bip32Derivation: [derivation] };
 }
@@ -83,7 +83,7 @@ interface Shape {
 }
 
 /** The address of a multisig wallet. Default: two of `own`, `ann` and `ben`, sorted. */
-export function shared(path: string, shape: Shape = {}): Place {
+export function shared(path: string, shape: Shape = {}): WalletScript {
   const { roots = [own, ann, ben], threshold = 2, isSorted = true, isWrapped = false } = shape;
   const bip32Derivation = roots.map((root) => derivationOf(root, path));
   const pubkeys = bip32Derivation.map(({ pubkey }) => pubkey);

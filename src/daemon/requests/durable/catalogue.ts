@@ -157,7 +157,7 @@ export class Catalogue {
   /** Yields the unexpired entries that come after `last`, oldest first. */
   *after(last?: Entry): Generator<Entry> {
     const [entries, now] = [this.#entries, this.#now()];
-    for (let at = last === undefined ? 0 : this.#placeOf(last) + 1; at < entries.length; at += 1)
+    for (let at = last === undefined ? 0 : this.#indexOf(last) + 1; at < entries.length; at += 1)
       if (this.#expiry(entries[at]!) > now) yield entries[at]!;
   }
 
@@ -201,7 +201,7 @@ export class Catalogue {
     const old = this.#byId.get(id);
     if (old === undefined) this.#entries.push(entry);
     else {
-      this.#entries[this.#placeOf(old)] = entry;
+      this.#entries[this.#indexOf(old)] = entry;
       this.#count(old, -1);
     }
     this.#byId.set(id, entry);
@@ -211,7 +211,7 @@ export class Catalogue {
   }
 
   delete(entry: Entry): void {
-    this.#entries.splice(this.#placeOf(entry), 1);
+    this.#entries.splice(this.#indexOf(entry), 1);
     this.#forget(entry);
   }
 
@@ -219,7 +219,7 @@ export class Catalogue {
     return entry === undefined || this.#expiry(entry) <= this.#now() ? undefined : entry;
   }
 
-  #placeOf({ number }: Entry): number {
+  #indexOf({ number }: Entry): number {
     let [low, high] = [0, this.#entries.length - 1];
     while (low < high) {
       const middle = (low + high) >> 1;

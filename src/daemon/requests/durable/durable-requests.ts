@@ -244,10 +244,10 @@ export class DurableRequests {
     const name = nameOf(owner, repetition);
     const turn = this.#turns.get(name) ?? new Semaphore(1);
     this.#turns.set(name, turn);
-    const place = await turn.enter(signal);
+    const lock = await turn.enter(signal);
     return {
       [Symbol.dispose]: () => {
-        place[Symbol.dispose]();
+        lock[Symbol.dispose]();
         if (turn.isUnused) this.#turns.delete(name);
       },
     };

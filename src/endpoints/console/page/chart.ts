@@ -65,11 +65,15 @@ function plot({ span, bars }: Chart, { label, height, most, words, marks }: Plot
     const x = (part: number): number => (100 * (at + part)) / bars.length;
     const isLast = at === bars.length - 1;
     const hasLabel = (bars.length - 1 - at) % Math.ceil(bars.length / 3) === 0;
-    const place = { x: `${x(isLast ? 1 : 0.5)}%`, y: height + 18, 'text-anchor': isLast ? 'end' : 'middle' };
+    const labelPosition = {
+      x: `${x(isLast ? 1 : 0.5)}%`,
+      y: height + 18,
+      'text-anchor': isLast ? 'end' : 'middle',
+    };
     const tip = `${labelOf(span, bar)}: ${number(bar.signed)} signed, ${number(bar.unsigned)} not signed; median ${duration(bar.median)}`;
     return [
       shape('g', {}, shape('title', {}, tip), ...marks(bar, x, y)),
-      ...(hasLabel ? [shape('text', place, labelOf(span, bar))] : []),
+      ...(hasLabel ? [shape('text', labelPosition, labelOf(span, bar))] : []),
     ];
   });
   return shape('svg', { class: 'chart', height, role: 'img', 'aria-label': label }, ...grid, ...drawn);

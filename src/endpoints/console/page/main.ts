@@ -30,7 +30,7 @@ document.body.append(root, news);
 const show = (...parts: readonly Part[]): void => update(root, element('div', {}, parts));
 
 /** The page and parameters that the URL names, with the data that has been loaded for them. */
-interface Place extends Pick<Visit, 'rest' | 'query'> {
+interface PageLocation extends Pick<Visit, 'rest' | 'query'> {
   readonly page: Page<unknown>;
   /** Aborted when the user navigates away. */
   readonly left: AbortController;
@@ -43,28 +43,28 @@ interface Place extends Pick<Visit, 'rest' | 'query'> {
   loading?: 'once' | 'again' | undefined;
 }
 
-function placeOf(hash: string): Place {
+function pageLocationOf(hash: string): PageLocation {
   const [, name, rest = '', query] = /^#\/([^/?]*)\/?([^?]*)\??(.*)$/.exec(hash) ?? [];
   const page = PAGES.find((each) => each.name === name) ?? PAGES[0]!;
   return { page, rest, query: new URLSearchParams(query), left: new AbortController() };
 }
 
-let place = placeOf(location.hash);
+let current = pageLocationOf(location.hash);
 let state: ConsoleState | undefined;
 
-const visitOf = ({ rest, query }: Place, state: ConsoleState): Visit => ({
+const visitOf = ({ rest, query }: PageLocation, state: ConsoleState): Visit => ({
   state,
   person: state.person,
   rest,
   query,
   tell,
-  refresh: () => void load(place),
+  refresh: () => void load(current),
 });
 
 function draw(): void {
   if (state === undefined) return;
-  const { page, data, fault: problem } = place;
-  const visit = visitOf(place, state);
+  const { page, data, fault: problem } = current;
+  const visit = visitOf(current, state);
   const waiting = waitingOf(state);
   const focused = document.activeElement;
   document.title = `${waiting === 0 ? '' : `(${waiting}) `}${page.title} – ${state.status.party} – ecdsa-mpc`;
@@ -76,7 +76,7 @@ function draw(): void {
 }
 
 /** Loads the page's data and draws the page. Only one load runs at a time. */
-async function load(at: Place): Promise<void> {
+async function load(at: PageLocation): Promise<void> {
   if (state === undefined || at.page.load === undefined) return draw();
   const isBusy = at.loading !== undefined;
   at.loading = isBusy ? 'again' : 'once';
@@ -87,9 +87,9 @@ async function load(at: Place): Promise<void> {
   } catch (error) {
     at.fault = error instanceof Refusal ? told(error) : 'The page could not be loaded.';
   }
-  const isOld = (at as Place).loading === 'again';
+  const isOld = (at as PageLocation).loading === 'again';
   at.loading = undefined;
-  if (at !== place) return;
+  if (at !== current) return;
   draw();
   if (isOld) await load(at);
 }
@@ -98,20 +98,20 @@ async function load(at: Place): Promise<void> {
 function signOut(): Promise<unknown> {
   const ended = ask('/sign-out', {});
   forgetSession();
-  place.left.abort();
+  current.left.abort();
   return ended;
 }
 
 /** Calls the page's handler that is named by the `data-do` attribute of a button or form. */
 async function act(target: HTMLButtonElement | HTMLFormElement): Promise<void> {
   if (state === undefined) return;
-  const { page, data } = place;
+  const { page, data } = current;
   const name = target.dataset.do ?? '';
   try {
     if (name === SIGN_OUT) await signOut();
     else if (target instanceof HTMLFormElement)
-      await page.forms?.[name]?.(target, visitOf(place, state), data);
-    else await page.actions?.[name]?.(target.value, visitOf(place, state), data);
+      await page.forms?.[name]?.(target, visitOf(current, state), data);
+    else await page.actions?.[name]?.(target.value, visitOf(current, state), data);
   } catch (error) {
     tell(told(error));
   }
@@ -136,8 +136,8 @@ addEventListener('hashchange', () => {
   // Opening a sign-in link or an invitation in a tab that already shows the console changes only the URL
   // fragment. Reload, so that the link is processed.
   if (isLink(location.hash) || invitation || invitationIn(location.hash)) return location.reload();
-  place.left.abort();
-  place = placeOf(location.hash);
+  current.left.abort();
+  current = pageLocationOf(location.hash);
   forgetRequests();
   draw();
   // Reset the form fields to the values of the new address.
@@ -152,7 +152,7 @@ addEventListener('hashchange', () => {
  */
 async function follow(): Promise<void> {
   for (let seen = 0; isSignedIn(); ) {
-    const at = place;
+    const at = current;
     const view = new URLSearchParams(at.page !== PAGES[0] ? {} : at.rest ? { find: at.rest } : at.query);
     const page = /^[1-9]\d{0,8}$/.exec(view.get('page') ?? '')?.[0] ?? '1';
     const query = new URLSearchParams({
@@ -188,8 +188,8 @@ async function follow(): Promise<void> {
 function clear(): void {
   forgetSession();
   state = undefined;
-  place.left.abort();
-  place = placeOf(location.hash);
+  current.left.abort();
+  current = pageLocationOf(location.hash);
   forgetRequests();
   tell('');
   for (const dialog of document.querySelectorAll('dialog')) dialog.close();

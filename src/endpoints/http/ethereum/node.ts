@@ -15,7 +15,7 @@ import { jsonOf } from '../../../core/json.js';
 import { fieldsIn, valueIn } from '../../../core/json-parts.js';
 import { printable } from '../../../core/untrusted.js';
 import type { PublicContext } from '../../../daemon/context.js';
-import type { Place } from '../../../service/clients/quota.js';
+import type { QuotaSlot } from '../../../service/clients/quota.js';
 import {
   type ChainNode,
   NodeRefusal,
@@ -55,7 +55,7 @@ const MIN_SECRET = 8;
 export interface Reader {
   readonly signal: AbortSignal;
   /** The quota slot that the size of the node's response is counted against. */
-  readonly place: Place;
+  readonly place: QuotaSlot;
 }
 
 export class HttpNode implements SharedNode {

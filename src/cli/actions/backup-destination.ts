@@ -4,14 +4,14 @@ import { MpcError } from '../../core/errors.js';
 import { readRecipientText } from '../../party/backups/recipient-text.js';
 import type { CommandParams, OperationResult } from '../../service/schemas.js';
 
-type Place = CommandParams<'backup'>['backup'];
+type BackupDestination = CommandParams<'backup'>['backup'];
 
 /**
  * Returns the destination in the form that the daemon needs. The recovery key is passed as text, because the
  * daemon may be unable to read the user's files. The path is absolute, because the daemon has a different
  * working folder.
  */
-export const backupPlace = (to: string, out: string): Place => ({
+export const backupDestination = (to: string, out: string): BackupDestination => ({
   to: readRecipientText(to),
   file: resolve(out),
 });
@@ -23,13 +23,13 @@ export interface NewShareOptions {
   readonly backupOut?: string;
 }
 
-export function backupOf({ backupTo, backupOut }: NewShareOptions): Place | undefined {
+export function backupOf({ backupTo, backupOut }: NewShareOptions): BackupDestination | undefined {
   if (backupTo === undefined && backupOut === undefined) return undefined;
   if (backupTo === undefined || backupOut === undefined)
     throw new MpcError('USAGE', '--backup-to and --backup-out belong together', {
       hint: 'give both the recovery key and the file for the backup',
     });
-  return backupPlace(backupTo, backupOut);
+  return backupDestination(backupTo, backupOut);
 }
 
 /**

@@ -77,12 +77,12 @@ const METHODS: Readonly<Record<string, string>> = {
  * syntax.
  */
 export const access: Reader = (given) => {
-  const places = Array.from(
+  const locations = Array.from(
     parsed(given, given.asn1.AuthorityInfoAccessSyntax),
     ({ accessMethod, accessLocation }) =>
       `${METHODS[accessMethod] ?? accessMethod} at ${nameWords(given, accessLocation)}`,
   );
-  return saying(given, clauses(places, '; '));
+  return saying(given, clauses(locations, '; '));
 };
 
 export const issuerNames: Reader = (given) =>

@@ -22,7 +22,7 @@ export interface Flag {
   readonly values: Values | undefined;
 }
 
-export interface Place {
+export interface CommandCompletions {
   /** The command as a path, such as `/keys/freeze`. Empty for the root command. */
   readonly path: string;
   readonly commands: readonly { readonly name: string; readonly description: string }[];
@@ -61,7 +61,7 @@ function flagOf(option: Option): Flag {
 
 const HELP: Flag = { name: '--help', description: 'show the help', values: undefined };
 
-function placeOf(command: Command): Place {
+function completionsOf(command: Command): CommandCompletions {
   const { parent, commands, options, registeredArguments } = command;
   const run = commands.find((each) => each.name() === 'run');
   const all = parent ? [...options, ...sharedOptionsOf(command)] : [...options, ...(run?.options ?? [])];
@@ -79,4 +79,5 @@ function placeOf(command: Command): Place {
   };
 }
 
-export const placesOf = (program: Command): Place[] => treeOf(program).map(placeOf);
+export const allCompletionsOf = (program: Command): CommandCompletions[] =>
+  treeOf(program).map(completionsOf);
