@@ -54,9 +54,9 @@ export async function messagesOf(
       hint: 'put the other messages into files',
     });
   const messages: Uint8Array[] = [];
-  let room = (await isForDaemon()) ? MAX_DAEMON_INPUT_BYTES : Infinity;
+  let remainingBytes = (await isForDaemon()) ? MAX_DAEMON_INPUT_BYTES : Infinity;
   for (const file of messageFile) {
-    const maxBytes = Math.min(room, MAX_MESSAGE_BYTES);
+    const maxBytes = Math.min(remainingBytes, MAX_MESSAGE_BYTES);
     try {
       messages.push(
         isStandardInput(file) ? await standardInput(signal, maxBytes) : readMessage(file, maxBytes),
@@ -66,9 +66,9 @@ export async function messagesOf(
       // Report the daemon's size limit only if signing without a daemon would accept the file. A file above
       // the general limit keeps its original error.
       const isForCommand = (): boolean => isStandardInput(file) || sizeOf(file) <= MAX_MESSAGE_BYTES;
-      throw code === 'EFBIG' && maxBytes === room && isForCommand() ? tooLong() : error;
+      throw code === 'EFBIG' && maxBytes === remainingBytes && isForCommand() ? tooLong() : error;
     }
-    room -= messages.at(-1)!.length;
+    remainingBytes -= messages.at(-1)!.length;
   }
   return messages;
 }

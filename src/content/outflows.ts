@@ -103,7 +103,7 @@ export const SHORT_SUMMARY = 300;
  * The minimum number of characters that the warnings of a gist share. They get more if the outflows leave
  * more space.
  */
-const ROOM_FOR_WARNINGS = 120;
+const MIN_WARNINGS_LENGTH = 120;
 
 export type Summary = Pick<DecodedMessage, 'summary' | 'gist'>;
 
@@ -123,9 +123,11 @@ export function withGist(
     .map((each) => `${unmarked(outflowText({ ...each, to: briefly(each.to) }))}; `)
     .join('');
   const all = warnings.filter((warning) => warning !== undefined);
-  const room = Math.floor(
-    Math.max(ROOM_FOR_WARNINGS, SHORT_SUMMARY - paid.length - 'WARNING: ...'.length) / all.length,
+  const lengthPerWarning = Math.floor(
+    Math.max(MIN_WARNINGS_LENGTH, SHORT_SUMMARY - paid.length - 'WARNING: ...'.length) / all.length,
   );
-  const warned = all.map((warning) => `${legible(unmarked(warning), room - '; '.length)}; `).join('');
+  const warned = all
+    .map((warning) => `${legible(unmarked(warning), lengthPerWarning - '; '.length)}; `)
+    .join('');
   return { summary, gist: (warned && `WARNING: ${warned}`) + paid || undefined };
 }

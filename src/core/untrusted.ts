@@ -220,10 +220,10 @@ export function folded(line: string, first: string, next: string, width = WIDTH)
   let mark = first;
   let rest = line;
   for (;;) {
-    const room = fitting(rest, Math.max(20, width - mark.length));
-    if (rest.length <= room) return [...parts, mark + rest];
-    const space = rest.lastIndexOf(' ', room);
-    const end = space > 0 ? space : room;
+    const fittingLength = fitting(rest, Math.max(20, width - mark.length));
+    if (rest.length <= fittingLength) return [...parts, mark + rest];
+    const space = rest.lastIndexOf(' ', fittingLength);
+    const end = space > 0 ? space : fittingLength;
     parts.push(mark + rest.slice(0, end));
     rest = rest.slice(end);
     mark = next;

@@ -55,7 +55,7 @@ export interface Load {
  * Whether another request of `bytes` bytes fits within the limits, given the requests that are already
  * `open`.
  */
-export const hasRoom = (open: Load, bytes: number): boolean =>
+export const fitsQuota = (open: Load, bytes: number): boolean =>
   open.count < MAX_OPEN && open.bytes + bytes <= MAX_OPEN_BYTES;
 
 /**
@@ -63,7 +63,7 @@ export const hasRoom = (open: Load, bytes: number): boolean =>
  * including the client's. A client may use at most as much capacity as remains free afterwards, so that no
  * client can exhaust the capacity for the others.
  */
-export const leavesRoom = (own: Load, open: Load, bytes: number): boolean =>
+export const fitsClientQuota = (own: Load, open: Load, bytes: number): boolean =>
   own.count + 1 < MAX_OPEN - open.count && own.bytes + bytes <= MAX_OPEN_BYTES - open.bytes - bytes;
 
 /** The maximum number of request ids in one `pending` message. */

@@ -136,13 +136,13 @@ export class SshAgent {
   /** Lists the keys, followed by as many of their certificates as fit into the response. */
   #answerIdentities(): Uint8Array {
     const entries = this.#keys().map((key) => identityOf(blobOf(key), key));
-    let room = MAX_BYTES - entries.reduce((sum, { length }) => sum + length, 5);
+    let remainingBytes = MAX_BYTES - entries.reduce((sum, { length }) => sum + length, 5);
     for (const blob of this.#certificates.read()) {
       const key = this.#keyOf(blob);
       if (key === undefined) continue;
       const entry = identityOf(blob, key);
-      room -= entry.length;
-      if (room >= 0) entries.push(entry);
+      remainingBytes -= entry.length;
+      if (remainingBytes >= 0) entries.push(entry);
       else this.#notice('ssh-agent: the list of identities has no room for a certificate');
     }
     return answerOf(IDENTITIES_ANSWER, uint32(entries.length), ...entries);

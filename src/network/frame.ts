@@ -92,7 +92,7 @@ export class FrameDecoder {
   #first = true;
 
   push(chunk: Uint8Array): void {
-    if (this.#end + chunk.length > this.#buffer.length) this.#makeRoom(chunk.length);
+    if (this.#end + chunk.length > this.#buffer.length) this.#compactOrGrow(chunk.length);
     this.#buffer.set(chunk, this.#end);
     this.#end += chunk.length;
   }
@@ -113,7 +113,7 @@ export class FrameDecoder {
     return frame;
   }
 
-  #makeRoom(length: number): void {
+  #compactOrGrow(length: number): void {
     const held = this.#buffer.subarray(this.#start, this.#end);
     const size = 2 * (held.length + length);
     if (size > this.#buffer.length) this.#buffer = Buffer.allocUnsafeSlow(size);

@@ -54,7 +54,7 @@ export class UnauthenticatedConnections {
     const reason = 'closed before it was identified';
     this.#unauthenticated.set(name, { socket, address, timer, closed, reason });
     socket.once('close', closed);
-    if (this.#unauthenticated.size > this.#options.most) this.#makeRoom();
+    if (this.#unauthenticated.size > this.#options.most) this.#evictOne();
   }
 
   /** Stops tracking a connection, because it has been authenticated. */
@@ -77,7 +77,7 @@ export class UnauthenticatedConnections {
     for (const name of [...this.#unauthenticated.keys()]) this.#forget(name)?.socket.destroy();
   }
 
-  #makeRoom(): void {
+  #evictOne(): void {
     const names = new Map<string, string[]>();
     for (const [name, { address }] of this.#unauthenticated) {
       const list = names.get(address);

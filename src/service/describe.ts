@@ -194,7 +194,7 @@ export const MAX_SUMMARY = 4000;
  * The total number of characters that one list may use for summaries that are longer than
  * {@link SHORT_SUMMARY}.
  */
-export const ROOM_FOR_SUMMARIES = 256 * 1024;
+export const SUMMARY_BUDGET = 256 * 1024;
 
 /**
  * Returns the summaries of a request's first messages, with at most `max` characters each. A truncated
@@ -213,21 +213,21 @@ function contentsOf({ valid }: ListedRequest, max: number): Pick<RequestDescript
 
 /**
  * Describes a list of requests. The size of a response is limited, so long summaries are truncated once
- * {@link ROOM_FOR_SUMMARIES} is used up.
+ * {@link SUMMARY_BUDGET} is used up.
  */
 export function describeList(
   requests: readonly ListedRequest[],
   describe: (listed: ListedRequest) => RequestDescription = describeRequest,
 ): RequestDescription[] {
-  let room = ROOM_FOR_SUMMARIES;
+  let budget = SUMMARY_BUDGET;
   return requests.map((listed) => {
     const described = describe(listed);
     const size = described.contents.reduce(
       (sum, { length }) => sum + (length > SHORT_SUMMARY ? length : 0),
       0,
     );
-    if (size > room) return { ...described, ...contentsOf(listed, SHORT_SUMMARY) };
-    room -= size;
+    if (size > budget) return { ...described, ...contentsOf(listed, SHORT_SUMMARY) };
+    budget -= size;
     return described;
   });
 }

@@ -11,7 +11,7 @@ import {
   describeRequests,
   describeStatus,
   MAX_SUMMARY,
-  ROOM_FOR_SUMMARIES,
+  SUMMARY_BUDGET,
 } from '#src/service/describe.js';
 import type { ListedRequest } from '#src/service/open-requests.js';
 import { COMMANDS } from '#src/service/schemas.js';
@@ -156,7 +156,7 @@ test("keeps long summaries complete until the list's size budget is used up, and
     [long, undefined],
     [`${long.slice(3)}...`, true],
   ]);
-  const fitting = Array<string>(Math.floor(ROOM_FOR_SUMMARIES / MAX_SUMMARY)).fill(long);
+  const fitting = Array<string>(Math.floor(SUMMARY_BUDGET / MAX_SUMMARY)).fill(long);
   assert.deepEqual(shown(...fitting, long, 'short').slice(-3), [
     [long, undefined],
     [`${long.slice(0, 297)}...`, true],

@@ -14,7 +14,7 @@ import { isUnlistedAddress, lossAt, payeeText } from './shown.js';
  */
 const ALWAYS = 2;
 /** Further values are added as long as the whole list has at most this many characters. */
-const ROOM = 80;
+const MAX_LENGTH = 80;
 
 const isReceiver = (leaf: Leaf): boolean => isLikelyReceiver(leaf) || /operator|owner/i.test(leaf.name);
 
@@ -87,7 +87,7 @@ export function chiefValues(leaves: readonly Leaf[], scene: Scene): string {
   let shown = 0;
   for (const leaf of others) {
     const isAlways = shown < ALWAYS && rankOf(leaf) > 0;
-    if (!isAlways && [...texts, textOf(leaf)].join(', ').length > ROOM) break;
+    if (!isAlways && [...texts, textOf(leaf)].join(', ').length > MAX_LENGTH) break;
     texts.push(textOf(leaf));
     shown += 1;
   }

@@ -143,8 +143,8 @@ export class FirstLine {
   #bytes = Buffer.alloc(0);
 
   push(chunk: Uint8Array): void {
-    const room = MAX_OUTPUT - this.#bytes.length;
-    if (room > 0) this.#bytes = Buffer.concat([this.#bytes, chunk.subarray(0, room)]);
+    const remaining = MAX_OUTPUT - this.#bytes.length;
+    if (remaining > 0) this.#bytes = Buffer.concat([this.#bytes, chunk.subarray(0, remaining)]);
   }
 
   get text(): string {

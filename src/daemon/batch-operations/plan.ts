@@ -95,7 +95,7 @@ export async function planBatchOperation(planning: Planning): Promise<Plan> {
   );
   if (removed.length === 0) await linked(planning, keys);
   const planned: PlannedKey[] = [];
-  let room = MAX_BATCH_OPERATION_BYTES;
+  let remainingBytes = MAX_BATCH_OPERATION_BYTES;
   // Sort the keys by name, because approvers see them in this order.
   const { compare } = new Intl.Collator('en', { numeric: true });
   for (const stored of keys.toSorted((one, other) => compare(nameOf(one), nameOf(other)))) {
@@ -114,8 +114,8 @@ export async function planBatchOperation(planning: Planning): Promise<Plan> {
       const content = requestFor(planning, stored, removal);
       const entry = entryOf(await daemon.initiator.read(content), context.store);
       checkReady(planning, entry);
-      room -= entryBytes(entry).length + 4;
-      if (planned.length === MAX_BATCH_OPERATION_KEYS || room < 0) throw full();
+      remainingBytes -= entryBytes(entry).length + 4;
+      if (planned.length === MAX_BATCH_OPERATION_KEYS || remainingBytes < 0) throw full();
       planned.push({ key, content, entry });
       tally.waits(key);
     } catch (cause) {

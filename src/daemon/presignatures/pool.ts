@@ -85,8 +85,8 @@ export class PresignaturePool implements Disposable {
     if (demand === undefined) return;
     let all = 0;
     for (const ready of this.#ready.values()) all += ready.demand.size;
-    const room = Math.min(LEAST_SIZE * this.#ready.size + MOST_EXTRA, MAX_HELD) - all;
-    demand.add(count, this.#clock.millis(), Math.min(most, demand.size + room));
+    const spareCapacity = Math.min(LEAST_SIZE * this.#ready.size + MOST_EXTRA, MAX_HELD) - all;
+    demand.add(count, this.#clock.millis(), Math.min(most, demand.size + spareCapacity));
   }
 
   /**

@@ -6,7 +6,7 @@
 
 import type { PartyName } from '../../core/errors.js';
 import { fullestShare, type Usage } from '../../core/usage.js';
-import { hasRoom, type Load, leavesRoom, MAX_OPEN, MAX_OPEN_BYTES } from '../control-messages.js';
+import { fitsClientQuota, fitsQuota, type Load, MAX_OPEN, MAX_OPEN_BYTES } from '../control-messages.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
 
 /**
@@ -55,9 +55,9 @@ class Quota {
     const requester = requesterOf(request);
     const own = this.#requesters.get(requester) ?? { count: 0, bytes: 0 };
     const reserved = { count: this.#all.count + RESERVE.count, bytes: this.#all.bytes + RESERVE.bytes };
-    if (request.quorumTracker.isToAll && !hasRoom(reserved, bytes)) return 'share';
-    if (!hasRoom(this.#all, bytes)) return 'full';
-    if (facts.client !== undefined && !leavesRoom(own, this.#all, bytes)) return 'share';
+    if (request.quorumTracker.isToAll && !fitsQuota(reserved, bytes)) return 'share';
+    if (!fitsQuota(this.#all, bytes)) return 'full';
+    if (facts.client !== undefined && !fitsClientQuota(own, this.#all, bytes)) return 'share';
     this.#open.set(id, { requester, bytes });
     this.#requesters.set(requester, own);
     this.#count(own, 1, bytes);

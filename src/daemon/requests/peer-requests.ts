@@ -10,7 +10,7 @@ import { legible } from '../../core/untrusted.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import { hasTakenEffect } from '../approvals/majority-inputs.js';
 import { PeerBatchOperations } from '../batch-operations/peer-batch-operations.js';
-import { type ControlBody, hasRoom, type Load, MAX_REASON } from '../control-messages.js';
+import { type ControlBody, fitsQuota, type Load, MAX_REASON } from '../control-messages.js';
 import { at, expiryOf } from './open-request.js';
 import { PeerPacing } from './peer-pacing.js';
 import { type ParticipantContext, PeerRequest } from './peer-request.js';
@@ -62,7 +62,7 @@ export class PeerRequests {
     const { clock, statements } = this.#context;
     const { id, from, bytes, operation } = request;
     const load = this.#loads.get(from) ?? { count: 0, bytes: 0 };
-    if (!hasRoom(load, bytes)) return undefined;
+    if (!fitsQuota(load, bytes)) return undefined;
     const until = expiryOf(request, this.#context);
     const open: PeerRequest = new PeerRequest(
       request,

@@ -427,12 +427,12 @@ export class Scheduler {
  */
 function groupOf(waiting: readonly OwnRequest[], ready: number): readonly OwnRequest[] {
   const [first] = waiting as readonly [OwnRequest];
-  const room = signaturesOf(first.request) <= ready ? Math.min(ready, MAX_ITEMS) : MAX_ITEMS;
+  const capacity = signaturesOf(first.request) <= ready ? Math.min(ready, MAX_ITEMS) : MAX_ITEMS;
   let [count, most] = [0, MAX_ITEMS];
   const end = waiting.findIndex((own, i) => {
     count += signaturesOf(own.request);
     most = Math.min(most, own.groupLimit);
-    return count > room || i >= most;
+    return count > capacity || i >= most;
   });
   return end < 0 ? waiting : waiting.slice(0, end);
 }

@@ -275,11 +275,11 @@ export class Decisions {
       const what = operation === 'unfreeze' ? 'the lifting of a freeze' : 'a change of the approval policy';
       throw new MpcError('FORBIDDEN', `${person} is suspended, and cannot reject ${what}`);
     }
-    const hasRoom = this.#makeRoom(approval) || sender === self;
-    if (open === undefined && logged === undefined) this.#checkUnseen(statement, hasRoom);
+    const hasQuota = this.#evictAndCheckQuota(approval) || sender === self;
+    if (open === undefined && logged === undefined) this.#checkUnseen(statement, hasQuota);
     const known = this.#requests.record(id);
     if (known !== undefined) statement.request = known.request;
-    if (hasRoom) this.#keep(statement, known?.holders);
+    if (hasQuota) this.#keep(statement, known?.holders);
     if (open !== undefined) {
       open.rejection = { approval, console };
       emit({ event: 'approval', party: self, id, person, console, decision });
@@ -320,8 +320,8 @@ export class Decisions {
    * Applies extra limits to the rejection of a request that this party has never seen. Otherwise a peer that
    * has one passkey could fill the audit log with rejections of invented requests.
    */
-  #checkUnseen({ request, approval }: StatementOf<'rejection'>, hasRoom: boolean): void {
-    if (!hasRoom) throw new MpcError('FORBIDDEN', `${approval.person} has rejected too many requests`);
+  #checkUnseen({ request, approval }: StatementOf<'rejection'>, hasQuota: boolean): void {
+    if (!hasQuota) throw new MpcError('FORBIDDEN', `${approval.person} has rejected too many requests`);
     if (madeOf(request!.nonce) > this.#context.clock.now().getTime() + AHEAD_MILLIS)
       throw new MpcError('FORBIDDEN', 'the rejected request is dated in the future');
   }
@@ -330,7 +330,7 @@ export class Decisions {
    * Returns whether the approver's quota allows another rejection. If the quota is full, first evicts
    * rejections whose requests have expired.
    */
-  #makeRoom(approval: PasskeyApproval): boolean {
+  #evictAndCheckQuota(approval: PasskeyApproval): boolean {
     const { clock, settings } = this.#context;
     const quota = this.#quotaOf(approval);
     for (const [id, since] of quota) {

@@ -559,11 +559,11 @@ export class Prohibitions {
   #checkSubject({ of, subject, author }: Entry, mayComeLater: boolean): void {
     const isKnown =
       of === 'suspension' ? this.#isNamed(subject) : holdersOfKey(this.#context, subject).includes(author);
-    const hasRoom = (): boolean =>
+    const hasQuota = (): boolean =>
       this.#entries[of].size < MAX_UNKNOWN[of] ||
       this.#entries[of].get(subject)?.has(author) ||
       this.#all(of).filter((each) => each.author === author).length < MAX_UNKNOWN[of];
-    if (!isKnown && !(mayComeLater && hasRoom()))
+    if (!isKnown && !(mayComeLater && hasQuota()))
       throw forbidden(`the statement names an unknown ${subject}`);
   }
 

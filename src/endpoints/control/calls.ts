@@ -115,14 +115,14 @@ function withMessages(
   open: ReadonlyMap<string, AnyRequest>,
   requests: readonly RequestDescription[],
 ): RequestDescription[] {
-  let room = MAX_REQUEST_BYTES;
+  let remainingBytes = MAX_REQUEST_BYTES;
   return requests.map((described) => {
     const { content, facts } = open.get(described.id)!;
     if (content.operation !== 'sign') return described;
     const bytes = content.items.reduce((sum, { message }) => sum + message.length, 0);
     const named = { ...described, items: facts.items, ...hashFields(facts.items) };
-    if (bytes > room) return { ...named, shortened: true };
-    room -= bytes;
+    if (bytes > remainingBytes) return { ...named, shortened: true };
+    remainingBytes -= bytes;
     return { ...named, ...messageFields(content.items) };
   });
 }

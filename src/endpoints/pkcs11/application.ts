@@ -109,9 +109,9 @@ export class Application {
 
   nextFound(fields: Fields): Answer {
     const { found } = this.#session(fields.ulong());
-    const room = fields.uint32();
+    const capacity = fields.uint32();
     if (found === undefined) throw new CallError(CKR.OPERATION_NOT_INITIALIZED);
-    return [ulongs(found.splice(0, room), room)];
+    return [ulongs(found.splice(0, capacity), capacity)];
   }
 
   endSearch(handle: number): Answer {
@@ -137,10 +137,10 @@ export class Application {
   /** Implements `C_Sign`. */
   signWhole(fields: Fields): Answer {
     return this.#step(fields, (session, signing) => {
-      const [data, room] = [fields.bytes(), fields.room()];
+      const [data, capacity] = [fields.bytes(), fields.bufferCapacity()];
       fields.end();
       if (signing.state === 'parts') throw new CallError(CKR.OPERATION_ACTIVE);
-      if (room < SIGNATURE_BYTES) return [lengthOnly(SIGNATURE_BYTES)];
+      if (capacity < SIGNATURE_BYTES) return [lengthOnly(SIGNATURE_BYTES)];
       signing.add(data);
       return this.#finish(session, signing);
     });
@@ -159,9 +159,9 @@ export class Application {
   /** Implements `C_SignFinal`. */
   signParts(fields: Fields): Answer {
     return this.#step(fields, (session, signing) => {
-      const room = fields.room();
+      const capacity = fields.bufferCapacity();
       fields.end();
-      if (room < SIGNATURE_BYTES) return [lengthOnly(SIGNATURE_BYTES)];
+      if (capacity < SIGNATURE_BYTES) return [lengthOnly(SIGNATURE_BYTES)];
       // Java cancels an unused operation by calling `C_SignFinal` without data, and expects this error code.
       // Approvers must not be asked to sign an empty message for that.
       if (signing.state === 'begun') throw new CallError(CKR.OPERATION_NOT_INITIALIZED);

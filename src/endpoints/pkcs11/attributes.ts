@@ -148,11 +148,11 @@ export const fits = (attributes: Attributes, template: Template): boolean =>
 export function valuesOf(attributes: Attributes, fields: Fields): readonly Field[] {
   let code: number = CKR.OK;
   const values = Array.from({ length: countIn(fields) }, (): [number, Value | undefined] => {
-    const [type, room] = [fields.uint32(), fields.uint32()];
-    if (NESTED.includes(type) && room > 0) throw new CallError(CKR.ATTRIBUTE_TYPE_INVALID);
+    const [type, capacity] = [fields.uint32(), fields.uint32()];
+    if (NESTED.includes(type) && capacity > 0) throw new CallError(CKR.ATTRIBUTE_TYPE_INVALID);
     const name = NAMES.get(type);
     const value = name && attributes[name];
-    if (value !== undefined && (room === 0 || room >= sizeOf(value))) return [type, value];
+    if (value !== undefined && (capacity === 0 || capacity >= sizeOf(value))) return [type, value];
     if (value !== undefined) code = CKR.BUFFER_TOO_SMALL;
     else if (name === 'VALUE' && attributes.SENSITIVE) code = CKR.ATTRIBUTE_SENSITIVE;
     else code = CKR.ATTRIBUTE_TYPE_INVALID;

@@ -132,9 +132,9 @@ export class Fields {
    * Reads the capacity of the caller's output buffer, in items. Returns 0 if the caller only asks for the
    * required length.
    */
-  room(): number {
-    const room = this.uint32();
-    return room === NULL ? 0 : room;
+  bufferCapacity(): number {
+    const capacity = this.uint32();
+    return capacity === NULL ? 0 : capacity;
   }
 
   /** Throws if any bytes are left unread. */
@@ -179,11 +179,11 @@ export const padded = (text: string, size: number): Field =>
   field('s', sized(Buffer.from(text.padEnd(size).slice(0, size), 'latin1')));
 
 /**
- * Encodes an array of `CK_ULONG`. If the caller's buffer capacity, `room`, is too small, encodes only the
+ * Encodes an array of `CK_ULONG`. If the caller's buffer capacity, `capacity`, is too small, encodes only the
  * number of values.
  */
-export const ulongs = (values: readonly number[], room: number): Field =>
-  values.length > room
+export const ulongs = (values: readonly number[], capacity: number): Field =>
+  values.length > capacity
     ? field('au', ABSENT, uint32(values.length))
     : field('au', PRESENT, uint32(values.length), ...values.map(uint64));
 

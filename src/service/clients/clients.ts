@@ -177,10 +177,10 @@ export class Clients implements Disposable {
    * created keys.
    */
   makerFor(client: Client): KeyMaker {
-    this.#makeRoom(client);
+    this.#checkKeyQuota(client);
     return {
       begins: (keyId) => {
-        this.#makeRoom(client);
+        this.#checkKeyQuota(client);
         this.#change(client, { made: client.made, begun: [...client.begun, keyId] });
       },
       completed: (keyId) => {
@@ -195,7 +195,7 @@ export class Clients implements Disposable {
    * Throws `USAGE` if the client has reached its limit of created keys. At the limit, erased keys are first
    * removed from the client's lists.
    */
-  #makeRoom(client: Client): void {
+  #checkKeyQuota(client: Client): void {
     const isFull = (): boolean => client.made.length + client.begun.length >= MAX_MADE;
     // Do not prune while any key is damaged. The store does not list a damaged key, so the client would lose
     // a key that may still be repaired.

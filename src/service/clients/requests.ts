@@ -288,14 +288,14 @@ export class ClientRequests {
     own.bytes += bytes;
     all.count += 1;
     all.bytes += bytes;
-    this.#makeRoom(own);
+    this.#evictOverLimit(own);
   }
 
   /**
    * Evicts the oldest answers until the limits are met. First the client of `own` is cut down to half of the
    * limits. Then answers are evicted from whichever client uses the most.
    */
-  #makeRoom(own: Ended): void {
+  #evictOverLimit(own: Ended): void {
     const { count, bytes } = this.#limits;
     const forgetOldest = ({ forgetters: [oldest] }: Ended): void => oldest!();
     const largest = (sizeOf: (ended: Ended) => number): Ended =>

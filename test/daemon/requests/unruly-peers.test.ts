@@ -10,7 +10,7 @@ import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import {
   type ControlBody,
   encodeControl,
-  hasRoom,
+  fitsQuota,
   MAX_OPEN,
   type Subject,
 } from '#src/daemon/control-messages.js';
@@ -483,7 +483,7 @@ test("limits the number and total size of a peer's open requests", async () => {
   await until(() => recordsOf(daemons, 'bob', 'requested').length === 32, 'the records');
   // The number of requests is limited as well as their size.
   assert.deepEqual(
-    [MAX_OPEN - 1, MAX_OPEN].map((count) => hasRoom({ count, bytes: 0 }, 1)),
+    [MAX_OPEN - 1, MAX_OPEN].map((count) => fitsQuota({ count, bytes: 0 }, 1)),
     [true, false],
   );
 });

@@ -1,7 +1,7 @@
 /** A summary as a list of requests shows it once other summaries have used up the space. */
 import assert from 'node:assert/strict';
 import type { DecodedMessage } from '#src/content/message-type.js';
-import { describeList, describeRequest, ROOM_FOR_SUMMARIES } from '#src/service/describe.js';
+import { describeList, describeRequest, SUMMARY_BUDGET } from '#src/service/describe.js';
 
 export function cutInList(decoded: DecodedMessage): string {
   const listed = {
@@ -10,7 +10,7 @@ export function cutInList(decoded: DecodedMessage): string {
     since: new Date(0),
     waitingFor: [],
   };
-  const contents = ['x'.repeat(ROOM_FOR_SUMMARIES + 1)];
+  const contents = ['x'.repeat(SUMMARY_BUDGET + 1)];
   const text = describeList([listed as never], (each) => ({ ...describeRequest(each), contents }))[0]!
     .contents[0]!;
   assert.ok(text.length <= 300, text);
