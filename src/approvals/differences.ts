@@ -56,7 +56,8 @@ function byKey(items: readonly Item[]): ReadonlyMap<string, Item> {
   );
 }
 
-const told = ({ whole, phrases }: Item): readonly string[] => (whole === undefined ? phrases() : [whole()]);
+const descriptionOf = ({ whole, phrases }: Item): readonly string[] =>
+  whole === undefined ? phrases() : [whole()];
 
 /**
  * Yields the added, changed and removed items, and then any change in their order. `plural` is the name of
@@ -74,13 +75,14 @@ export function* itemDifferences(
       yield {
         is: 'adds',
         headline: `adds ${item.title}`,
-        details: [...told(item), ...(item.effects?.() ?? [])],
+        details: [...descriptionOf(item), ...(item.effects?.() ?? [])],
       };
     else if (!isSame(was.value, item.value))
       yield { headline: `changes ${was.title}`, details: detailsOf(was, item) };
   }
   for (const [key, item] of old)
-    if (!next.has(key)) yield { is: 'removes', headline: `removes ${item.title}`, details: told(item) };
+    if (!next.has(key))
+      yield { is: 'removes', headline: `removes ${item.title}`, details: descriptionOf(item) };
   const kept = (one: typeof old, other: typeof old): string[] =>
     [...one.keys()].filter((key) => other.has(key));
   if (!isSame(kept(old, next), kept(next, old)))

@@ -14,7 +14,7 @@ import { checkPasskeyApproval, checkRejection, liftingsIn, type PasskeyApproval 
 import { guardedNames } from './key-names.js';
 import { parseAcceptedPolicy } from './parse.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
-import { type ToldRequest, unmetConditions } from './recorded-conditions.js';
+import { type RecordedRequest, unmetConditions } from './recorded-conditions.js';
 import { problemOfFreeze } from './recorded-freezes.js';
 import { judgeApprovals, type RuleJudgement, withNames } from './rules.js';
 import { titled } from './wording.js';
@@ -42,9 +42,9 @@ interface RecordedDecision extends Pick<AuditEventOf<'decided'>, 'id' | 'by' | '
 
 /** A request that is open at the current position in the log. */
 interface Open {
-  readonly request: ToldRequest['request'];
+  readonly request: RecordedRequest['request'];
   readonly given: Given[];
-  keyNames: ToldRequest['keyNames'];
+  keyNames: RecordedRequest['keyNames'];
   read?: AuditEventOf<'facts'> | undefined;
   /**
    * `needsPolicy` is true if the approval policy has been deciding ever since the request arrived. `hasFacts`
@@ -290,7 +290,12 @@ export class RecordedApprovals {
     if (other !== undefined) return `approves ${id} by "${other.name}", which is not a rule for ${operation}`;
     const unmet =
       open && hasId(open)
-        ? unmetConditions(rules, policy, toldOf(open, this.#format, this.#version), Date.parse(time))
+        ? unmetConditions(
+            rules,
+            policy,
+            recordedRequestOf(open, this.#format, this.#version),
+            Date.parse(time),
+          )
         : [];
     if (unmet.length > 0) {
       const named = rules.map((rule) => titled(rule.name)).join(' and ');
@@ -354,11 +359,11 @@ const hasId = ({ request }: Open): boolean => request.nonce !== undefined;
  * Collects the recorded data of an open request. A request with neither a note nor decoded fields has no
  * `facts` record, so a missing record counts as an empty one while the log records decoded fields.
  */
-const toldOf = (
+const recordedRequestOf = (
   { request, keyNames, hasFacts, read }: Open,
   format: number,
   version: string | undefined,
-): ToldRequest => ({
+): RecordedRequest => ({
   format,
   version,
   request,

@@ -13,7 +13,7 @@ import { pathOf } from './paths.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 
 /** The data that an audit log has about an open request. */
-export interface ToldRequest {
+export interface RecordedRequest {
   /** The log format of the record that contains the decision. */
   readonly format: number;
   /**
@@ -53,7 +53,7 @@ const MAX_REASONS = 20;
 export function unmetConditions(
   rules: readonly Rule[],
   { lists, chains }: ApprovalPolicy,
-  { request: { from, client, operation, key, items = [] }, keyNames, read, format, version }: ToldRequest,
+  { request: { from, client, operation, key, items = [] }, keyNames, read, format, version }: RecordedRequest,
   time: number,
 ): readonly string[] {
   const isSigning = operation === 'sign';
@@ -76,7 +76,7 @@ export function unmetConditions(
 }
 
 /** Whether the log has all the data that is needed to evaluate the condition `field`. */
-const canJudge = (field: string, read: ToldRequest['read']): boolean =>
+const canJudge = (field: string, read: RecordedRequest['read']): boolean =>
   field === 'kind' ||
   (read !== undefined &&
     (read.omitted === undefined || (read.onlyArguments === true && field !== 'arguments')));
@@ -89,8 +89,8 @@ const canJudge = (field: string, read: ToldRequest['read']): boolean =>
 function unmetByContent(
   rules: readonly Rule[],
   setting: Setting,
-  read: ToldRequest['read'],
-  { format, version }: Pick<ToldRequest, 'format' | 'version'>,
+  read: RecordedRequest['read'],
+  { format, version }: Pick<RecordedRequest, 'format' | 'version'>,
 ): string[] {
   const rows = CONTENT_ROWS.filter(({ field }) => canJudge(field, read));
   const refusals = (rule: Rule, recorded: readonly Part[]): string[] => {

@@ -268,11 +268,11 @@ function checkKey(
   file: string,
   key: KeyObject,
   { certificate }: Signer,
-  told: string | undefined,
+  expectedFingerprint: string | undefined,
 ): void {
   const shown = displayPath(resolve(file));
   const found = keyFingerprint(key);
-  if (told !== undefined && told !== found)
+  if (expectedFingerprint !== undefined && expectedFingerprint !== found)
     throw certificateError(
       `${shown} is for the public key with SHA-256 ${found}, not for the one that --public-key gives`,
       'compare with what `certs request` printed; if you typed it correctly, the CSR was replaced in transit',

@@ -28,29 +28,29 @@ export class BriefNarrator extends Narrator {
     this.#nameOf = nameOf;
   }
 
-  protected override tell(event: PartyEvent | DoneEvent): string[] {
+  protected override format(event: PartyEvent | DoneEvent): string[] {
     switch (event.event) {
       case 'command':
         this.#command = event;
-        return this.#tellCommand(event);
+        return this.#formatCommand(event);
       case 'request': {
         const summary = briefSummary(event.summary, event.key, this.#name(event.key));
-        const [line = '', ...note] = super.tell({ ...event, summary });
+        const [line = '', ...note] = super.format({ ...event, summary });
         if (this.#command === undefined) return [line, ...note];
         // Omit the summary, which the command has already printed. Print the request only once, although the
         // event is repeated for each new quorum.
-        const isTold = this.#request === event.id;
+        const isPrinted = this.#request === event.id;
         this.#request = event.id;
-        return isTold ? [] : [`Request ${shortId(event.id)} of ${requesterOf(event)}`, ...note];
+        return isPrinted ? [] : [`Request ${shortId(event.id)} of ${requesterOf(event)}`, ...note];
       }
       case 'decision':
         // Do not print this party's own rejection. It makes the command fail, and the error message gives the
         // reason.
         return this.#command !== undefined && event.decision === 'rejected' && event.peer === undefined
           ? []
-          : super.tell(event);
+          : super.format(event);
       case 'connected':
-        super.tell(event);
+        super.format(event);
         return [];
       case 'settled':
       case 'setup':
@@ -59,7 +59,7 @@ export class BriefNarrator extends Narrator {
       case 'backup-verified':
         return ['✓ Backup created and verified'];
       case 'refreshed':
-        return super.tell(event).toSpliced(1, 1);
+        return super.format(event).toSpliced(1, 1);
       case 'reshared':
         return [
           `✓ Key ${this.#name(event.keyId) ?? event.keyId} is held by ${event.parties.join(', ')} now`,
@@ -67,16 +67,16 @@ export class BriefNarrator extends Narrator {
         ];
       case 'freeze':
       case 'setup-void':
-        return super.tell({ ...event, keyId: this.#name(event.keyId) ?? event.keyId });
+        return super.format({ ...event, keyId: this.#name(event.keyId) ?? event.keyId });
       default:
-        return super.tell(event);
+        return super.format(event);
     }
   }
 
-  #tellCommand(event: CommandEvent): string[] {
+  #formatCommand(event: CommandEvent): string[] {
     const summary = briefSummary(event.summary, event.keyId, event.keyName);
     const hasPolicy = [...WITHOUT_SHARES, 'keygen', 'import', 'reshare'].includes(event.command);
-    return super.tell({
+    return super.format({
       ...event,
       summary: hasPolicy ? summary : `${summary} (${policyWords(event.policy)})`,
     });

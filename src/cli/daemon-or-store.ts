@@ -18,7 +18,7 @@ import { findDaemon, whenDaemonIsUp } from './daemon.js';
 import { detach, requestDurable } from './durable.js';
 import type { SharedOptions } from './options.js';
 import type { FindKey, PartyAccess, PartyKeys } from './party-keys.js';
-import { WaitingTeller } from './waiting.js';
+import { WaitingReporter } from './waiting.js';
 
 /**
  * Runs `body` with access to the party's keys: through its daemon if that is running, and otherwise directly
@@ -56,7 +56,7 @@ function keysAt(socket: string, access: PartyAccess): PartyKeys {
     run: (name, params) => runCommand(client, name, params),
     async operate(name, params) {
       if (isDetached) return void (await detach({ client, name, params, asking }, access));
-      using waiting = new WaitingTeller(socket, access);
+      using waiting = new WaitingReporter(socket, access);
       const emit: EventSink = (event) => {
         if (event.event === 'request' || event.event === 'lasting') waiting.follow(event.id);
         access.emit?.(event);

@@ -14,7 +14,7 @@ import type { OperationName, ParamsOf } from '../party/operations/table.js';
 import type { OperationResult } from '../service/schemas.js';
 import type { SharedOptions } from './options.js';
 import type { PartyAccess } from './party-keys.js';
-import { printJson, printLine, tellResult, voidBackups } from './ui.js';
+import { printJson, printLine, printResult, voidBackups } from './ui.js';
 
 /** An API call that starts an operation, and the connection to the daemon that receives it. */
 export interface OperationSubmission<N extends OperationName> {
@@ -69,10 +69,10 @@ export async function requestDurable<N extends OperationName>(
   const began = performance.now();
   let id: string | undefined;
   /** Whether events have reported the request's progress. A repeated call receives only the result. */
-  let isTold = false;
+  let hasReportedProgress = false;
   const emit: EventSink = (event) => {
     if (event.event === 'lasting') id = event.id;
-    if (event.event === 'request') isTold = true;
+    if (event.event === 'request') hasReportedProgress = true;
     client.emit?.(event);
   };
   let result: OperationResult<N>;
@@ -81,15 +81,15 @@ export async function requestDurable<N extends OperationName>(
   } catch (error) {
     if (access.context.signal.aborted) throw interrupted(id, access);
     if (id === undefined || !(error instanceof MpcError && error.code === 'UNREACHABLE')) throw error;
-    isTold = false;
+    hasReportedProgress = false;
     // A running daemon enforces the request's time limits itself. Apply the same limits to the wait for a
     // daemon that is unreachable.
     const { timeout = Number.POSITIVE_INFINITY, connectTimeout = AWAY_MILLIS } = asking;
     const left = Math.min(connectTimeout, began + timeout - performance.now());
     result = await resultOfEnded<N>(await follow(client.socket, id, access, { connectTimeout: left }));
   }
-  if (!isTold && name !== 'sign' && !access.options.json)
-    tellResult(result, doneLines(result, access.options), {});
+  if (!hasReportedProgress && name !== 'sign' && !access.options.json)
+    printResult(result, doneLines(result, access.options), {});
   return result;
 }
 

@@ -47,7 +47,7 @@ export class Narrator {
 
   /** Returns the lines to print for `event`. Some events have none. */
   lines(event: PartyEvent | DoneEvent): string[] {
-    return this.tell(event).map((line) => this.#begin + terminalSafe(line));
+    return this.format(event).map((line) => this.#begin + terminalSafe(line));
   }
 
   get #begin(): string {
@@ -65,7 +65,7 @@ export class Narrator {
     return [`  Participants: ${all.join(' + ')}`, ...(WITHOUT_SHARES.includes(command) ? [] : [key])];
   }
 
-  protected tell(event: PartyEvent | DoneEvent): string[] {
+  protected format(event: PartyEvent | DoneEvent): string[] {
     switch (event.event) {
       case 'start':
         this.#start = event;
@@ -78,7 +78,7 @@ export class Narrator {
           `Listening on ${event.address}${this.#isAwaiting() ? `, waiting for ${this.#peers().join(', ')}` : ''}`,
         ];
       case 'link':
-        return this.#tellLink(event.peer, event.up).map((line) =>
+        return this.#formatConnection(event.peer, event.up).map((line) =>
           event.count === undefined ? line : `${line} (one of ${event.count} changes in a short time)`,
         );
       case 'waiting':
@@ -185,7 +185,7 @@ export class Narrator {
     }
   }
 
-  #tellLink(peer: PartyName, up: boolean): string[] {
+  #formatConnection(peer: PartyName, up: boolean): string[] {
     if (up) this.#linked.add(peer);
     else this.#linked.delete(peer);
     if (!up) return [`Connection to ${peer} lost, waiting for it to come back`];

@@ -3,7 +3,7 @@ import { joined } from '../approvals/wording.js';
 import type { OperationResult } from '../service/schemas.js';
 import { checkNewFile, PUBLIC, writeNewFile } from '../storage/files/files.js';
 import type { Format, Output, Writer } from './signing.js';
-import { tellResult } from './ui.js';
+import { printResult } from './ui.js';
 
 export interface OutputOptions {
   readonly format?: Format | undefined;
@@ -28,19 +28,19 @@ export function checkOutputFiles(out: string | undefined, count: number): void {
 }
 
 /** Prints the result, and writes its files. Throws `FILE` afterwards if a file could not be written. */
-export async function tellSignatures(
+export async function outputSignatures(
   { signatures, ...result }: OperationResult<'sign'>,
   signers: readonly string[],
   write: Writer,
   options: OutputOptions,
 ): Promise<void> {
   const { format, out } = options;
-  const tell = (fields: object, lines: readonly string[]): void => {
+  const print = (fields: object, lines: readonly string[]): void => {
     if (isPiped(options)) process.stderr.write(lines.map((line) => `[${result.party}] ${line}\n`).join(''));
-    else tellResult({ ...result, ...fields }, lines, options);
+    else printResult({ ...result, ...fields }, lines, options);
   };
   if (signatures === undefined)
-    return tell({}, result.receivers ? [`✓ Signature created for ${result.receivers.join(' and ')}`] : []);
+    return print({}, result.receivers ? [`✓ Signature created for ${result.receivers.join(' and ')}`] : []);
   const outputs = await write(signatures);
   const lines = [signers.length > 0 ? `✓ Signed by ${joined(signers)}` : '✓ Signed'];
   /** The first error in writing a file. It is thrown only after the signatures have been printed. */
@@ -59,7 +59,7 @@ export async function tellSignatures(
     }
     return { signature: text, recovery, out: file };
   });
-  tell({ ...(made.length === 1 ? made[0] : undefined), signatures: made }, lines);
+  print({ ...(made.length === 1 ? made[0] : undefined), signatures: made }, lines);
   if (isPiped(options)) printData(outputs);
   if (failure !== undefined) throw failure;
 }

@@ -69,7 +69,7 @@ export const isRead = ({ writableLength }: Pick<NodeJS.WriteStream, 'writableLen
  * Prints the result of an operation, as JSON or as the human-readable `lines`. If standard output cannot be
  * written, the result goes to standard error, so that it is not lost.
  */
-export function tellResult(
+export function printResult(
   result: { readonly party: PartyName; readonly [field: string]: unknown },
   lines: readonly string[],
   { json }: { readonly json?: boolean },

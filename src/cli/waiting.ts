@@ -61,7 +61,7 @@ function ruleLines(rules: Waits['rules']): string[] {
  * Polls the daemon and reports what one request is waiting for, until this object is disposed. Prints nothing
  * with `--json` or `--verbose`.
  */
-export class WaitingTeller {
+export class WaitingReporter {
   readonly #socket: string;
   readonly #access: PartyAccess;
   readonly #over = new AbortController();
@@ -76,16 +76,16 @@ export class WaitingTeller {
     const { json, verbose } = this.#access.options;
     const isFirst = this.#id === undefined;
     this.#id = id;
-    if (isFirst && !json && !verbose) void this.#keepTelling();
+    if (isFirst && !json && !verbose) void this.#poll();
   }
 
-  async #keepTelling(): Promise<void> {
+  async #poll(): Promise<void> {
     const { self, options } = this.#access;
     const { signal } = this.#over;
     const usual = 'all' in options ? process.stderr : process.stdout;
     const talk = talkOf(options as SharedOptions & OutputOptions) ?? usual;
     const begin = `[${self}] `;
-    let told = '';
+    let printed = '';
     while (await sleep(PAUSE_MILLIS, true, { signal }).catch(() => false)) {
       // Ignore errors. The command itself reports an unreachable daemon or a finished request.
       const waits = await runCommand({ socket: this.#socket, signal }, 'waits-for', { id: this.#id! }).catch(
@@ -96,8 +96,8 @@ export class WaitingTeller {
         .flatMap((line) => folded(terminalSafe(line), begin, `${begin}  > `, 1.5 * WIDTH))
         .map((line) => `${line}\n`)
         .join('');
-      if (text !== told) talk.write(text);
-      told = text;
+      if (text !== printed) talk.write(text);
+      printed = text;
     }
   }
 

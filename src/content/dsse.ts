@@ -9,7 +9,7 @@ import { TOO_LARGE_HINT } from '../core/large-files.js';
 import { savedBase64 } from '../core/saved-text.js';
 import { visible } from '../core/untrusted.js';
 import { BASE64, HEX, textIn } from './forms.js';
-import { isStatement, isVariable, readStatement, type Said } from './in-toto.js';
+import { type DecodedPayload, isStatement, isVariable, readStatement } from './in-toto.js';
 import { hasExactValue, type JsonObject, readJson, readObject } from './json.js';
 import { jsonLines } from './json-lines.js';
 import {
@@ -120,7 +120,7 @@ function notEncoded(message: Uint8Array): MpcError {
     : refusal('the message is a statement without its envelope', hint);
 }
 
-function readPayload(type: string, payload: Uint8Array): Said {
+function readPayload(type: string, payload: Uint8Array): DecodedPayload {
   const text = utf8(payload);
   if (text === undefined)
     throw refusal(

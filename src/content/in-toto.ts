@@ -9,7 +9,7 @@ import { jsonLines } from './json-lines.js';
 import { countOf, type DecodedMessage, excerpt, type Field, refusal } from './message-type.js';
 
 /** The decoded payload of a DSSE envelope. */
-export type Said = Pick<DecodedMessage, 'summary' | 'fields' | 'facts'>;
+export type DecodedPayload = Pick<DecodedMessage, 'summary' | 'fields' | 'facts'>;
 
 const PAYLOAD_TYPE = /^application\/vnd\.in-toto(?:\.[\w.-]+)?\+json$/;
 const VERSIONS: readonly Json[] = ['https://in-toto.io/Statement/v1', 'https://in-toto.io/Statement/v0.1'];
@@ -51,7 +51,7 @@ export function isStatement(payloadType: string, json: Json | undefined): json i
   return /in-toto/i.test(payloadType) && !isOlder;
 }
 
-export function readStatement(payloadType: string, statement: JsonObject): Said {
+export function readStatement(payloadType: string, statement: JsonObject): DecodedPayload {
   const { _type: version = null, subject, predicateType: type, predicate, ...others } = statement;
   if (!PAYLOAD_TYPE.test(payloadType))
     throw refusal(

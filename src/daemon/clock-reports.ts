@@ -59,8 +59,8 @@ export class ClockReports {
     if (time !== undefined) this.#context.post(peer, 'time', { time, wantsAnswer });
   }
 
-  heard(peer: PartyName, { time, wantsAnswer }: ControlBody<'time'>): void {
-    this.#clock?.heard(peer, time);
+  receiveReport(peer: PartyName, { time, wantsAnswer }: ControlBody<'time'>): void {
+    this.#clock?.setPeerTime(peer, time);
     if (wantsAnswer) this.report(peer);
     const seconds = this.differenceTo(peer);
     if (seconds === undefined || this.#warnedOf.has(peer)) return;

@@ -380,7 +380,7 @@ export const encodeRequest = (content: Request): Uint8Array =>
     : encodeAs(operationOf(content.operation).request, content);
 
 /** Converts a local error into the code and reason that are sent to a peer. */
-export function failureToTell(cause: unknown): Pick<ControlBody<'failed'>, 'code' | 'reason'> {
+export function failureForPeer(cause: unknown): Pick<ControlBody<'failed'>, 'code' | 'reason'> {
   const error = asMpcError(cause);
   return { code: error instanceof BusyError ? 'BUSY' : error.code, reason: toldOf(error, MAX_REASON) };
 }

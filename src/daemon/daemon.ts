@@ -245,7 +245,7 @@ export class Daemon implements Disposable {
    */
   lost(peer: PartyName, error: MpcError): void {
     this.#guard(() => {
-      this.#options.context.disks.told(peer, false);
+      this.#options.context.disks.receiveReport(peer, false);
       this.clocks.lost(peer);
       this.exchange.lost(peer);
       this.#options.context.statements.reports.lost(peer);
@@ -324,7 +324,7 @@ export class Daemon implements Disposable {
     },
     'statements-wanted': (from) => this.#options.context.statements.wanted(from),
     suspended: (from, body) => this.#options.context.statements.reports.received(from, body),
-    time: (from, body) => this.clocks.heard(from, body),
+    time: (from, body) => this.clocks.receiveReport(from, body),
     greeting: (from, body) => this.exchange.greeted(from, body),
     waits: (from, body) => this.initiator.answers.waits(from, toHex(body.id)),
     'approvals-wanted': (from, body) => this.participant.approvalsWanted(from, toHex(body.id), body.by),
@@ -342,11 +342,11 @@ export class Daemon implements Disposable {
     'policy-offer': (from, body) => this.exchange.offers.received(from, body.text),
     'no-policy-change': (from, body) => this.exchange.noChangeAfter(from, toHex(body.after)),
     'policy-change': (from, body) => this.exchange.missed(from, body),
-    'backed-up': (from, body) => this.coverage.told(from, body),
-    attributes: (from, body) => this.attributes.told(from, body),
-    epochs: (from, body) => this.epochs.told(from, body),
+    'backed-up': (from, body) => this.coverage.received(from, body),
+    attributes: (from, body) => this.attributes.received(from, body),
+    epochs: (from, body) => this.epochs.received(from, body),
     recovering: (from, body) => this.recovery.asked(from, body),
-    'terms-held': (from, body) => this.recovery.told(from, body),
+    'terms-held': (from, body) => this.recovery.reportsReceived(from, body),
     remembered: (from, body) => this.recovery.remembered(from, body),
     begin: async (from, body) => {
       // This party may still be computing its parts of the presignatures that the message names, so wait for
@@ -377,7 +377,7 @@ export class Daemon implements Disposable {
       await this.#refiller.help(from, body);
       this.#refiller.look();
     },
-    disk: (from, body) => this.#options.context.disks.told(from, body.stalled),
+    disk: (from, body) => this.#options.context.disks.receiveReport(from, body.stalled),
     discard: (from, body) => this.#refiller.discard(from, body.presignatures),
   };
 

@@ -51,7 +51,7 @@ export class DiskWatch {
   }
 
   /** Handles a peer's report on the state of its disk. */
-  told(peer: PartyName, isStalled: boolean): void {
+  receiveReport(peer: PartyName, isStalled: boolean): void {
     this.#recovering.get(peer)?.[Symbol.dispose]();
     if (isStalled) this.#set(peer, true);
     else if (this.isStalled(peer))

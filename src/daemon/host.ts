@@ -14,7 +14,7 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { Throttle } from '../network/throttle.js';
 import type { PartyEvent } from '../party/events.js';
 import { ONE_SHOT } from '../party/one-shot.js';
-import { tellsOfShares } from '../party/operations/table.js';
+import { reportsNewShares } from '../party/operations/table.js';
 import type { Party } from '../party/party.js';
 import type { AuditLog } from '../storage/audit/log.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
@@ -101,7 +101,7 @@ export class Host implements Disposable {
         options.emit(event);
         // An operation that creates shares also creates a pairwise setup. Start the search for the safe
         // primes of the next setup now.
-        if (tellsOfShares(event)) party.prepareSetups(1);
+        if (reportsNewShares(event)) party.prepareSetups(1);
       },
       console: (policy) => reportedOrigin(settings, options.self, policy),
       signal: end.signal,
@@ -109,10 +109,10 @@ export class Host implements Disposable {
     }));
     this.renewal = new Renewal({
       party,
-      renewed: () => this.#tellRenewed(),
+      renewed: () => this.#reportRenewal(),
       unfit: ({ message }) => logger.warn({ reason: message }, 'the certificate on disk is not used'),
     });
-    this.#hearPeers();
+    this.#subscribeToPeers();
     this.#clockTimer = setInterval(() => this.daemon.checkClock(), CLOCK_MILLIS).unref();
     void this.#probeDisk().catch(() => {});
   }
@@ -143,7 +143,7 @@ export class Host implements Disposable {
     const { self, party } = this.#options;
     checkChange(party.cluster, cluster, self);
     const backups = new Backups(settings.backup, cluster, self, this.context);
-    if (await party.renew(cluster)) this.#tellRenewed();
+    if (await party.renew(cluster)) this.#reportRenewal();
     this.context.policyApprovals.read();
     const recorded = recordedSettings(settings);
     if (!isDeepStrictEqual(recorded, recordedSettings(this.#settings)))
@@ -176,18 +176,18 @@ export class Host implements Disposable {
     });
   }
 
-  #tellRenewed(): void {
+  #reportRenewal(): void {
     const { self, party, emit, renewed } = this.#options;
     emit({ event: 'renewed', party: self, expires: party.certificateExpires.toISOString() });
     renewed();
   }
 
-  #hearPeers(): void {
+  #subscribeToPeers(): void {
     const { self, party, emit } = this.#options;
     const links = new Throttle<PartyEvent & { readonly event: 'link' }>((event, count) =>
       emit(count === 1 ? event : { ...event, count }),
     );
-    party.hear({
+    party.setPeerHandler({
       control: (from, subject, body) => this.daemon.receive(from, subject, body),
       lost: (peer, error) => this.daemon.lost(peer, error),
       refuse: (operation) => (operation.startsWith(ONE_SHOT) ? isDaemon(self) : undefined),

@@ -78,11 +78,11 @@ export class SteadyClock implements Clock {
     const timeBy = (offset: number): number => Math.round(millis + offset);
     const { lowest, highest, until } = this.#recent;
     const recent = millis < until ? [timeBy(lowest), timeBy(highest)] : [];
-    const told = this.#offset === undefined ? Array.from(this.#peers.values(), timeBy) : [now];
+    const reported = this.#offset === undefined ? Array.from(this.#peers.values(), timeBy) : [now];
     const own = this.#offset === this.#systemOffset ? now : timeBy(this.#systemOffset);
-    const agreed = told.length === 0 ? 0 : Math.min(now, ...told);
+    const agreed = reported.length === 0 ? 0 : Math.min(now, ...reported);
     const earliest = Math.min(agreed, own, ...recent);
-    const latest = Math.min(Math.max(now, ...told, ...recent), now + MAX_LEAD_MILLIS);
+    const latest = Math.min(Math.max(now, ...reported, ...recent), now + MAX_LEAD_MILLIS);
     return { agreed, earliest, latest, settled: millis < this.#startSettlesAt ? 0 : earliest };
   }
 
@@ -93,7 +93,7 @@ export class SteadyClock implements Clock {
   }
 
   /** Records the time that a peer has reported for its system clock. */
-  heard(peer: PartyName, time: number): void {
+  setPeerTime(peer: PartyName, time: number): void {
     this.#peers.set(peer, time - this.millis());
     this.now();
   }

@@ -25,7 +25,8 @@ const START_MILLIS = 120_000;
 const daemons = new Set<ChildProcess>();
 let isEnding = false;
 
-const tell = (report: Report): Promise<unknown> => new Promise((resolve) => process.send!(report, resolve));
+const sendToParent = (report: Report): Promise<unknown> =>
+  new Promise((resolve) => process.send!(report, resolve));
 
 /**
  * Runs the daemon of a party. When the daemon exits, throws an error that contains the last lines of its log.
@@ -69,7 +70,7 @@ async function supervise(plan: Plan): Promise<void> {
   const folder = createFolder();
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
   process.chdir(folder);
-  await tell({ folder });
+  await sendToParent({ folder });
   for (let attempt = 1; ; attempt++) {
     const url = await writeFiles(folder, plan);
     if (isEnding) return;
@@ -77,7 +78,7 @@ async function supervise(plan: Plan): Promise<void> {
     const exited = Promise.race(exits);
     try {
       await untilConnected(folder, exited);
-      await tell({ ready: await Promise.race([exited, createKeys(folder, url, plan)]) });
+      await sendToParent({ ready: await Promise.race([exited, createKeys(folder, url, plan)]) });
     } catch (error) {
       if (attempt === ATTEMPTS || asMpcError(error).code !== 'UNREACHABLE') throw error;
       await killDaemons();
@@ -93,7 +94,7 @@ async function supervise(plan: Plan): Promise<void> {
 async function end(cause?: unknown): Promise<void> {
   if (isEnding) return;
   isEnding = true;
-  if (cause !== undefined) await tell({ error: describeError(asMpcError(cause)) });
+  if (cause !== undefined) await sendToParent({ error: describeError(asMpcError(cause)) });
   await killDaemons();
   process.exit();
 }

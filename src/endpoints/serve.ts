@@ -229,8 +229,8 @@ class Server implements ServiceControl {
   #reloadInTurn(): Promise<void> {
     const done = this.#reloaded.then(() => this.#reload());
     this.#reloaded = done.then(
-      () => this.#tellReloaded(),
-      (cause) => this.#tellReloaded(asMpcError(cause)),
+      () => this.#emitReloaded(),
+      (cause) => this.#emitReloaded(asMpcError(cause)),
     );
     return done;
   }
@@ -302,7 +302,7 @@ class Server implements ServiceControl {
     for (const reason of settings.warnings ?? []) this.#options.logger.warn({ reason }, 'settings');
   }
 
-  #tellReloaded(error?: MpcError): void {
+  #emitReloaded(error?: MpcError): void {
     const { settings, context } = this.#host;
     const reason = error && legible(withHint(error));
     context.emit({ event: 'reloaded', party: context.self, approval: settings.approval.by, reason });

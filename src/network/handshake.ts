@@ -107,14 +107,14 @@ function callerOf(
     return { link: cluster.link(verdict.party), certificate: verdict.certificate };
   if (verdict.claimed !== undefined && verdict.claimed !== cluster.self) {
     const problem = `a connection in the name of this peer was refused: ${REFUSALS[verdict.refusal]}`;
-    cluster.link(verdict.claimed).noteHearsay(problem);
+    cluster.link(verdict.claimed).noteUnauthenticatedProblem(problem);
   }
   throw refused(verdict.refusal);
 }
 
 /** Exchanges hellos with the party that has dialled. */
 async function meetCaller(cluster: Cluster, link: Link, connection: Connection): Promise<void> {
-  const hello = await hearHello(cluster, link, connection);
+  const hello = await receiveHello(cluster, link, connection);
   // In each pair of parties, the one whose name sorts later must dial. In version 0.1.0 it was the one listed
   // later in cluster.json.
   if (link.peer < cluster.self) throw refused('malformed');
@@ -123,7 +123,7 @@ async function meetCaller(cluster: Cluster, link: Link, connection: Connection):
   sayHello(cluster, connection, link.introduction());
 }
 
-async function hearHello(cluster: Cluster, link: Link, connection: Connection): Promise<Hello> {
+async function receiveHello(cluster: Cluster, link: Link, connection: Connection): Promise<Hello> {
   const frame = await connection.next();
   try {
     return readHello(link, frame);

@@ -123,7 +123,7 @@ export class Link {
    * Stores a problem with a connection that only claims to come from the peer. It is not logged, because
    * anybody can cause it.
    */
-  noteHearsay(problem: string): void {
+  noteUnauthenticatedProblem(problem: string): void {
     if (!this.up) this.#problem = problem;
   }
 

@@ -301,8 +301,8 @@ export class TlsTransport implements Network {
 
   #makeLink(peer: PartyName): Link {
     return new Link(peer, this.#limits, this.#logger, {
-      message: (body) => this.#tell((handler) => handler.message(peer, body)),
-      lost: (error) => this.#tell((handler) => handler.lost(peer, error)),
+      message: (body) => this.#notifyHandlers((handler) => handler.message(peer, body)),
+      lost: (error) => this.#notifyHandlers((handler) => handler.lost(peer, error)),
       changed: () => this.#changed(peer),
     });
   }
@@ -311,7 +311,7 @@ export class TlsTransport implements Network {
    * Calls all handlers. An exception is only logged, so that a bug in one handler does not break the
    * connections for the others.
    */
-  #tell(what: (handler: NetworkHandler) => void): void {
+  #notifyHandlers(what: (handler: NetworkHandler) => void): void {
     if (this.#closing !== undefined) return;
     for (const handler of [...this.#handlers]) {
       try {

@@ -70,7 +70,7 @@ interface Signed {
 /**
  * Watches the events of a request that signs one message, and builds the event `signature` from its result.
  */
-export class SignatureTeller {
+export class SignatureEventBuilder {
   #quorum: readonly PartyName[] = [];
 
   /** The signers. Empty for a repeated call, because no event then names the quorum. */

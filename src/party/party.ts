@@ -84,7 +84,7 @@ export interface Party {
    * Sends all further peer events to `handler`. Earlier events are lost, so call it before the first `await`.
    * A caller that uses {@link connect} needs no handler.
    */
-  hear(handler: PeerHandler): void;
+  setPeerHandler(handler: PeerHandler): void;
   /** Returns the current state of the connection to `peer`. */
   peerFacts(peer: PartyName): PeerFacts;
   /** The shortest round trip to `peer` on its last connection, in milliseconds. */
@@ -170,7 +170,7 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
         return millis;
       },
       during,
-      hear(given) {
+      setPeerHandler(given) {
         handler = given;
       },
       peerFacts: (peer) => transport.peerFacts(peer),

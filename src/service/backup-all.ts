@@ -53,18 +53,18 @@ export async function backUpAllAtDaemon(
  * has a backup.
  *
  * The operator has explicitly named the recovery key of `auto`, so that key is accepted even if a recovery
- * has recorded a different one. In that case an event is sent to `tell`.
+ * has recorded a different one. In that case an event is sent to `emit`.
  */
 export async function backUpAll(
   auto: AutoBackup,
   context: BackupContext,
-  tell: EventSink,
+  emit: EventSink,
   done?: (keyId: Uint8Array) => void,
 ): Promise<Result> {
   const { store, signal } = context;
   const recipient = auto.fingerprint;
   for (const noted of lossesOf(store).recoveryKeys)
-    if (noted !== recipient) tell({ event: 'recovery-key-overruled', party: store.party, noted, recipient });
+    if (noted !== recipient) emit({ event: 'recovery-key-overruled', party: store.party, noted, recipient });
   lossesOf(store).acceptRecoveryKey();
   const keys = store.list();
   const backedUp: Result['backedUp'] = [];

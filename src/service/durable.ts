@@ -26,7 +26,7 @@ import { cancelWithSuccessors } from './successors.js';
 
 type Parts = Pick<PublicParts, 'context' | 'daemon'>;
 
-export interface Telling {
+export interface DescribeDurableOptions {
   /**
    * True if the caller is a client. Clients must not see the locations of backups, the rules for other keys,
    * or the details of bugs.
@@ -68,16 +68,16 @@ const describeHead = ({ id, state, key, until, facts, end }: DurableRequest): Du
 export function describeDurable(
   party: PartyName,
   request: DurableRequest,
-  { isForClient, messages }: Telling,
+  { isForClient, messages }: DescribeDurableOptions,
 ): CommandResult<'request-state'> {
-  const error = toldError(request, isForClient);
+  const error = errorForCaller(request, isForClient);
   const content = messages && request.content ? contentOf(request.content) : undefined;
   return {
     event: 'request-state',
     party,
     ...describeHead(request),
     parties: request.end?.parties,
-    result: toldResult(party, request, isForClient),
+    result: resultForCaller(party, request, isForClient),
     error: error && { ...describeError(error), culprits: [...error.culprits] },
     items:
       content?.operation === 'sign'
@@ -90,7 +90,7 @@ export function describeDurable(
   };
 }
 
-function toldResult(
+function resultForCaller(
   party: PartyName,
   { facts, end }: DurableRequest,
   isForClient: boolean,
@@ -105,7 +105,7 @@ function toldResult(
  * Returns the error that ended a request, in the form that the caller may see. `hasOwnKeys` is true if the
  * caller chooses its own idempotency keys, which a JSON-RPC client does not.
  */
-function toldError(
+function errorForCaller(
   { end, facts, state }: DurableRequest,
   isForClient: boolean,
   hasOwnKeys = true,
@@ -150,9 +150,9 @@ export async function resultOfDurable(
     .finally(context.synced)
     .catch(undecided(id));
   if (request === undefined) throw notKept();
-  const error = toldError(request, client !== undefined, hasOwnKeys);
+  const error = errorForCaller(request, client !== undefined, hasOwnKeys);
   if (error !== undefined) throw error;
-  return toldResult(context.self, request, client !== undefined);
+  return resultForCaller(context.self, request, client !== undefined);
 }
 
 /**
@@ -168,7 +168,7 @@ export function recentDurable(
   const request = repetition && daemon.durable.repeated(owner, repetition);
   if (request?.end === undefined) return request;
   const { at, isByRules, error } = request.end;
-  const isSigned = toldResult(context.self, request, false)?.signatures !== undefined;
+  const isSigned = resultForCaller(context.self, request, false)?.signatures !== undefined;
   const isAnswer = isSigned || (error?.code === 'REJECTED' && !isByRules);
   return isAnswer && daemon.durable.millisSinceEnd(request.id, at) < REMEMBERED_MILLIS ? request : undefined;
 }

@@ -17,7 +17,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isRead, tellResult } from '#src/cli/ui.js';
+import { isRead, printResult } from '#src/cli/ui.js';
 import { HOST } from '../network/node.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { LAUNCHER, start } from '../support/processes/command.js';
@@ -78,8 +78,8 @@ test('prints a result on standard error if standard output cannot be written', (
   const full = (_text: string, done?: (error?: Error) => void) => done?.(new Error('ENOSPC')) ?? true;
   mock.method(process.stdout, 'write', full as never);
   const told = mock.method(process.stderr, 'write', (() => true) as never);
-  tellResult({ party: 'alice', signature: '3045' }, ['  Signature: 3045'], {});
-  tellResult({ party: 'alice', signature: '3045' }, [], { json: true });
+  printResult({ party: 'alice', signature: '3045' }, ['  Signature: 3045'], {});
+  printResult({ party: 'alice', signature: '3045' }, [], { json: true });
   mock.reset();
   assert.deepEqual(
     told.mock.calls.map((call) => call.arguments[0]),

@@ -112,7 +112,7 @@ test('a suspended process does not report its disk as stalled, and a flapping pe
   const sync = disks.watch();
   clock.pass(10 * STALL_MILLIS);
   sync[Symbol.dispose]();
-  for (const isStalled of [true, false, true, false, true]) disks.told('bob', isStalled);
+  for (const isStalled of [true, false, true, false, true]) disks.receiveReport('bob', isStalled);
   clock.pass(STALL_MILLIS + RECOVERY_MILLIS);
   assert.deepEqual(changes, ['bob,true']);
 });

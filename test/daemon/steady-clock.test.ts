@@ -37,7 +37,7 @@ function machine(ahead = 0) {
     set(days: number) {
       ahead = days;
     },
-    hear: (peer: string, days: number) => clock.heard(peer, real.now().getTime() + days * DAY),
+    hear: (peer: string, days: number) => clock.setPeerTime(peer, real.now().getTime() + days * DAY),
     now: () => days(clock.now().getTime()),
     bounds: () => Object.values(clock.bounds()).map(days),
   };

@@ -95,7 +95,7 @@ function newDaemon() {
       add: (name: string, webhook?: string) => clients.add({ name, keys: [], may: ['keygen'], webhook }),
       end({ accessKeyId }: Client, id: string): void {
         ends.set(id, clock.now().getTime());
-        webhooks.tell(accessKeyId, id, undefined);
+        webhooks.enqueue(accessKeyId, id, undefined);
       },
       owed: (): number => journal.table('webhooks', z.null()).keys().length,
     };

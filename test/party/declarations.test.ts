@@ -17,7 +17,7 @@ import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { deletion } from '#src/party/operations/delete.js';
 import { resultOf, sharingFields } from '#src/party/operations/results.js';
-import { operationOf, tellsOfShares } from '#src/party/operations/table.js';
+import { operationOf, reportsNewShares } from '#src/party/operations/table.js';
 import { type OperationResult, resultSchemaOf } from '#src/service/operation-result.js';
 
 type Deletion = typeof deletion;
@@ -89,7 +89,7 @@ test('"auto" rejects exactly the operations that declare it, and approveAlso all
 
 test('the events that report new shares are those that the operations declare', () => {
   const events = ['key', 'refreshed', 'reshared', 'backup', 'progress', 'signature'] as const;
-  const telling = events.filter((event) => tellsOfShares({ event } as PartyEvent));
+  const telling = events.filter((event) => reportsNewShares({ event } as PartyEvent));
   assert.deepEqual(telling, ['key', 'refreshed', 'reshared']);
 });
 

@@ -42,7 +42,7 @@ class Staying {
     };
     this.ended = withParty(options, async (party) => {
       this.party = party;
-      party.hear({
+      party.setPeerHandler({
         control: (from, subject, body) => note(`${from}: ${subject} ${Buffer.from(body)}`),
         lost: (peer, { code }) => note(`${peer}: ${code}`),
         link: (peer, up) => note(`${peer} is ${up ? 'up' : 'down'}`),

@@ -15,7 +15,7 @@ import {
 } from '#src/crypto/access/policy.js';
 import { publicShares, share } from '#src/crypto/access/sharing.js';
 import { curveByName, type Point } from '#src/crypto/curve/curve.js';
-import { expectedAs, knownOf, toldOfKey } from '#src/party/operations/reshare.js';
+import { expectedAs, knownOf, sharingsToReport } from '#src/party/operations/reshare.js';
 import { inForce } from '#src/party/sharings.js';
 import { makeKeyShare, makeSharing, printId, type Sharing } from '#src/protocol/key-share.js';
 import { checkSuccession, type KnownSharing } from '#src/protocol/succession.js';
@@ -289,7 +289,7 @@ export class Life {
     );
 
     const told = all.flatMap((each): readonly KnownSharing[] =>
-      each.self === this.#liar ? [] : toldOfKey(each.store, old.keyId),
+      each.self === this.#liar ? [] : sharingsToReport(each.store, old.keyId),
     );
     const names = (machines: readonly Machine[]) => machines.map(({ self }) => self);
     const ignored = this.#without === 'the absent do not suffice' ? NAMES : lost;

@@ -13,8 +13,8 @@ import { runOperation } from '../daemon-or-store.js';
 import { findSelf } from '../find-self.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
-import { printJson, printLine, tellResult } from '../ui.js';
-import { soundFile, tellStraySpace } from './approvals-check.js';
+import { printJson, printLine, printResult } from '../ui.js';
+import { noteStrayWhiteSpace, soundFile } from './approvals-check.js';
 import { inStateFolder, knownAtDaemon, newDraft } from './approvals-drafts.js';
 
 export async function write(file: string, options: SharedOptions, context: CommandContext): Promise<void> {
@@ -55,7 +55,7 @@ export async function installFile(
 ): Promise<void> {
   const policy = soundFile(file);
   const installed = await askDaemon('install-approvals', { text: policy.text }, options, context);
-  tellStraySpace(file, policy);
+  noteStrayWhiteSpace(file, policy);
   if (options.json) return printJson(installed);
   for (const person of installed.suspended ?? [])
     process.stderr.write(`warning: ${stillSuspended(person)}\n`);
@@ -80,6 +80,6 @@ export async function propose(text: string, options: SharedOptions, context: Com
   const self = requireSelf(options);
   await asParty(self, options, async (emit) => {
     const result = await runOperation('approvals', { text }, { self, options, context, emit });
-    if (result !== undefined) tellResult(result, ['✓ The new approval policy is in force'], options);
+    if (result !== undefined) printResult(result, ['✓ The new approval policy is in force'], options);
   });
 }

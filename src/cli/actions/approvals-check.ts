@@ -14,7 +14,7 @@ import { printFolded, printJson, printLine } from '../ui.js';
 
 export async function checkFile(file: string, options: SharedOptions): Promise<void> {
   const policy = soundFile(file);
-  tellStraySpace(file, policy);
+  noteStrayWhiteSpace(file, policy);
   const { hash, previous, tests } = policy;
   // Do not warn that the first policy has no approvers: they can enrol only after a policy is installed.
   const isFirst = previous === null && policy.people.size === 0;
@@ -37,7 +37,7 @@ export function soundFile(file: string): ApprovalPolicy {
  * space is not corrected, because it affects the hash, and the same file may already be active at other
  * parties.
  */
-export function tellStraySpace(file: string, { text }: ApprovalPolicy): void {
+export function noteStrayWhiteSpace(file: string, { text }: ApprovalPolicy): void {
   const lines = text.replace(/\n$/, '').split('\n');
   const causes = [
     lines.some((line) => line.trim() === '') && 'blank lines',

@@ -60,7 +60,7 @@ export const setup = (
 class Setup {
   readonly #self: PartyName;
   readonly #began = performance.now();
-  readonly #told = new Set<string>();
+  readonly #printed = new Set<string>();
   /**
    * Whether the active policy contains the addresses of the consoles, and passkeys can work at these
    * addresses.
@@ -83,7 +83,7 @@ class Setup {
     const { hash } = policy;
     if (options.json)
       printJson({ event: 'approvals-installed', party: this.#self, hash, previous: known.hash });
-    else this.#tell(`✓ The approval policy ${hash.slice(0, 16)} decides at ${this.#self}`);
+    else this.#print(`✓ The approval policy ${hash.slice(0, 16)} decides at ${this.#self}`);
   }
 
   /**
@@ -99,7 +99,7 @@ class Setup {
     await requireConsole(this.options, this.context, policy);
     const { approval, approvalPolicy } = await this.#ask('status', {});
     for (const party of approvalPolicy.consolesElsewhere)
-      this.#tell(
+      this.#print(
         `warning: nobody can approve at ${party}: the approval policy does not name the address of its console`,
       );
     if (approval !== 'policy' || this.options.hash !== undefined) await this.#agree(policy);
@@ -123,7 +123,7 @@ class Setup {
         draft ?? parseAcceptedPolicy(newDraft(options, { ...known, consoles: {} }), APPROVALS_FILE),
       );
     if (file !== undefined)
-      this.#tell(`${isAuthor ? 'taking' : 'not taking'} the draft ${displayPath(file)}`);
+      this.#print(`${isAuthor ? 'taking' : 'not taking'} the draft ${displayPath(file)}`);
     if (known.hash === undefined || this.#self in known.consoles) await requireConsole(options, this.context);
     const policy = isAuthor ? await this.#write(draft) : await this.#awaitOffer();
     passkeyDomain(policy.consoles);
@@ -132,7 +132,7 @@ class Setup {
       if (isAuthor) await this.#ask('offer-approvals', { text: policy.text });
       const { hash, rules } = await this.#withoutApprovers();
       if (rules.length > 0)
-        this.#tell(`warning: the following replaces the rules in force, those of ${hash}`);
+        this.#print(`warning: the following replaces the rules in force, those of ${hash}`);
       await this.#agree(policy);
       // Check again, because another policy may have been installed while the command waited for the
       // operator's answer.
@@ -188,7 +188,7 @@ class Setup {
         if (!now.enrolments.some(({ person }) => person === name))
           await this.#invite(name, `${name} makes a passkey here`);
       if (missing.length === 0) return now;
-      return this.#tellOnce(`waiting for ${missing.join(', ')}`);
+      return this.#printOnce(`waiting for ${missing.join(', ')}`);
     });
     const enrolled = names.flatMap((name) => passkeysOf(name, known.enrolments, chosen));
     checkChosen(chosen, enrolled);
@@ -218,10 +218,10 @@ class Setup {
       const now = JSON.stringify([offers, enrolments]);
       if (now !== last) [last, sorted] = [now, sortOffers(offers, enrolments)];
       const { fit, doubts } = sorted;
-      for (const doubt of doubts) this.#tellOnce(`not yet: ${doubt}`);
+      for (const doubt of doubts) this.#printOnce(`not yet: ${doubt}`);
       const wanted = fit.find(({ hash }) => hash === this.options.hash);
       if (wanted !== undefined || fit.length === 1) return wanted ?? fit[0];
-      if (fit.length === 0) return this.#tellOnce('waiting for the operator who names the approvers');
+      if (fit.length === 0) return this.#printOnce('waiting for the operator who names the approvers');
       throw new MpcError(
         'DISAGREEMENT',
         `peers offer different policies: ${fit.map(({ hash }) => hash).join(', ')}`,
@@ -264,7 +264,7 @@ class Setup {
       const found = await look(known);
       if (found !== undefined) return found;
       for (const { peer, hash } of known.peers)
-        if (hash !== undefined && hash !== known.hash) this.#tellOnce(`${peer} has another approval policy`);
+        if (hash !== undefined && hash !== known.hash) this.#printOnce(`${peer} has another approval policy`);
       if (performance.now() - this.#began > (this.options.timeout ?? Infinity))
         throw new MpcError('TIMEOUT', 'timed out before a policy with approvers was installed', {
           hint: 'run the command again: it continues where it stopped',
@@ -293,16 +293,16 @@ class Setup {
           `${party} serves no console, or its certificate is not valid for its address`,
           `run this command at ${party} for details`,
         );
-      else this.#tellOnce(`waiting for ${party}: not connected, or without a console`);
+      else this.#printOnce(`waiting for ${party}: not connected, or without a console`);
     }
     if (consoles.size < parties.length) return false;
     passkeyDomain(consoles);
     const moved = parties.find((party) => consoles.get(party) !== named[party]);
     if (hash !== undefined && moved === undefined) {
-      for (const [party, origin] of consoles) this.#tellFolded(`console of ${party}: ${origin}`);
-      this.#tellFolded(`passkeys will be bound to ${rpId}`);
+      for (const [party, origin] of consoles) this.#printFolded(`console of ${party}: ${origin}`);
+      this.#printFolded(`passkeys will be bound to ${rpId}`);
       if (rpId === 'localhost')
-        this.#tell(
+        this.#print(
           'note: phones cannot reach localhost. For phones, stop here and run `ecdsa-mpc console setup URL` at each party',
         );
       this.#isSettled = true;
@@ -324,12 +324,12 @@ class Setup {
     const { options } = this;
     // Prefix each rule with "rule: ". A rule's title is text from a peer, and could otherwise imitate any
     // other line of the output.
-    for (const line of [...summaryOf(policy, 'rule: '), ...listsOf(policy)]) this.#tellFolded(line);
-    for (const warning of warningsOf(policy)) this.#tellFolded(`warning: ${warning}`);
-    this.#tell('Ask each approver whether the console has shown this fingerprint:');
-    for (const [fingerprint, person] of fingerprintsIn(policy)) this.#tell(`  ${fingerprint} ${person}`);
-    this.#tell('Ask each other operator whether the command shows this hash:');
-    this.#tell(`  ${policy.hash}`);
+    for (const line of [...summaryOf(policy, 'rule: '), ...listsOf(policy)]) this.#printFolded(line);
+    for (const warning of warningsOf(policy)) this.#printFolded(`warning: ${warning}`);
+    this.#print('Ask each approver whether the console has shown this fingerprint:');
+    for (const [fingerprint, person] of fingerprintsIn(policy)) this.#print(`  ${fingerprint} ${person}`);
+    this.#print('Ask each other operator whether the command shows this hash:');
+    this.#print(`  ${policy.hash}`);
     if (options.hash === policy.hash) return;
     if (options.hash !== undefined)
       throw new MpcError(
@@ -351,7 +351,7 @@ class Setup {
     return askDaemon(name, params, this.options, this.context);
   }
 
-  #tell(line: string): void {
+  #print(line: string): void {
     (this.options.json ? process.stderr : process.stdout).write(`${terminalSafe(line)}\n`);
   }
 
@@ -359,20 +359,20 @@ class Setup {
    * Prints a line that contains text from a peer. Wrapped parts start with "> ", so that the text cannot
    * imitate this command's own lines.
    */
-  #tellFolded(line: string): void {
+  #printFolded(line: string): void {
     const indent = /^ */.exec(line)![0];
-    for (const part of folded(line.trimStart(), indent, `${indent}  > `)) this.#tell(part);
+    for (const part of folded(line.trimStart(), indent, `${indent}  > `)) this.#print(part);
   }
 
-  #tellOnce(line: string): undefined {
-    if (!this.#told.has(line)) this.#tellFolded(line);
-    this.#told.add(line);
+  #printOnce(line: string): undefined {
+    if (!this.#printed.has(line)) this.#printFolded(line);
+    this.#printed.add(line);
   }
 
   async #invite(person: string, words: string): Promise<void> {
-    if (this.#told.has(words)) return;
-    this.#told.add(words);
-    this.#tell(`${words}: ${(await this.#ask('console', { person })).link}`);
+    if (this.#printed.has(words)) return;
+    this.#printed.add(words);
+    this.#print(`${words}: ${(await this.#ask('console', { person })).link}`);
   }
 }
 

@@ -74,7 +74,7 @@ export async function verify(
     });
   const verdict = await verifyFiles(paths, { heads, lost, signal });
   if (options.json) printJson({ event: 'audit-verify', ...verdict });
-  else tellVerdict(verdict);
+  else printVerdict(verdict);
   const { faults: problems, missing } = verdict;
   if (problems.length > 0)
     throw new MpcError(
@@ -91,7 +91,13 @@ export async function verify(
   });
 }
 
-function tellVerdict({ logs, faults: problems, missing, signatures, policyDifferences = [] }: Verdict): void {
+function printVerdict({
+  logs,
+  faults: problems,
+  missing,
+  signatures,
+  policyDifferences = [],
+}: Verdict): void {
   for (const log of logs) {
     printLine(displayPath(log.file));
     for (const [name, value] of factsOf(log)) printLine(`  ${`${name}:`.padEnd(12)} ${value}`);

@@ -24,7 +24,7 @@ import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { settingsSource } from '../party-files.js';
 import type { PartyKeys } from '../party-keys.js';
-import { printJson, printLine, tellResult } from '../ui.js';
+import { printJson, printLine, printResult } from '../ui.js';
 import { backupDestination } from './backup-destination.js';
 import { readBackup } from './backup-files.js';
 
@@ -60,7 +60,7 @@ export async function create(options: CreateOptions, context: CommandContext): P
       const result = await withDaemonOrStore({ self, options, context, emit }, (party) =>
         party.run('backup', params),
       );
-      return tellResult(
+      return printResult(
         result,
         [`  Backup${options.verbose ? ` of epoch ${result.epoch}` : ''} written to ${out}`],
         options,

@@ -100,7 +100,7 @@ export async function recoverFolder(
         hint: '`ecdsa-mpc backup inspect FILE` shows the recovery key or the trustees of a backup',
       },
     );
-  const tell: Job['tell'] = ({ keyId, manifest }, opened, done, total) => {
+  const report: Job['tell'] = ({ keyId, manifest }, opened, done, total) => {
     const [epoch, { file }] = [epochOf(opened), opened];
     if (json)
       return printJson({
@@ -120,7 +120,7 @@ export async function recoverFolder(
       `✓ ${done}/${total} key ${keyId.slice(0, 8)}${options.verbose ? `, epoch ${epoch}` : ''}, ${about}`,
     );
   };
-  const job = { folder, found, key, signal: context.signal, tell };
+  const job = { folder, found, key, signal: context.signal, tell: report };
   if (check)
     return finish(
       party,
@@ -210,7 +210,7 @@ function whyClosed(backup: Backup, key: RecipientPrivateKey | undefined): string
 }
 
 async function recoverAll(
-  { folder, found, key, signal, compute, tell }: Job,
+  { folder, found, key, signal, compute, tell: report }: Job,
   destination: Destination,
 ): Promise<Outcome> {
   const errors = new Map<Backup, MpcError>();
@@ -262,7 +262,7 @@ async function recoverAll(
     const hasThatShare = backups.newest.some((file) => epochOf(file) === epoch && isThere(file));
     if (!hasThatShare || recovered.has(backups.keyId)) return;
     recovered.add(backups.keyId);
-    tell(backups, each, recovered.size, wanted.length);
+    report(backups, each, recovered.size, wanted.length);
   };
   if (key !== undefined)
     for (const backup of openable.keys()) {

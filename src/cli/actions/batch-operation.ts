@@ -13,7 +13,7 @@ import type { HolderChanges } from '../../party/operations/holder-changes.js';
 import { runOperation } from '../daemon-or-store.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
-import { tellResult } from '../ui.js';
+import { printResult } from '../ui.js';
 import { withSelf } from '../with-self.js';
 import { backupOf, type NewShareOptions } from './backup-destination.js';
 
@@ -53,9 +53,9 @@ export async function performBatchOperation(
       event.event === 'lot-key' && !options.json ? progress.take(event) : sink(event);
     try {
       const result = await runOperation(name, params, { self, options, context, emit });
-      tellResult(result!, progress.summary(), options);
+      printResult(result!, progress.summary(), options);
     } catch (error) {
-      if (progress.hasKeys) tellResult({ party: self }, progress.summary(), options);
+      if (progress.hasKeys) printResult({ party: self }, progress.summary(), options);
       throw error;
     }
   };

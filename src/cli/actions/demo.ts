@@ -153,8 +153,8 @@ class Member {
     this.#child = spawn(process.execPath, [main, ...partyArguments(name, options, cluster)], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     });
-    this.#read(this.#child.stdout!, (line) => this.#hear(line));
-    this.#read(this.#child.stderr!, (line) => this.#overhear(line, isForDevelopers(options.logLevel)));
+    this.#read(this.#child.stdout!, (line) => this.#onStdoutLine(line));
+    this.#read(this.#child.stderr!, (line) => this.#onStderrLine(line, isForDevelopers(options.logLevel)));
     this.ended = new Promise((resolve) => {
       this.#child.once('error', (error) => this.#fail('FILE', `cannot be started: ${error.message}`));
       this.#child.once('close', (status, signal) => {
@@ -173,12 +173,12 @@ class Member {
     this.#child.once('exit', () => clearTimeout(kill));
   }
 
-  #read(stream: Readable, hear: (line: string) => void): void {
-    createInterface({ input: stream, crlfDelay: Number.POSITIVE_INFINITY }).on('line', hear);
+  #read(stream: Readable, onLine: (line: string) => void): void {
+    createInterface({ input: stream, crlfDelay: Number.POSITIVE_INFINITY }).on('line', onLine);
   }
 
   /** Handles a line of standard output, which is a JSON event. */
-  #hear(line: string): void {
+  #onStdoutLine(line: string): void {
     const event: PartyEvent | DoneEvent = JSON.parse(line);
     if (event.event === 'done') this.done = event;
     if (event.event === 'error') this.failure = { ...event, at: performance.now(), stopped: this.#stopped };
@@ -189,7 +189,7 @@ class Member {
    * Handles a line of standard error, which is either a log line or part of an error that has already arrived
    * as an event.
    */
-  #overhear(line: string, debug: boolean): void {
+  #onStderrLine(line: string, debug: boolean): void {
     if (line.startsWith('{') || debug) this.display.log(line);
     else this.#lastWords = line;
   }

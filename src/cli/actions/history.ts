@@ -28,7 +28,7 @@ interface HistoryOptions extends SharedOptions, Omit<WrittenFilter, 'id' | 'stat
   readonly csv?: boolean;
 }
 
-const tell = (line: string): void => printToStandardError('warn', `ecdsa-mpc: ${terminalSafe(line)}`);
+const printWarning = (line: string): void => printToStandardError('warn', `ecdsa-mpc: ${terminalSafe(line)}`);
 
 const textOf = (lines: readonly string[]): string => lines.map((line) => `${terminalSafe(line)}\n`).join('');
 
@@ -81,7 +81,7 @@ export async function history(
     );
     const [log = ''] = auditFiles(folder).slice(-1);
     const party = (await firstRecord(log).catch(() => {}))?.party ?? displayPath(folder);
-    return tell(
+    return printWarning(
       `this is the history of ${party} only, and may be partial: --merge combines the logs of all parties`,
     );
   }
@@ -90,7 +90,7 @@ export async function history(
   if (options.state !== undefined) folderOf(options);
   using ledger = new Ledger();
   const { readLedger } = await import('../history-merge.js');
-  (await readLedger(ledger, options.merge, options.config, signal)).forEach(tell);
+  (await readLedger(ledger, options.merge, options.config, signal)).forEach(printWarning);
   await print(filter, { find: (wanted, warn) => ledger.search(wanted, { signal, warn }) }, options, signal);
 }
 
@@ -109,7 +109,7 @@ async function print(
   signal: AbortSignal,
 ): Promise<void> {
   const { json, csv } = options;
-  const found = find(filter, tell);
+  const found = find(filter, printWarning);
   if (filter.id !== undefined) {
     const entry = await onlyOne(found, filter.id);
     if (entry !== undefined) return await showOne(entry, folder, options, signal);
@@ -124,7 +124,7 @@ async function print(
   for await (const entry of found) {
     throwIfAborted(signal);
     if (count === limit)
-      return tell(`these are the newest ${limit} requests; --limit all lists the others, too`);
+      return printWarning(`these are the newest ${limit} requests; --limit all lists the others, too`);
     await write(format(entry));
     count += 1;
     if (count === options.limit) return;
@@ -190,7 +190,7 @@ async function keptOf(id: string, folder: string, options: SharedOptions, signal
     return await askForKept(id, { stateFolder: folder, file: options.settings }, signal);
   } catch (error) {
     throwIfAborted(signal);
-    tell(`the messages that approvers saw are not shown: ${asMpcError(error).message}`);
+    printWarning(`the messages that approvers saw are not shown: ${asMpcError(error).message}`);
     return undefined;
   }
 }

@@ -14,7 +14,7 @@ import { type CommandContext, parseJson, type SharedOptions } from '../options.j
 import { asParty, requireSelf } from '../party-command.js';
 import { type PrivateKeyFile, readPrivateKey, SEED } from '../private-key-file.js';
 import { terminalPrompt } from '../prompt.js';
-import { tellResult } from '../ui.js';
+import { printResult } from '../ui.js';
 import { inFile } from './backup-files.js';
 
 interface ImportOptions extends SharedOptions {
@@ -54,7 +54,7 @@ export async function importKey(
     };
     const result = await runOperation('import', params, { self, options, context, emit });
     if (result !== undefined)
-      tellResult(
+      printResult(
         result,
         [`✓ Imported. Once all shares have backups off their machines, destroy ${file} and every other copy`],
         options,

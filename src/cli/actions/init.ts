@@ -46,10 +46,10 @@ const ON_THIS_MACHINE = 'alice=127.0.0.1:8001,bob=127.0.0.1:8002,charlie=127.0.0
 export async function init(options: InitOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
   const files: string[] = [];
-  const tell = (line: string): void => (options.json ? undefined : printLine(line));
+  const print = (line: string): void => (options.json ? undefined : printLine(line));
   const made: Made = (path) => {
     files.push(path);
-    tell(`made ${displayPath(path)}`);
+    print(`made ${displayPath(path)}`);
   };
   const text = exists(options.config) ? undefined : clusterText(options, self);
   const cluster = text === undefined ? existingCluster(options) : parseCluster(text, options.config);
@@ -85,15 +85,15 @@ export async function init(options: InitOptions, context: CommandContext): Promi
   if (webConsole !== undefined) writeConsole(options, webConsole);
   if (backups !== undefined) {
     writeBackupSettings(backups, made);
-    tell(`every share will be backed up to the recovery key SHA-256 ${backups.recipient}`);
+    print(`every share will be backed up to the recovery key SHA-256 ${backups.recipient}`);
     warnOfSameFileSystem(backups);
   }
   if (webhook !== undefined)
     made(saveWebhook(webhook, options.settings ?? join(folder, SETTINGS_FILE), self));
   if (options.json) return printJson({ event: 'init', party: self, files });
   const threshold = thresholdOf(cluster.policy);
-  if (threshold !== undefined) tell(toleranceText(threshold, leaves(cluster.policy).length));
-  tell('next:');
+  if (threshold !== undefined) print(toleranceText(threshold, leaves(cluster.policy).length));
+  print('next:');
   const next = [
     ...(hasCertificate
       ? []
@@ -113,7 +113,7 @@ export async function init(options: InitOptions, context: CommandContext): Promi
     [`approvals setup --self ${self}`, 'to set up approvers with passkeys'],
   ];
   const width = Math.max(...next.map(([command = '']) => command.length));
-  for (const [command = '', what] of next) tell(`  ecdsa-mpc ${command.padEnd(width)}   ${what}`);
+  for (const [command = '', what] of next) print(`  ecdsa-mpc ${command.padEnd(width)}   ${what}`);
 }
 
 /** Reports a new file. */

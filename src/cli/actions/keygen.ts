@@ -9,7 +9,7 @@ import { parseNetwork } from '../../party/operations/fields.js';
 import { runOperation } from '../daemon-or-store.js';
 import { type CommandContext, parseJson, type SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
-import { tellResult } from '../ui.js';
+import { printResult } from '../ui.js';
 
 interface KeygenOptions extends SharedOptions {
   readonly name?: string;
@@ -26,6 +26,6 @@ export async function keygen(options: KeygenOptions, context: CommandContext): P
   await asParty(self, options, async (emit) => {
     const params = { name, curve, policy: policy && parseJson(policy), kinds: kinds && [...kinds], network };
     const result = await runOperation('keygen', params, { self, options, context, emit, create: true });
-    if (result !== undefined) tellResult(result, [], options);
+    if (result !== undefined) printResult(result, [], options);
   });
 }

@@ -10,7 +10,7 @@ import type { OperationName, ParamsOf } from '../../party/operations/table.js';
 import { runOperation } from '../daemon-or-store.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
-import { tellResult } from '../ui.js';
+import { printResult } from '../ui.js';
 
 /**
  * Runs the operation as the party that `--self` names. Prints the text `done` on success, or the result if
@@ -26,6 +26,6 @@ export async function perform<N extends OperationName>(
   const self = requireSelf(options);
   await asParty(self, options, async (emit) => {
     const result = await runOperation(operation, params, { self, options, context, emit });
-    if (result !== undefined) tellResult(result, [done], options);
+    if (result !== undefined) printResult(result, [done], options);
   });
 }

@@ -2,7 +2,7 @@
 import { runOperation } from '../daemon-or-store.js';
 import type { CommandContext } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
-import { tellResult } from '../ui.js';
+import { printResult } from '../ui.js';
 import { backupLines, backupOf } from './backup-destination.js';
 import { type BatchOperationOptions, isForAll, performBatchOperation } from './batch-operation.js';
 
@@ -12,6 +12,6 @@ export async function refresh(options: BatchOperationOptions, context: CommandCo
   await asParty(self, options, async (emit) => {
     const params = { key: options.key, backup: backupOf(options) };
     const result = await runOperation('refresh', params, { self, options, context, emit });
-    if (result !== undefined) tellResult(result, backupLines(result, options), options);
+    if (result !== undefined) printResult(result, backupLines(result, options), options);
   });
 }

@@ -19,10 +19,10 @@ import { endedRequests, findRequest, printEnded } from '../find-request.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import type { FindKey, PartyAccess } from '../party-keys.js';
-import { checkOutputFiles, talkOf, tellSignatures } from '../signature-output.js';
+import { checkOutputFiles, outputSignatures, talkOf } from '../signature-output.js';
 import { type Format, signatureWriter, signedWriter, type Writer } from '../signing.js';
-import { tellResult } from '../ui.js';
-import { WaitingTeller } from '../waiting.js';
+import { printResult } from '../ui.js';
+import { WaitingReporter } from '../waiting.js';
 import { backupLines } from './backup-destination.js';
 import { findDurable } from './requests-durable.js';
 
@@ -55,7 +55,7 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
               : undefined,
         };
       });
-      using waiting = new WaitingTeller(client.socket, access);
+      using waiting = new WaitingReporter(client.socket, access);
       if (request?.ended === undefined) waiting.follow(id);
       if (request === undefined) return await watch(id, options, access);
       const end = async (): Promise<RequestFacts> =>
@@ -70,7 +70,7 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
           await warnOfMissingBackups(request.operation, result, (asked) =>
             runCommand(client, 'backup-status', asked),
           );
-        return tellResult(result, [...doneLines(result, options), ...backupLines(result, options)], options);
+        return printResult(result, [...doneLines(result, options), ...backupLines(result, options)], options);
       }
       const write =
         format === 'signed' ? await writerOf(request, findKeyAt(client)) : signatureWriter(format);
@@ -79,7 +79,7 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
       const result = await resultOfEnded<'sign'>(ended);
       const event = signatureEvent(result, ended.parties ?? []);
       if (options.json && event !== undefined) emit(event);
-      await tellSignatures(result, ended.parties ?? [], write, options);
+      await outputSignatures(result, ended.parties ?? [], write, options);
     },
     talkOf(options),
   );

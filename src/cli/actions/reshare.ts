@@ -5,7 +5,7 @@ import type { HolderChanges } from '../../party/operations/holder-changes.js';
 import { runOperation } from '../daemon-or-store.js';
 import { type CommandContext, parseJson } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
-import { tellResult } from '../ui.js';
+import { printResult } from '../ui.js';
 import { backupLines, backupOf } from './backup-destination.js';
 import { type BatchOperationOptions, isForAll, performBatchOperation } from './batch-operation.js';
 
@@ -24,7 +24,7 @@ export async function reshare(options: ReshareOptions, context: CommandContext):
   await asParty(self, options, async (emit) => {
     const params = { key: options.key, ...changesOf(options), backup: backupOf(options) };
     const result = await runOperation('reshare', params, { self, options, context, emit });
-    if (result !== undefined) tellResult(result, backupLines(result, options), options);
+    if (result !== undefined) printResult(result, backupLines(result, options), options);
   });
 }
 

@@ -1,13 +1,13 @@
 /** `ecdsa-mpc sign`: has a quorum sign messages with a stored key. */
 
 import { MpcError } from '../../core/errors.js';
-import { SignatureTeller } from '../../party/one-message.js';
+import { SignatureEventBuilder } from '../../party/one-message.js';
 import { askingFlagOf } from '../asking.js';
 import { findDaemon } from '../daemon.js';
 import { runOperation } from '../daemon-or-store.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
-import { checkOutputFiles, type OutputOptions, talkOf, tellSignatures } from '../signature-output.js';
+import { checkOutputFiles, type OutputOptions, outputSignatures, talkOf } from '../signature-output.js';
 import { Signing, type SigningOptions } from '../signing.js';
 import type { OutputSink } from '../ui.js';
 
@@ -26,14 +26,14 @@ export async function sign(options: SignCommandOptions, context: CommandContext)
       (askingFlagOf(options) ?? (await findDaemon(options, self).catch(() => undefined))) !== undefined;
     const { params, complete, write } = await Signing.of(options, context.signal, isForDaemon);
     checkOutputFiles(options.out, params.items.length);
-    const teller = new SignatureTeller();
+    const teller = new SignatureEventBuilder();
     const how = { self, options, context, emit: teller.before(emit), complete };
     const result = await runOperation('sign', params, how);
     if (result === undefined) return;
     // With --json and a single message, a `signature` event is printed before the result.
     const event = teller.eventOf(result);
     if (options.json && params.items.length === 1 && event !== undefined) emit(event);
-    await tellSignatures(result, teller.quorum, write, options);
+    await outputSignatures(result, teller.quorum, write, options);
   };
   await asParty(self, options, body, talkOf(options));
 }

@@ -102,8 +102,8 @@ export function outflowsOf(steps: readonly Step[], scene: Scene): CallOutflow[] 
       );
       const step = purse[0]!;
       const { value = '0', contract = 'a new contract' } = step.facts;
-      const told = paid.filter((each) => each.asset === asset).map(({ amount }) => amount);
-      const amount = decimal(larger(unitsOf(value) - unitsOf(sumOf(told)), 0n), DIGITS);
+      const reported = paid.filter((each) => each.asset === asset).map(({ amount }) => amount);
+      const amount = decimal(larger(unitsOf(value) - unitsOf(sumOf(reported)), 0n), DIGITS);
       return [...paid.map(asPermitted), { asset, amount, to: recipientOf(contract, scene, 'coin'), step }];
     })
     .filter(({ amount }) => amount !== '0')

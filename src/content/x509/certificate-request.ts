@@ -12,10 +12,10 @@ import {
   asOther,
   asText,
   asValue,
+  displayOnly,
   type Reader,
   type Readers,
   type Statement,
-  saying,
 } from './extension.js';
 import { checkUnsigned, formsOf, signedAs } from './forms.js';
 import { hashField, holderOf } from './holder.js';
@@ -35,7 +35,10 @@ const EXTENSION_REQUESTS = ['1.2.840.113549.1.9.14', '1.3.6.1.4.1.311.2.1.14'];
  * Approvers only need to know that the CSR has one.
  */
 const password: Reader = (given) =>
-  saying(given, `a secret of ${countOf([...textIn(given.der, given.what)].length, 'character')}, not shown`);
+  displayOnly(
+    given,
+    `a secret of ${countOf([...textIn(given.der, given.what)].length, 'character')}, not shown`,
+  );
 
 /**
  * The other known attributes. Microsoft's name-value pairs are deliberately missing, so that they get a risk

@@ -7,7 +7,7 @@ import { element } from '../../core/der.js';
 import { countOf, type Field, refusal, timeText } from '../message-type.js';
 import { type Asn1, exactly, MAX_BYTES } from './asn1.js';
 import { Cursor, secondsOf, TIMES, tagged } from './cursor.js';
-import { type Readers, saying } from './extension.js';
+import { displayOnly, type Readers } from './extension.js';
 import { generalNameText } from './names.js';
 import {
   ENTRY_EXTENSIONS,
@@ -92,7 +92,7 @@ export function readEntries(asn1: Asn1, list: Uint8Array, period: Period, own: U
   let isForeign = false;
   const readers: Readers = {
     ...ENTRY_EXTENSIONS,
-    [CERTIFICATE_ISSUER]: ['issued by', (given) => saying(given, issuers.titleOf(given.der))],
+    [CERTIFICATE_ISSUER]: ['issued by', (given) => displayOnly(given, issuers.titleOf(given.der))],
   };
   const entries: Entry[] = [];
   let [hasExtensions, isOther] = [false, false];

@@ -4,7 +4,7 @@ import { element } from '../../core/der.js';
 import { visible } from '../../core/untrusted.js';
 import { exactly } from './asn1.js';
 import { Cursor, tagged } from './cursor.js';
-import { asType, asValue, type Given, type Reader, type Readers, saying } from './extension.js';
+import { asType, asValue, displayOnly, type Given, type Reader, type Readers } from './extension.js';
 import { access, distributionPoints, issuerNames, pointWords } from './name-extensions.js';
 import { asTime, NEXT_PUBLICATION } from './revocation.js';
 import { elementOf, flagsIn, isShortest, notDer, TAGS } from './values.js';
@@ -52,8 +52,8 @@ const scope: Reader = (given) => {
 
 export const LIST_EXTENSIONS: Readers = {
   '2.5.29.18': ['issuer alternative names', issuerNames],
-  '2.5.29.20': ['CRL number', (given) => saying(given, `${numberIn(given)}`)],
-  [DELTA]: ['delta', (given) => saying(given, `the changes since the CRL number ${numberIn(given)}`)],
+  '2.5.29.20': ['CRL number', (given) => displayOnly(given, `${numberIn(given)}`)],
+  [DELTA]: ['delta', (given) => displayOnly(given, `the changes since the CRL number ${numberIn(given)}`)],
   [SCOPE]: ['issuing distribution point', scope],
   '2.5.29.35': ['issuer key identifier', asType((asn1) => asn1.AuthorityKeyIdentifier)],
   '2.5.29.46': ['delta revocation lists', distributionPoints],

@@ -56,7 +56,7 @@ export const crl: MessageType = {
     const removed = entries.filter(({ reason }) => reason === REMOVAL);
     const revoked = entries.filter(({ reason }) => reason !== REMOVAL);
     const shown = [entryFields('good again', removed), entryFields('revoked', revoked)];
-    const said: readonly (readonly [Status, boolean])[] = [
+    const stated: readonly (readonly [Status, boolean])[] = [
       ['good', !isDelta || revoked.some(({ isPostdated }) => isPostdated)],
       ['revoked', revoked.length > 0],
       [REMOVAL, removed.length > 0],
@@ -93,7 +93,7 @@ export const crl: MessageType = {
         ...(rest.length > 0 ? [{ name: 'in short', value: summary }] : []),
       ],
       facts: {
-        statuses: said.flatMap(([status, isSaid]) => (isSaid ? [status] : [])),
+        statuses: stated.flatMap(([status, isStated]) => (isStated ? [status] : [])),
         ...revokedFromOf(revoked),
         ...lifetimeOf([period]),
       },

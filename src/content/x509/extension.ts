@@ -43,7 +43,7 @@ export type Reader = (given: Given) => Statement;
 export type Readers = Readonly<Record<string, readonly [title: string, read: Reader]>>;
 
 /** Returns a result with a single display field. `text` is untrusted, and is escaped here. */
-export const saying = ({ title }: Pick<Given, 'title'>, text: string): Statement => ({
+export const displayOnly = ({ title }: Pick<Given, 'title'>, text: string): Statement => ({
   fields: [{ name: title, value: visible(text) }],
 });
 
@@ -66,7 +66,7 @@ export const jsonOf = ({ asn1, what }: Given, value: unknown): string =>
 export const asType =
   (typeIn: (asn1: Asn1) => new () => unknown): Reader =>
   (given) =>
-    saying(given, jsonOf(given, parsed(given, typeIn(given.asn1))));
+    displayOnly(given, jsonOf(given, parsed(given, typeIn(given.asn1))));
 
 /**
  * Creates a decoder for a value that grants no permission, and is only displayed. The value must have the
@@ -75,10 +75,10 @@ export const asType =
 export const asValue =
   (tag: number): Reader =>
   (given) =>
-    saying(given, derText(given.der, given.what, tag));
+    displayOnly(given, derText(given.der, given.what, tag));
 
 /** Decodes a string that grants no permission, and is only displayed. */
-export const asText: Reader = (given) => saying(given, textIn(given.der, given.what));
+export const asText: Reader = (given) => displayOnly(given, textIn(given.der, given.what));
 
 /**
  * Creates a decoder for a string that names the subject. The string is added to the decoded field `names`
@@ -88,11 +88,11 @@ export const asName =
   (prefix: string, textOf = ({ der, what }: Given) => nameIn(der, what)): Reader =>
   (given) => {
     const text = textOf(given);
-    return { ...saying(given, text), names: [`${prefix}=${text}`] };
+    return { ...displayOnly(given, text), names: [`${prefix}=${text}`] };
   };
 
 /** Shows an unknown value in hex, and marks it as unknown. */
 export const asOther = (given: Pick<Given, 'title' | 'der'>): Statement => ({
-  ...saying(given, given.der.length === 0 ? 'empty' : toHex(given.der)),
+  ...displayOnly(given, given.der.length === 0 ? 'empty' : toHex(given.der)),
   isOther: true,
 });

@@ -11,11 +11,11 @@ import {
   asOther,
   asType,
   asValue,
+  displayOnly,
   parsed,
   type Reader,
   type Readers,
   type Statement,
-  saying,
 } from './extension.js';
 import { access, constraints, distributionPoints, issuerNames } from './name-extensions.js';
 import { alternativeOf } from './names.js';
@@ -36,7 +36,7 @@ const alternativeNames: Reader = (given) => {
   if (membersOf(elementOf(given.der, given.what), given.what).some(({ tag }) => UNREAD_FORMS.includes(tag)))
     throw refusal('an alternative name of X.400 or EDI cannot be read', 'leave the name out');
   const names = Array.from(parsed(given, given.asn1.SubjectAlternativeName), alternativeOf);
-  if (names.length === 0) return saying(given, 'none');
+  if (names.length === 0) return displayOnly(given, 'none');
   return {
     fields: names.map(({ title, value }) => ({ name: title, value: visible(value) })),
     names: names.map(({ prefix, value }) => (prefix === undefined ? value : `${prefix}=${value}`)),
@@ -63,7 +63,7 @@ const USAGES = [
 const keyUsage: Reader = (given) => {
   const usage = flagsIn(given.der, USAGES, 'the key usage');
   return {
-    ...saying(given, JSON.stringify(usage)),
+    ...displayOnly(given, JSON.stringify(usage)),
     caBy: usage.includes('keyCertSign') ? 'the key usage' : undefined,
     usages: usage.includes('crlSign') ? [CRL_PURPOSE] : [],
   };
@@ -76,7 +76,7 @@ const extendedKeyUsage: Reader = (given) => {
   // An empty list adds no purposes, and so counts as `any`, because some verifiers treat it like a missing
   // extension.
   const text = ids.length > 0 ? JSON.stringify(ids.map(purposeWords)) : 'an empty list';
-  return { ...saying(given, text), purposes: ids.map(purposeName) };
+  return { ...displayOnly(given, text), purposes: ids.map(purposeName) };
 };
 
 /**
@@ -97,12 +97,12 @@ const asMark =
   (words: string, usages: readonly string[] = []): Reader =>
   (given) => {
     derText(given.der, given.what, TAGS.null);
-    return { ...saying(given, words), usages };
+    return { ...displayOnly(given, words), usages };
   };
 
 const tlsFeatures: Reader = (given) => {
   const text = derText(given.der, given.what, TAGS.sequence);
-  return saying(given, text === '(5)' ? 'status_request (OCSP must-staple)' : text);
+  return displayOnly(given, text === '(5)' ? 'status_request (OCSP must-staple)' : text);
 };
 
 /**
@@ -181,7 +181,7 @@ export function readExtensions(asn1: Asn1, list: Uint8Array): readonly ReadExten
     if (seen.has(id)) throw refusal(`the extension ${id} appears twice`, 'give each extension once');
     seen.add(id);
     const [title, read] = EXTENSIONS[id] ?? [`extension ${id}`, asOther];
-    const said = read({ asn1, der: value.content, title, what: `the extension "${title}"` });
-    return { ...said, id, title, critical: flags !== '' };
+    const content = read({ asn1, der: value.content, title, what: `the extension "${title}"` });
+    return { ...content, id, title, critical: flags !== '' };
   });
 }

@@ -3,7 +3,7 @@
  * access, and issuer alternative names.
  */
 import type { DistributionPointName, GeneralName, GeneralSubtree } from '@peculiar/asn1-x509';
-import { type Given, jsonOf, parsed, type Reader, saying } from './extension.js';
+import { displayOnly, type Given, jsonOf, parsed, type Reader } from './extension.js';
 
 const FORMS: Readonly<Record<string, string>> = {
   dNSName: 'DNS name',
@@ -38,7 +38,7 @@ export const constraints: Reader = (given) => {
   const list = (verb: string, subtrees: readonly GeneralSubtree[] | undefined): string | undefined =>
     subtrees &&
     `${verb} ${Array.from(subtrees, (each) => subtreeWords(given, each)).join(', ') || 'an empty list'}`;
-  return saying(
+  return displayOnly(
     given,
     clauses([list('permits', permittedSubtrees), list('excludes', excludedSubtrees)], '; '),
   );
@@ -62,7 +62,7 @@ export const distributionPoints: Reader = (given) => {
         ', ',
       ),
   );
-  return saying(given, clauses(points, '; '));
+  return displayOnly(given, clauses(points, '; '));
 };
 
 const METHODS: Readonly<Record<string, string>> = {
@@ -82,8 +82,8 @@ export const access: Reader = (given) => {
     ({ accessMethod, accessLocation }) =>
       `${METHODS[accessMethod] ?? accessMethod} at ${nameWords(given, accessLocation)}`,
   );
-  return saying(given, clauses(locations, '; '));
+  return displayOnly(given, clauses(locations, '; '));
 };
 
 export const issuerNames: Reader = (given) =>
-  saying(given, namesWords(given, parsed(given, given.asn1.IssueAlternativeName)));
+  displayOnly(given, namesWords(given, parsed(given, given.asn1.IssueAlternativeName)));

@@ -16,7 +16,7 @@ import {
 } from '../message-type.js';
 import { type Asn1, exactly, loadAsn1, MAX_BYTES } from './asn1.js';
 import { Cursor, GENERALIZED_TIME, secondsOf, tagged } from './cursor.js';
-import { asOther, asValue, type Reader, type Readers, saying } from './extension.js';
+import { asOther, asValue, displayOnly, type Reader, type Readers } from './extension.js';
 import { checkUnsigned, formsOf, signedAnswer } from './forms.js';
 import { hashField } from './holder.js';
 import { nameFields } from './names.js';
@@ -96,11 +96,11 @@ export const ocsp: MessageType = {
 const MAX_NONCE_BYTES = 131;
 
 const nonce: Reader = (given) =>
-  given.der.length > MAX_NONCE_BYTES ? asOther(given) : saying(given, toHex(given.der) || 'empty');
+  given.der.length > MAX_NONCE_BYTES ? asOther(given) : displayOnly(given, toHex(given.der) || 'empty');
 
 const extendedRevoke: Reader = (given) => {
   derText(given.der, given.what, TAGS.null);
-  return saying(given, 'certificates that were never issued are called revoked');
+  return displayOnly(given, 'certificates that were never issued are called revoked');
 };
 
 /**

@@ -3,7 +3,7 @@
  * not used, because it cannot serialise all of these values again, which the check for canonical encoding
  * requires.
  */
-import { type Given, type Reader, saying } from './extension.js';
+import { displayOnly, type Given, type Reader } from './extension.js';
 import { elementOf, identifierOf, membersOf, notDer, TAGS, valueText } from './values.js';
 
 export interface Policy {
@@ -23,7 +23,7 @@ export const policiesOf = ({ der, what }: Given): readonly Policy[] =>
     return { policyIdentifier: identifierOf(id, what), qualifiers: readable };
   });
 
-export const policies: Reader = (given) => saying(given, JSON.stringify(policiesOf(given)));
+export const policies: Reader = (given) => displayOnly(given, JSON.stringify(policiesOf(given)));
 
 export const policyConstraints: Reader = (given) => {
   const { der, what } = given;
@@ -33,5 +33,5 @@ export const policyConstraints: Reader = (given) => {
     if (title === undefined || limit.tag <= (all[at - 1]?.tag ?? 0)) throw notDer(what);
     return `${title} ${valueText({ ...limit, tag: TAGS.integer }, what)}`;
   });
-  return saying(given, limits.join(', ') || 'none');
+  return displayOnly(given, limits.join(', ') || 'none');
 };

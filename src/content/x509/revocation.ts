@@ -6,7 +6,7 @@ import { DAY, lifetimeDays, periodText } from '../duration.js';
 import { type DecodedFields, type Field, refusal, timeText } from '../message-type.js';
 import type { Asn1 } from './asn1.js';
 import { Cursor, ENUMERATED, secondsIn } from './cursor.js';
-import { asOther, asValue, type Reader, type Readers, type Statement, saying } from './extension.js';
+import { asOther, asValue, displayOnly, type Reader, type Readers, type Statement } from './extension.js';
 import { REMOVAL } from './statuses.js';
 import { identifierOf, TAGS } from './values.js';
 
@@ -27,11 +27,11 @@ export function reasonIn(der: Uint8Array): string {
   return reason;
 }
 
-export const asTime: Reader = (given) => saying(given, timeText(secondsIn(given.der, given.what)));
+export const asTime: Reader = (given) => displayOnly(given, timeText(secondsIn(given.der, given.what)));
 
 /** The extensions that apply to a single certificate, in a CRL entry or in an OCSP response. */
 export const ENTRY_EXTENSIONS: Readers = {
-  [REASON_CODE]: ['reason', (given) => saying(given, reasonIn(given.der))],
+  [REASON_CODE]: ['reason', (given) => displayOnly(given, reasonIn(given.der))],
   '2.5.29.23': ['hold instruction', asValue(TAGS.identifier)],
   '2.5.29.24': ['invalid since', asTime],
 };

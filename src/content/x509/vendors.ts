@@ -6,11 +6,11 @@ import {
   asName,
   asText,
   asValue,
+  displayOnly,
   type Given,
   parsed,
   type Reader,
   type Readers,
-  saying,
 } from './extension.js';
 import { nameIn } from './names.js';
 import { policiesOf } from './policies.js';
@@ -27,7 +27,7 @@ const TYPE_PURPOSES = ['clientAuth', 'serverAuth', 'emailProtection', 'codeSigni
 const netscapeType: Reader = (given) => {
   const types = flagsIn(given.der, TYPES, given.what);
   return {
-    ...saying(given, JSON.stringify(types)),
+    ...displayOnly(given, JSON.stringify(types)),
     caBy: types.some((type) => type.endsWith('CA')) ? "Netscape's type" : undefined,
     usages: TYPE_PURPOSES.filter((_, bit) => types.includes(TYPES[bit]!)),
   };
@@ -43,12 +43,12 @@ const applicationPolicies: Reader = (given) => {
     policy.qualifiers === undefined ? purposeWords(policy.policyIdentifier) : policy,
   );
   const usages = policies.map(({ policyIdentifier }) => purposeName(policyIdentifier));
-  return { ...saying(given, JSON.stringify(shown)), usages: usages.length > 0 ? usages : [ANY_PURPOSE] };
+  return { ...displayOnly(given, JSON.stringify(shown)), usages: usages.length > 0 ? usages : [ANY_PURPOSE] };
 };
 
 const templateName: Reader = (given) => {
   const template = nameIn(given.der, given.what);
-  return { ...saying(given, template), template };
+  return { ...displayOnly(given, template), template };
 };
 
 /** Decodes the extension that has a template's object identifier and version numbers. */
@@ -56,7 +56,7 @@ const templateId: Reader = (given) => {
   const { der, what } = given;
   const [id] = membersOf(elementOf(der, what), what);
   if (id === undefined) throw notDer(what);
-  return { ...saying(given, derText(der, what)), template: identifierOf(id, what) };
+  return { ...displayOnly(given, derText(der, what)), template: identifierOf(id, what) };
 };
 
 /**
@@ -85,7 +85,7 @@ const provisioner: Reader = (given) => {
     const isText = member.tag === TAGS.octets && /^[ -~]*$/.test(text);
     return (titles[at] ?? '') + (isText ? JSON.stringify(text) : valueText(member, what));
   });
-  return saying(given, texts.join(', '));
+  return displayOnly(given, texts.join(', '));
 };
 
 export const VENDOR_EXTENSIONS: Readers = {

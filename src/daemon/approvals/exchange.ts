@@ -106,7 +106,9 @@ export class ApprovalExchange {
    */
   otherAt(): readonly PartyName[] {
     const { policy } = this.#options.context.policyApprovals.file;
-    return [...this.#greetings].filter(([, told]) => told.policy !== policy?.hash).map(([peer]) => peer);
+    return [...this.#greetings]
+      .filter(([, greeting]) => greeting.policy !== policy?.hash)
+      .map(([peer]) => peer);
   }
 
   /**
@@ -176,7 +178,7 @@ export class ApprovalExchange {
   linkUp(peer: PartyName): void {
     this.#linked.add(peer);
     this.#greet(peer);
-    this.#tellEnrolments(peer);
+    this.#sendEnrolments(peer);
   }
 
   lost(peer: PartyName): void {
@@ -215,25 +217,25 @@ export class ApprovalExchange {
     }
   }
 
-  async greeted(peer: PartyName, told: ControlBody<'greeting'>): Promise<void> {
+  async greeted(peer: PartyName, greeting: ControlBody<'greeting'>): Promise<void> {
     const { policyApprovals, clock } = this.#options.context;
-    const policy = told.policy === null ? undefined : toHex(told.policy);
+    const policy = greeting.policy === null ? undefined : toHex(greeting.policy);
     const before = this.#greetings.get(peer);
     const isNews = before?.policy !== policy;
-    const { version } = told;
+    const { version } = greeting;
     this.rulesNumber += 1;
     this.#catchingUp(() => {
       if (isNews) this.#exhausted.delete(peer);
-      this.#greetings.set(peer, { version, policy, console: told.console ?? undefined });
+      this.#greetings.set(peer, { version, policy, console: greeting.console ?? undefined });
       if (policy === this.#ownHash || this.#differing.has(peer)) return;
       this.#differing.add(peer);
-      clock.after(DIFFERENCE_MILLIS, () => this.#tellDifference(peer));
+      clock.after(DIFFERENCE_MILLIS, () => this.#reportDifference(peer));
     });
     await this.#inTurn(peer, () => {
       // A peer can verify an enrolment only under the policy that the enrolment names, or while the consoles
       // are moving. The peer's policy has just changed, so send the enrolments that it can verify from here
       // on.
-      if (isNews && before !== undefined) this.#tellEnrolments(peer, policy);
+      if (isNews && before !== undefined) this.#sendEnrolments(peer, policy);
       this.offers.send(peer);
       if (policy !== policyApprovals.file.policy?.hash) this.#bringTogether(peer, policy, isNews);
     });
@@ -267,7 +269,7 @@ export class ApprovalExchange {
     });
   }
 
-  #tellEnrolments(peer: PartyName, policy?: string): void {
+  #sendEnrolments(peer: PartyName, policy?: string): void {
     const { post, policyApprovals } = this.#options.context;
     const isMoving = policy === this.#ownHash && policyApprovals.file.policy?.next !== undefined;
     for (const use of policyApprovals.people.usesHere)
@@ -311,7 +313,7 @@ export class ApprovalExchange {
   }
 
   /** Emits an event for the operator if `peer` still has a different approval policy. */
-  #tellDifference(peer: PartyName): void {
+  #reportDifference(peer: PartyName): void {
     const { self, emit } = this.#options.context;
     this.#catchingUp(() => this.#differing.delete(peer));
     if (!this.otherAt().includes(peer)) return;

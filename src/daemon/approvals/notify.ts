@@ -47,7 +47,7 @@ export class Notifier {
    * Queues a run of the script, if one is configured, and returns at once. The caller aborts `over` when the
    * request stops waiting.
    */
-  tell(request: ApprovalRequest | undefined, over?: AbortSignal, fields?: () => object): void {
+  notify(request: ApprovalRequest | undefined, over?: AbortSignal, fields?: () => object): void {
     if (this.program === undefined) return;
     const { failed, limits = LIMITS } = this.#options;
     const queued = this.#queued;

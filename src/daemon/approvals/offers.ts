@@ -57,9 +57,9 @@ export class PolicyOffers {
   #inForceFor(peer: PartyName): string | undefined {
     const { file } = this.#context.policyApprovals;
     const { policy } = file;
-    const told = this.#greetings.get(peer);
-    if (policy === undefined || policy.people.size === 0 || told === undefined) return undefined;
-    const isBehind = told.policy === policy.previous && !file.isByRequest;
-    return told.policy === undefined || isBehind ? policy.text : undefined;
+    const greeting = this.#greetings.get(peer);
+    if (policy === undefined || policy.people.size === 0 || greeting === undefined) return undefined;
+    const isBehind = greeting.policy === policy.previous && !file.isByRequest;
+    return greeting.policy === undefined || isBehind ? policy.text : undefined;
   }
 }

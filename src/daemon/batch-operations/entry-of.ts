@@ -10,20 +10,20 @@ import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { ValidRequest } from '../requests/validate-request.js';
 
 /**
- * `toldName` is the key name that the batch operation claims. It is used only if neither this party's
+ * `claimedName` is the key name that the batch operation claims. It is used only if neither this party's
  * keystore nor the request determines the name.
  */
 export function entryOf(
   { id, content, operation, participants }: ValidRequest,
   store: Keystore,
-  toldName: string | null = null,
+  claimedName: string | null = null,
 ): BatchEntry {
   if (content.operation !== 'refresh' && content.operation !== 'reshare')
     throw refused(`a batch operation cannot contain a request for ${content.operation}`);
   const key = content.operation === 'refresh' ? content.key : content.sharing.keyId;
   const [attributes, after] = [store.key(key)?.terms, operation.nameAfter(content)];
   const isKnown = attributes !== undefined || after !== undefined;
-  const name = isKnown ? (namesOf(attributes, operation.name, after).keyName ?? null) : toldName;
+  const name = isKnown ? (namesOf(attributes, operation.name, after).keyName ?? null) : claimedName;
   const head = { id: fromHex(id)!, key, name, parties: [...participants.parties] };
   if (content.operation === 'refresh')
     return { ...head, epoch: content.epoch, before: participants.policy, resharing: null };

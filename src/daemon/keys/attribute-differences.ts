@@ -67,7 +67,7 @@ export class AttributeDifferences {
    * Handles an `attributes` message. If a claim differs from this party's attributes, replies with this
    * party's own claim, so that both holders report the difference.
    */
-  told(peer: PartyName, { isAnswer, keys }: ControlBody<'attributes'>): void {
+  received(peer: PartyName, { isAnswer, keys }: ControlBody<'attributes'>): void {
     const { store, post } = this.#context;
     const answers = keys.flatMap((claim) => {
       const [key] = store.list([claim.key]);

@@ -27,7 +27,7 @@ export class BackupCoverage {
    * The id of the sharing (`shid`) that each peer last reported as backed up, keyed by peer and key id in
    * hex.
    */
-  readonly #told = new Map<PartyName, Map<string, Uint8Array>>();
+  readonly #reported = new Map<PartyName, Map<string, Uint8Array>>();
   readonly #folders = new Map<PartyName, FolderState>();
   /** The peers to which this party has sent the state of its backup folder (`#folder`). */
   readonly #informed = new Set<PartyName>();
@@ -44,8 +44,8 @@ export class BackupCoverage {
       const { parties, shid } = inForce(key).sharing;
       const hasBackup = (party: PartyName): boolean => {
         if (party === this.#context.self) return this.#ownOf(key) !== undefined;
-        const told = this.#told.get(party)?.get(id);
-        return told !== undefined && equalBytes(told, shid);
+        const reported = this.#reported.get(party)?.get(id);
+        return reported !== undefined && equalBytes(reported, shid);
       };
       const missing = parties.filter((party) => !hasBackup(party));
       return missing.length > 0 ? [{ key, parties: missing }] : [];
@@ -120,10 +120,10 @@ export class BackupCoverage {
    * Handles a peer's report of its backups. Stores only entries for sharings that both parties hold, because
    * other sharings may not exist at all.
    */
-  told(peer: PartyName, { anew, folder, shares }: ControlBody<'backed-up'>): void {
+  received(peer: PartyName, { anew, folder, shares }: ControlBody<'backed-up'>): void {
     this.#folders.set(peer, folder);
-    const known = (anew ? undefined : this.#told.get(peer)) ?? new Map<string, Uint8Array>();
-    this.#told.set(peer, known);
+    const known = (anew ? undefined : this.#reported.get(peer)) ?? new Map<string, Uint8Array>();
+    this.#reported.set(peer, known);
     for (const { key: keyId, shid } of shares) {
       const [key] = this.#context.store.list([keyId]);
       const isShared = key?.sharings.some(

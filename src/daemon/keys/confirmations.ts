@@ -89,12 +89,12 @@ export class Confirmations {
     const { store } = this.#context;
     try {
       const proved = store.lastConfirmed(key);
-      if (proved !== undefined && proved.sharing.epoch >= above) this.#tell(from, proved);
+      if (proved !== undefined && proved.sharing.epoch >= above) this.#sendConfirmation(from, proved);
       if (store.key(key) === undefined) return;
       const askingPeers = this.#askingPeers.get(toHex(key)) ?? new Map();
       this.#askingPeers.set(toHex(key), askingPeers.set(from, proved && printId(proved.sharing.shid)));
     } catch (error) {
-      this.#tellDamage(from, error);
+      this.#reportDamagedKey(from, error);
     }
   }
 
@@ -109,7 +109,7 @@ export class Confirmations {
     for (const [peer, known] of askingPeers) {
       if (known === printId(proved.sharing.shid)) continue;
       askingPeers.delete(peer);
-      this.#tell(peer, proved);
+      this.#sendConfirmation(peer, proved);
     }
   }
 
@@ -125,7 +125,7 @@ export class Confirmations {
       await this.#alone(keyId, () => this.#actionFor(from, told)?.());
       this.#condition.changed();
     } catch (error) {
-      this.#tellDamage(from, error);
+      this.#reportDamagedKey(from, error);
     }
   }
 
@@ -157,7 +157,7 @@ export class Confirmations {
    * Logs a damaged key file, and rethrows any other error. A peer's message about a damaged key must not stop
    * the daemon, because the other keys are still usable.
    */
-  #tellDamage(peer: PartyName, error: unknown): void {
+  #reportDamagedKey(peer: PartyName, error: unknown): void {
     if (!(error instanceof MpcError && error.code === 'FILE')) throw error;
     this.#logger.warn({ peer, reason: withHint(error) }, 'a key cannot be used');
   }
@@ -205,7 +205,7 @@ export class Confirmations {
     this.#context.post(peer, 'unconfirmed', { key: keyId, above });
   }
 
-  #tell(peer: PartyName, { sharing, confirmation }: ConfirmedSharing): void {
+  #sendConfirmation(peer: PartyName, { sharing, confirmation }: ConfirmedSharing): void {
     this.#context.post(peer, 'certificate', { sharing, certificate: confirmation });
   }
 

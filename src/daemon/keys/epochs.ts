@@ -13,9 +13,9 @@ import type { DaemonContext } from '../context.js';
 import { type ControlBody, MAX_EPOCHS } from '../control-messages.js';
 
 type EpochsContext = Pick<DaemonContext, 'self' | 'store' | 'isUp' | 'post'>;
-type Told = ControlBody<'epochs'>['keys'][number];
+type EpochClaim = ControlBody<'epochs'>['keys'][number];
 /** The lowest and the highest epoch of a party's shares of a key, or `null` if the party has no share. */
-type Held = Told['held'];
+type Held = EpochClaim['held'];
 
 /** The maximum number of claims that are stored per peer for keys that this party does not have. */
 const MAX_UNKNOWN = 1_000;
@@ -52,7 +52,7 @@ export class Epochs {
     for (let at = 0; at < keys.length; at += MAX_EPOCHS)
       this.#context.post(peer, 'epochs', {
         isAnswer: false,
-        keys: keys.slice(at, at + MAX_EPOCHS).map(toldOf),
+        keys: keys.slice(at, at + MAX_EPOCHS).map(epochClaimOf),
       });
   }
 
@@ -68,22 +68,22 @@ export class Epochs {
     const { self, isUp, post } = this.#context;
     const key = this.#listed(keyId);
     if (key === undefined || !isInUse(key)) return;
-    const told = toldOf(key);
-    const text = JSON.stringify(told.held);
+    const claimed = epochClaimOf(key);
+    const text = JSON.stringify(claimed.held);
     if (this.#announced.get(printId(keyId)) === text) return;
     this.#announced.set(printId(keyId), text);
     for (const peer of inForce(key).sharing.parties)
-      if (peer !== self && isUp(peer)) post(peer, 'epochs', { isAnswer: false, keys: [told] });
+      if (peer !== self && isUp(peer)) post(peer, 'epochs', { isAnswer: false, keys: [claimed] });
   }
 
   /**
    * Handles a peer's `epochs` message. Replies for each key whose epochs do not match. Without the reply the
    * peer could miss a mismatch, because this party announces only keys that it shares with the peer.
    */
-  told(peer: PartyName, { isAnswer, keys }: ControlBody<'epochs'>): void {
+  received(peer: PartyName, { isAnswer, keys }: ControlBody<'epochs'>): void {
     const claims = this.#claims.get(peer) ?? new Map<string, Held>();
     this.#claims.set(peer, claims);
-    const answers: Told[] = [];
+    const answers: EpochClaim[] = [];
     const names = this.#names.get(peer) ?? new Map<string, string>();
     this.#names.set(peer, names);
     for (const { key: keyId, held, name } of keys) {
@@ -167,9 +167,9 @@ export class Epochs {
       const held = byKey.get(id);
       return held === undefined ? [] : [{ peer, held }];
     });
-    const told = new Set(claims.map(({ peer }) => this.#names.get(peer)?.get(id)));
+    const claimed = new Set(claims.map(({ peer }) => this.#names.get(peer)?.get(id)));
     const name =
-      key === undefined ? (told.size === 1 ? [...told][0] : undefined) : (key.terms.name ?? undefined);
+      key === undefined ? (claimed.size === 1 ? [...claimed][0] : undefined) : (key.terms.name ?? undefined);
     const stale = (party: PartyName, held: Held, newer: string): StaleShare => ({
       key: id,
       name,
@@ -211,9 +211,9 @@ function heldOf(key: ListedKey | undefined): Held {
   return { oldest: origin === 'backup' && !confirmed ? 0 : Math.min(...epochs), newest: Math.max(...epochs) };
 }
 
-function toldOf(key: ListedKey): Told {
-  const told = { key: key.keyId, held: heldOf(key) };
-  return key.terms.name === null ? told : { ...told, name: key.terms.name };
+function epochClaimOf(key: ListedKey): EpochClaim {
+  const claimed = { key: key.keyId, held: heldOf(key) };
+  return key.terms.name === null ? claimed : { ...claimed, name: key.terms.name };
 }
 
 /** Whether all shares of `one` are older than the oldest share of `other`. */

@@ -38,13 +38,13 @@ export function lostSpendTotalsOf(store: Keystore, keys: readonly StoredKey[]): 
   const { folder, trusted } = lossesOf(store);
   if (folder === null) return { entries: [], awaited: [] };
   const sharings = keys.map((key) => inForce(key).sharing);
-  const isHeard = (name: PartyName): boolean => Object.hasOwn(folder.sums, name);
+  const hasAnswered = (name: PartyName): boolean => Object.hasOwn(folder.sums, name);
   const awaited = new Set<PartyName>();
   // Each request that this party signed is included in the totals of at least this many of the peers that
   // have answered. So the reported amounts can be divided by this number.
   let witnesses = Number.POSITIVE_INFINITY;
   for (const { parties, policy } of sharings) {
-    const silent = parties.filter((name) => !isHeard(name));
+    const silent = parties.filter((name) => !hasAnswered(name));
     if (isSatisfied(policy, new Set(silent))) for (const name of silent) awaited.add(name);
     witnesses = Math.min(witnesses, fewestOf(policy) - silent.length);
   }
@@ -53,6 +53,6 @@ export function lostSpendTotalsOf(store: Keystore, keys: readonly StoredKey[]): 
   const entries = Object.values(folder.sums)
     .flat()
     .map((entry) => ({ ...entry, amount: decimal(unitsOf(entry.amount) / divisor, DIGITS) }));
-  const isTrusted = trusted.length > 0 && trusted.every(isHeard);
+  const isTrusted = trusted.length > 0 && trusted.every(hasAnswered);
   return { entries, awaited: folder.isHeld && !isTrusted ? [...awaited].toSorted() : [] };
 }

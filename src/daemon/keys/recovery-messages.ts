@@ -19,7 +19,7 @@ export const MAX_REPORTED = 512;
 /** The maximum number of spend entries in an answer. */
 export const MAX_SPEND_ENTRIES = 1_000;
 
-const toldEntry = entrySchema.extend({
+const reportedSpendEntry = entrySchema.extend({
   rule: z.string().max(200),
   asset: z.string().max(100).optional(),
   conditions: z.string().max(16).optional(),
@@ -61,5 +61,5 @@ export const RECOVERY_SCHEMAS = {
       .max(MAX_ASKED),
   }),
   /** The sender's spend totals, for a receiver with a new state folder. */
-  remembered: z.strictObject({ sums: z.array(toldEntry).max(MAX_SPEND_ENTRIES) }),
+  remembered: z.strictObject({ sums: z.array(reportedSpendEntry).max(MAX_SPEND_ENTRIES) }),
 } as const;

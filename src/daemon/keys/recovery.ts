@@ -64,7 +64,7 @@ export class Recovery {
 
   linkUp(peer: PartyName): void {
     const { post } = this.#context;
-    if (this.#losses.isUnheard(peer)) {
+    if (this.#losses.awaitsAnswerFrom(peer)) {
       this.#asked.add(peer);
       post(peer, 'recovering', { keys: [], folder: true });
     }
@@ -102,7 +102,7 @@ export class Recovery {
         printId(keyId),
         (this.#askingPeers.get(printId(keyId)) ?? new Map()).set(peer, ''),
       );
-    this.#tell(peer, keys);
+    this.#sendReports(peer, keys);
   }
 
   /** Called when the attributes or the sharings of the key may have changed. */
@@ -112,7 +112,8 @@ export class Recovery {
     this.#advance(keyId);
     const waiting = this.#awaitingName.get(key);
     if (this.#awaitingName.delete(key)) this.#advance(waiting!);
-    for (const peer of this.#askingPeers.get(key)?.keys() ?? []) if (isUp(peer)) this.#tell(peer, [keyId]);
+    for (const peer of this.#askingPeers.get(key)?.keys() ?? [])
+      if (isUp(peer)) this.#sendReports(peer, [keyId]);
     const stored = this.#stored(keyId);
     if (stored === undefined) return;
     const { shid, parties, policy } = inForce(stored).sharing;
@@ -131,7 +132,7 @@ export class Recovery {
   }
 
   /** Handles a peer's reports on the keys that this party has recovered. */
-  told(peer: PartyName, { keys }: ControlBody<'terms-held'>): void {
+  reportsReceived(peer: PartyName, { keys }: ControlBody<'terms-held'>): void {
     for (const { key: keyId, ...report } of keys) {
       const key = printId(keyId);
       if (!this.#losses.isRecovering(key)) continue;
@@ -147,7 +148,7 @@ export class Recovery {
     // recovery.
     const latest = this.#losses.folder!.at + SPEND_TOTALS_MILLIS - 86_400_000;
     const entries = spendTotals.map((entry) => ({ ...entry, until: Math.min(entry.until, latest) }));
-    this.#losses.heard(peer, entries);
+    this.#losses.recordPeerSpendTotals(peer, entries);
     this.#useSpendTotals();
   }
 
@@ -206,11 +207,11 @@ export class Recovery {
     // Ignore the report of a peer that has sent an unverifiable freeze, unless the key is frozen here anyway.
     // The freeze may be a genuine one from an approver who has since been removed, and another peer may be
     // hiding it.
-    const isHeard = (peer: PartyName): boolean =>
+    const isReportUsable = (peer: PartyName): boolean =>
       this.#reconciled.has(peer) &&
       (freezesOf(this.#context.store).byApprovers(id).length > 0 ||
         !this.#context.statements.hasUncheckedFreeze(peer, id));
-    const reports = new Map([...(this.#reports.get(id) ?? [])].filter(([peer]) => isHeard(peer)));
+    const reports = new Map([...(this.#reports.get(id) ?? [])].filter(([peer]) => isReportUsable(peer)));
     return { self, key, stage: this.#losses.stageOf(id)!, reports, trusted: this.#losses.trusted, clock };
   }
 
@@ -269,7 +270,7 @@ export class Recovery {
     this.changed(keyId);
   }
 
-  #tell(peer: PartyName, keyIds: readonly Uint8Array[]): void {
+  #sendReports(peer: PartyName, keyIds: readonly Uint8Array[]): void {
     const { store, post } = this.#context;
     const keys = keyIds.flatMap((key) => {
       const stored = this.#stored(key);

@@ -104,17 +104,17 @@ export class PresignaturePool implements Disposable {
   }
 
   /**
-   * Shrinks the pools to match the demand, and wipes the oldest surplus presignatures. `tell` is called with
+   * Shrinks the pools to match the demand, and wipes the oldest surplus presignatures. `onDiscarded` is called with
    * their names, so that the peers can be notified.
    */
-  shrink(tell: (quorum: readonly PartyName[], names: Uint8Array[]) => void): void {
+  shrink(onDiscarded: (quorum: readonly PartyName[], names: Uint8Array[]) => void): void {
     const now = this.#clock.millis();
     for (const { kind, presignatures, demand } of this.#ready.values()) {
       demand.shrink(now);
       if (presignatures.length <= demand.size) continue;
       const spare = presignatures.splice(0, presignatures.length - demand.size);
       for (const presignature of spare) presignature[Symbol.dispose]();
-      tell(
+      onDiscarded(
         kind.quorum,
         spare.map(({ binding }) => binding.sid),
       );

@@ -14,7 +14,7 @@ import { makePresignatures, signersOf } from '../../party/operations/presign.js'
 import { printId } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
 import type { DaemonContext } from '../context.js';
-import { type ControlBody, failureAt, failureToTell } from '../control-messages.js';
+import { type ControlBody, failureAt, failureForPeer } from '../control-messages.js';
 import { BusyError } from '../requests/key-lock.js';
 import type { FailureListener } from '../requests/participant.js';
 import { LEAST_SIZE, MOST_SIZE, SHRINK_MILLIS } from './demand.js';
@@ -232,9 +232,9 @@ export class PoolRefiller implements Disposable {
    * Aborts the batch `id`, because a peer has reported that it cannot take part in it, or has abandoned its
    * own batch.
    */
-  failed(from: PartyName, id: string, told: ControlBody<'failed'>): void {
+  failed(from: PartyName, id: string, report: ControlBody<'failed'>): void {
     for (const batch of [...this.#own, ...this.#helpingFor(from)])
-      if (batch.id === id) batch.stop.abort(failureAt(from, told));
+      if (batch.id === id) batch.stop.abort(failureAt(from, report));
   }
 
   /**
@@ -273,7 +273,7 @@ export class PoolRefiller implements Disposable {
         this.#condition.changed();
       }
     } catch (cause) {
-      post(from, 'failed', { id, attempt: 0, ...failureToTell(cause) });
+      post(from, 'failed', { id, attempt: 0, ...failureForPeer(cause) });
       this.#listeners.failed(from, asMpcError(cause));
     }
   }
@@ -307,7 +307,7 @@ export class PoolRefiller implements Disposable {
       pipelineDepth.took(count, clock.millis() - began);
       this.#failures.delete(kindName(kind));
     } catch (error) {
-      for (const peer of peers) post(peer, 'failed', { id, attempt: 0, ...failureToTell(error) });
+      for (const peer of peers) post(peer, 'failed', { id, attempt: 0, ...failureForPeer(error) });
       if (!this.#over.signal.aborted) this.#pause(kind, asMpcError(error));
     } finally {
       this.#own.delete(batch);

@@ -9,7 +9,7 @@ import type { UnfinishedRequest } from '../../storage/audit/request-tracker.js';
 import type { ControlBody } from '../control-messages.js';
 import { at, expiryOf } from './open-request.js';
 import type { ParticipantContext } from './peer-request.js';
-import { toldEnding, unneededRecord } from './peer-requests.js';
+import { reportedEnding, unneededRecord } from './peer-requests.js';
 import type { FailedState } from './states.js';
 import { failureRecord } from './validate-request.js';
 
@@ -47,26 +47,27 @@ export class DormantRequests implements Disposable {
   }
 
   /** Ends a dormant request whose final state its initiator `from` has reported. */
-  end(from: PartyName, id: string, told: ControlBody<'end'>): void {
+  end(from: PartyName, id: string, report: ControlBody<'end'>): void {
     const logged = this.find(id);
     if (logged?.request.from !== from) return;
-    const { state } = told;
-    if (logged.hasBegun) this.fail(id, toldEnding(from, told).error, 'failed', told);
-    else if (state !== 'done' && state !== 'undecided') this.fail(id, toldEnding(from, told).error, state);
-    else if (logged.isCommitted) this.fail(id, toldEnding(from, told).error, 'undecided');
-    else if (!this.#mayBeUnneeded(logged, state)) this.fail(id, toldEnding(from, told).error, 'failed');
+    const { state } = report;
+    if (logged.hasBegun) this.fail(id, reportedEnding(from, report).error, 'failed', report);
+    else if (state !== 'done' && state !== 'undecided')
+      this.fail(id, reportedEnding(from, report).error, state);
+    else if (logged.isCommitted) this.fail(id, reportedEnding(from, report).error, 'undecided');
+    else if (!this.#mayBeUnneeded(logged, state)) this.fail(id, reportedEnding(from, report).error, 'failed');
     else {
       this.forget(id);
-      this.#context.record(unneededRecord(id, told));
+      this.#context.record(unneededRecord(id, report));
     }
   }
 
-  fail(id: string, error: MpcError, state: FailedState | 'undecided', told?: ControlBody<'end'>): void {
+  fail(id: string, error: MpcError, state: FailedState | 'undecided', report?: ControlBody<'end'>): void {
     const { record, partials } = this.#context;
     const logged = this.find(id);
     this.forget(id);
     if (logged !== undefined)
-      record(logged.hasBegun ? partials.endRecord(id, told, error) : failureRecord(id, error, state));
+      record(logged.hasBegun ? partials.endRecord(id, report, error) : failureRecord(id, error, state));
   }
 
   [Symbol.dispose](): void {

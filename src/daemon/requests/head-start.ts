@@ -10,7 +10,7 @@ import { Condition } from '../../core/condition.js';
 import { MpcError } from '../../core/errors.js';
 import type { Outcome } from '../../party/operations/operation.js';
 import type { DaemonContext } from '../context.js';
-import { failureToTell } from '../control-messages.js';
+import { failureForPeer } from '../control-messages.js';
 import { type OpenRequest, SessionGroup } from './open-request.js';
 import type { ValidRequest } from './validate-request.js';
 
@@ -88,8 +88,8 @@ export class HeadStart {
     this.#stop.abort(error);
     this.#stopWaiting();
     if (this.#session === undefined) return;
-    const told = { id: this.#own.id, attempt: this.#session.attempt, ...failureToTell(error) };
-    for (const peer of this.#request.participants.parties) if (peer !== self) post(peer, 'failed', told);
+    const report = { id: this.#own.id, attempt: this.#session.attempt, ...failureForPeer(error) };
+    for (const peer of this.#request.participants.parties) if (peer !== self) post(peer, 'failed', report);
   }
 
   async #run(outcomes: Promise<readonly Outcome[]>): Promise<Outcome> {

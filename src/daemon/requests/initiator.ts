@@ -163,7 +163,7 @@ export class Initiator {
     try {
       if (caller.isDurable || caller.isResumed) this.makeDurable(id);
       else own.followCaller();
-      this.#tell(own, requestEvent(self, request));
+      this.#emitToCallerAndOutput(own, requestEvent(self, request));
       if (caller.isResumed) this.#resume(own);
       const rejection = statements.decisions.rejectionOf(id)?.approval;
       if (rejection && !own.ending && !own.isCommitted) this.refuse(id, rejection);
@@ -200,7 +200,7 @@ export class Initiator {
         ? this.#executeBatchOperation(own)
         : this.#carryOut(own));
       this.#chooser.succeeded(own);
-      this.#tellEnd(own);
+      this.#reportEnd(own);
       return outcome;
     } catch (cause) {
       const { id, content, participants } = own.request;
@@ -211,7 +211,7 @@ export class Initiator {
         { state: 'done', outcome: {}, parties: participants.parties },
         effectRecord(id, own.isCommitted),
       );
-      this.#tellEnd(own);
+      this.#reportEnd(own);
       return {};
     } finally {
       own[Symbol.dispose]();
@@ -413,7 +413,7 @@ export class Initiator {
       this.#record(own, { state: 'rejected', error, isByRules: isByRules(refusal) }, event);
       own.end({ error, state: 'rejected' });
     }
-    this.#tell(own, { event: 'decision', party: self, id, ...recorded(decided) });
+    this.#emitToCallerAndOutput(own, { event: 'decision', party: self, id, ...recorded(decided) });
   }
 
   async #executeBatchOperation(own: OwnRequest): Promise<Outcome> {
@@ -471,7 +471,7 @@ export class Initiator {
       [...quorumTracker.withheld.values()].some(({ by }) => by === 'rules');
     if (!own.hasEnded)
       this.#record(own, { state, error, isByRules }, failureRecord(own.request.id, error, state));
-    this.#tellEnd(own, error);
+    this.#reportEnd(own, error);
     return error;
   }
 
@@ -481,10 +481,10 @@ export class Initiator {
   }
 
   /** Reports the final state to the peers and in the daemon's output. */
-  #tellEnd(own: OwnRequest, error?: MpcError): void {
+  #reportEnd(own: OwnRequest, error?: MpcError): void {
     const { emit, self: party } = this.#context;
     const { id, from, operation, participants } = own.request;
-    this.answers.tellEnd(own, {
+    this.answers.reportEnd(own, {
       code: error?.code ?? '',
       reason: error === undefined ? '' : toldOf(error, MAX_REASON),
       parties: [...participants.parties],
@@ -502,7 +502,7 @@ export class Initiator {
     });
   }
 
-  #tell(own: OwnRequest, event: PartyEvent): void {
+  #emitToCallerAndOutput(own: OwnRequest, event: PartyEvent): void {
     own.caller.emit(event);
     this.#context.emit(event);
   }

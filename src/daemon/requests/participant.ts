@@ -19,7 +19,7 @@ import { OTHER_DECIDER } from '../approvals/manual-approvals.js';
 import { approverRefusal, type Refusal, reasonOf, rejectionReason } from '../approvals/why-not.js';
 import {
   type ControlBody,
-  failureToTell,
+  failureForPeer,
   MAX_ATTEMPTS,
   MAX_PENDING,
   MAX_REASON,
@@ -28,7 +28,7 @@ import { DormantRequests } from './dormant-requests.js';
 import { expiryOf, isPastInDoubt, tooLateTo } from './open-request.js';
 import { PeerAttempts } from './peer-attempts.js';
 import type { ParticipantContext, PeerRequest } from './peer-request.js';
-import { PeerRequests, toldEnding } from './peer-requests.js';
+import { PeerRequests, reportedEnding } from './peer-requests.js';
 import { PendingDecodes } from './pending-decodes.js';
 import { recordFacts } from './request-records.js';
 import { failedCheck, type Reviewed } from './reviews.js';
@@ -125,7 +125,7 @@ export class Participant implements Disposable {
    * here.
    */
   recall(from: PartyName, id: string): void {
-    this.#tellEnded(from, id);
+    this.#reportIfEnded(from, id);
     this.#context.post(from, 'recalled', { id: fromHex(id)! });
   }
 
@@ -154,7 +154,7 @@ export class Participant implements Disposable {
     } catch (cause) {
       // Wipe the named presignatures, because the initiator never uses them again.
       this.#context.pool.dropHeld(from, message.presignatures);
-      this.#context.post(from, 'failed', { ...message.requests[0]!, ...failureToTell(cause) });
+      this.#context.post(from, 'failed', { ...message.requests[0]!, ...failureForPeer(cause) });
       this.#options.failed(from, asMpcError(cause));
     }
   }
@@ -163,19 +163,19 @@ export class Participant implements Disposable {
    * Handles the initiator's report that the request `id` has ended. Returns the id of the request's key, if
    * the request was open here.
    */
-  end(from: PartyName, id: string, told: ControlBody<'end'>): string | undefined {
+  end(from: PartyName, id: string, report: ControlBody<'end'>): string | undefined {
     const open = this.#requests.of(from, id);
-    if (told.state === 'cancelled' && open?.isDurable !== false) this.#cancellations.add(from, id);
+    if (report.state === 'cancelled' && open?.isDurable !== false) this.#cancellations.add(from, id);
     if (open === undefined) {
       const key = this.dormant.find(id)?.request.key;
-      this.dormant.end(from, id, told);
-      this.#context.post(from, 'ended', { id: told.id });
+      this.dormant.end(from, id, report);
+      this.#context.post(from, 'ended', { id: report.id });
       return key;
     }
-    open.reportEnd(told);
+    open.reportEnd(report);
     // If the initiator reports success, this party's session may still be running. Let it finish.
-    if (told.state === 'done') this.#requests.endAfterAttempt(open, toldEnding(from, told));
-    else this.#requests.end(open, toldEnding(from, told));
+    if (report.state === 'done') this.#requests.endAfterAttempt(open, reportedEnding(from, report));
+    else this.#requests.end(open, reportedEnding(from, report));
     return open.request.facts.key;
   }
 
@@ -305,7 +305,7 @@ export class Participant implements Disposable {
   #open(asked: AnyRequest, isToAll: boolean): PeerRequest | undefined {
     const { audit, clock } = this.#context;
     const { id, from, made } = asked;
-    if (this.#tellEnded(from, id)) return undefined;
+    if (this.#reportIfEnded(from, id)) return undefined;
     const logged = this.dormant.find(id);
     // The audit log may have forgotten whether a request of this age has already run. That does not matter
     // within a batch operation, which tracks its own requests.
@@ -332,7 +332,7 @@ export class Participant implements Disposable {
       error: new MpcError('REJECTED', rejectionReason(rejection)),
       state: 'rejected',
     });
-    this.#tellEnded(from, id);
+    this.#reportIfEnded(from, id);
     return undefined;
   }
 
@@ -340,7 +340,7 @@ export class Participant implements Disposable {
    * Returns whether the request `id` of `from` has ended here and can never run again. If so, notifies
    * `from`. If an approver rejected the request, also sends the signed rejection as proof.
    */
-  #tellEnded(from: PartyName, id: string): boolean {
+  #reportIfEnded(from: PartyName, id: string): boolean {
     const { audit, post } = this.#context;
     const begun = audit.begun(from);
     const end = begun.endOf(id) ?? (this.#cancellations.has(from, id) ? 'cancelled' : undefined);
@@ -351,7 +351,7 @@ export class Participant implements Disposable {
     // The request is still open despite the rejection, because the rejection arrived after the gate, or
     // because a restart came before the request could end.
     if (end === 'rejected' && audit.unfinished().has(id)) return false;
-    if (end === 'signing' && this.attempts.tellGiven(from, id)) return false;
+    if (end === 'signing' && this.attempts.reportReleasedPartial(from, id)) return false;
     post(from, 'withdrawn', {
       id: fromHex(id)!,
       end,
@@ -361,7 +361,7 @@ export class Participant implements Disposable {
   }
 
   #askedAgain(open: PeerRequest, asked: AnyRequest): void {
-    if (this.#tellEnded(asked.from, asked.id)) return;
+    if (this.#reportIfEnded(asked.from, asked.id)) return;
     // Send the statements on this request, because approvers may have approved it here while the initiator
     // was disconnected.
     this.#context.statements.share(asked.from, asked.id);
@@ -369,10 +369,10 @@ export class Participant implements Disposable {
     open.wantApprovals([]);
     if (open.propose(asked)) this.#takeNext(open);
     else if (open.isApproved) this.#answer(open);
-    this.#tellIfWaiting(open);
+    this.#reportIfWaiting(open);
   }
 
-  #tellIfWaiting({ id, request }: PeerRequest): void {
+  #reportIfWaiting({ id, request }: PeerRequest): void {
     const { policyApprovals, post } = this.#context;
     if (policyApprovals.waitsForPeople(request)) post(request.from, 'waits', { id });
   }
@@ -407,7 +407,7 @@ export class Participant implements Disposable {
         const deciding =
           this.#requests.batchOperations.decisionOn(valid) ??
           this.#options.approval(approvalRequest(valid), signal);
-        this.#tellIfWaiting(open);
+        this.#reportIfWaiting(open);
         // Wake a `begin` that arrived together with the request, so that it stops waiting if the decision
         // needs an approver.
         open.condition.changed();

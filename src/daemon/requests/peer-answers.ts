@@ -124,8 +124,8 @@ export class PeerAnswers {
     this.#noteSpeed(own, from, approved);
     // Drop the reason if an approver has rejected the request. The approver's own words arrive in the signed
     // rejection.
-    const told = refusal.type === 'person' ? { ...refusal, reason: '' } : refusal;
-    const said = (approved ? legible(reason, MAX_REASON) : reasonOf(told)) || undefined;
+    const report = refusal.type === 'person' ? { ...refusal, reason: '' } : refusal;
+    const reasonText = (approved ? legible(reason, MAX_REASON) : reasonOf(report)) || undefined;
     if (approved) own.quorumTracker.approve(from, approval);
     else
       this.#chooser.withhold(own, from, {
@@ -137,7 +137,7 @@ export class PeerAnswers {
     // Limit the events, so that a peer which alternates between waiting and approving cannot fill the output.
     if (!approved || own.quorumTracker.lapses <= MAX_ATTEMPTS)
       for (const tell of [own.caller.emit, emit])
-        tell({ event: 'decision', party, id, peer: from, decision, reason: said });
+        tell({ event: 'decision', party, id, peer: from, decision, reason: reasonText });
     this.#chooser.consider(own);
   }
 
@@ -168,10 +168,10 @@ export class PeerAnswers {
   }
 
   /** Handles the report that an attempt has failed at `from`. */
-  failed(from: PartyName, id: string, { attempt, ...told }: ControlBody<'failed'>): void {
+  failed(from: PartyName, id: string, { attempt, ...report }: ControlBody<'failed'>): void {
     const own = this.#own.get(id);
     if (attempt !== own?.attemptNumber || !own.peers.includes(from)) return;
-    if (own.isRunning) own.group?.abort(failureAt(from, told));
+    if (own.isRunning) own.group?.abort(failureAt(from, report));
     else own.headStart?.callOff();
   }
 
@@ -236,16 +236,16 @@ export class PeerAnswers {
       if (audit.unfinished().has(id)) continue;
       const end = audit.begun(self).endOf(id);
       const state = end === undefined ? 'failed' : STATES[end];
-      const told = { id: bytes, state, code: '', reason: `it ended while ${from} was away` };
+      const report = { id: bytes, state, code: '', reason: `it ended while ${from} was away` };
       const parties = partials.lastQuorumOf(id);
-      post(from, 'end', parties === undefined ? told : { ...told, parties });
+      post(from, 'end', parties === undefined ? report : { ...report, parties });
     }
   }
 
   /**
    * Sends the final state of a request to all peers that have received the request, or may have received it.
    */
-  tellEnd(own: OwnRequest, told: Omit<ControlBody<'end'>, 'id' | 'state'>): void {
+  reportEnd(own: OwnRequest, report: Omit<ControlBody<'end'>, 'id' | 'state'>): void {
     const { post } = this.#context;
     const { id, step: state } = own;
     invariant(isEnd(state), 'peers were told the end of an open request');
@@ -254,7 +254,7 @@ export class PeerAnswers {
       : own.caller.isResumed
         ? this.#peersUp()
         : this.#peersUp().filter((peer) => own.quorumTracker.asked.has(peer));
-    for (const peer of new Set([...own.notified, ...others])) post(peer, 'end', { id, state, ...told });
+    for (const peer of new Set([...own.notified, ...others])) post(peer, 'end', { id, state, ...report });
   }
 
   /** Ends a durable request that is open only in the audit log, and not in memory. */
@@ -265,8 +265,8 @@ export class PeerAnswers {
     if (logged === undefined) return;
     const state = logged.isCommitted ? 'undecided' : stateAfter(error, ending);
     record(failureRecord(id, error, state));
-    const told = { id: fromHex(id)!, state, code: error.code, reason: toldOf(error, MAX_REASON) };
-    for (const peer of this.#peersUp()) post(peer, 'end', told);
+    const report = { id: fromHex(id)!, state, code: error.code, reason: toldOf(error, MAX_REASON) };
+    for (const peer of this.#peersUp()) post(peer, 'end', report);
   }
 
   /**

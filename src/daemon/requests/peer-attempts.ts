@@ -7,7 +7,7 @@ import { equalBytes, fromHex, toHex } from '../../core/bytes.js';
 import { asMpcError, invariant, MpcError, type PartyName } from '../../core/errors.js';
 import type { Presignature } from '../../protocol/presign.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
-import { type ControlBody, failureAt, failureToTell } from '../control-messages.js';
+import { type ControlBody, failureAt, failureForPeer } from '../control-messages.js';
 import { causeOf } from './cut-off-attempts.js';
 import { AttemptGate } from './gate.js';
 import { HEAD_START_MILLIS } from './head-start.js';
@@ -79,7 +79,7 @@ export class PeerAttempts {
    * If this party has released a stored partial signature for the open request `id`, reports the attempt to
    * `from`. Returns whether there is such a partial signature, which can then be sent again.
    */
-  tellGiven(from: PartyName, id: string): boolean {
+  reportReleasedPartial(from: PartyName, id: string): boolean {
     const { partials, post } = this.#context;
     const stored = partials.attemptOf(id);
     if (stored?.isGiven) post(from, 'given', { id: fromHex(id)!, presignature: stored.name });
@@ -112,11 +112,11 @@ export class PeerAttempts {
   }
 
   /** Handles the initiator's cancellation of an attempt that it began before the approvals. */
-  calledOff(from: PartyName, id: string, { attempt, ...told }: ControlBody<'failed'>): void {
+  calledOff(from: PartyName, id: string, { attempt, ...report }: ControlBody<'failed'>): void {
     const open = this.#requests.of(from, id);
     if (open === undefined || attempt < open.attemptNumber) return;
     open.continueAfter(attempt);
-    open.group?.abort(failureAt(from, told));
+    open.group?.abort(failureAt(from, report));
     open.condition.changed();
   }
 
@@ -129,7 +129,7 @@ export class PeerAttempts {
     const group = requests.map(({ id, attempt }) => this.#enter(from, toHex(id), attempt));
     for (const open of group) await open.condition.until(() => !open.isRunning, open.signal);
     const given = again ? [] : group.filter((open) => open.partialSignature === 'given');
-    for (const { request } of given) this.tellGiven(from, request.id);
+    for (const { request } of given) this.reportReleasedPartial(from, request.id);
     if (given.length > 0) throw tooLate();
     const valid = group.map((open, i) => this.#approvedFor(open, requests[i]!.attempt, parties));
     checkTogether(valid, exclusive);
@@ -142,7 +142,7 @@ export class PeerAttempts {
       // If the gate defers the attempt, send `failed` before the session is aborted. The initiator must first
       // learn that it can try again.
       const deferred = (error: MpcError): Promise<void> => {
-        post(from, 'failed', { ...requests[0]!, ...failureToTell(error) });
+        post(from, 'failed', { ...requests[0]!, ...failureForPeer(error) });
         return synced();
       };
       using gate = new AttemptGate(this.#context, valid, {

@@ -123,20 +123,20 @@ export class PeerRequests {
    * running.
    */
   settle(open: PeerRequest): void {
-    const { ending, reportedEnd: told, request } = open;
+    const { ending, reportedEnd: report, request } = open;
     if (ending === undefined || open.isRunning || !this.has(open)) return;
     this.#endBatchOperation(request, ending);
     const isLogged = this.#context.audit.unfinished().has(request.id);
     // Record nothing if the request is not open in the audit log, or if it is durable and only a daemon has
     // stopped. A durable request continues after the restart.
     if (!isLogged || (open.isDurable && ending.state === undefined)) this.remove(open);
-    else if (told?.state === 'done' && open.isApproved && isBatchOperation(request.operation.name))
+    else if (report?.state === 'done' && open.isApproved && isBatchOperation(request.operation.name))
       this.close(open, 'done', { event: 'done', id: request.id });
     else if (hasTakenEffect(this.#context, request.id, request.content))
       this.close(open, 'done', effectRecord(request.id, open.isCommitted));
     else if (open.partialSignature === 'given') this.#closeGiven(open, ending.error);
-    else if (told !== undefined && !open.isReleased && this.#wasNotNeeded(open, told))
-      this.close(open, told.state, unneededRecord(request.id, told));
+    else if (report !== undefined && !open.isReleased && this.#wasNotNeeded(open, report))
+      this.close(open, report.state, unneededRecord(request.id, report));
     else this.fail(open, ending.error);
   }
 
@@ -266,7 +266,7 @@ export const unneededRecord = (
     : { event: 'undecided', id, reason: legible(reason, MAX_REASON), unneeded: true };
 
 /** Converts the final state that an initiator has reported into the reason for ending its request here. */
-export const toldEnding = (from: PartyName, { state, reason }: ControlBody<'end'>): Ending => ({
+export const reportedEnding = (from: PartyName, { state, reason }: ControlBody<'end'>): Ending => ({
   state,
   error: new MpcError(
     'PEER_ABORTED',

@@ -7,7 +7,7 @@ import { toHex } from '../../core/bytes.js';
 import { asMpcError, invariant } from '../../core/errors.js';
 import type { EventSink, PartyEvent } from '../../party/events.js';
 import type { Outcome, RunContext } from '../../party/operations/operation.js';
-import { tellsOfShares } from '../../party/operations/table.js';
+import { reportsNewShares } from '../../party/operations/table.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
@@ -21,7 +21,7 @@ import { partsOf, type ValidRequest } from './validate-request.js';
  * operator, whichever party made the request.
  */
 const isForEveryUser = (event: PartyEvent): boolean =>
-  tellsOfShares(event) || event.event === 'backup' || event.event === 'backup-verified';
+  reportsNewShares(event) || event.event === 'backup' || event.event === 'backup-verified';
 
 export interface Attempt {
   /** The attempt number of the first request in the group. */

@@ -159,9 +159,9 @@ export class StoredPartials {
    * signature. The request is done if this party has the signatures, or if the initiator reports that this
    * party's quorum has signed. Otherwise its outcome is unknown.
    */
-  endRecord(id: string, told: ControlBody<'end'> | undefined, error: MpcError): AuditEvent {
+  endRecord(id: string, report: ControlBody<'end'> | undefined, error: MpcError): AuditEvent {
     const entry = this.#entryOf(id);
-    const { state, parties: signers = entry?.quorum } = told ?? {};
+    const { state, parties: signers = entry?.quorum } = report ?? {};
     const isSigned = state === 'done' && signers?.join() === entry?.quorum.join();
     if (entry !== undefined && (isSigned || entry.signatures !== undefined))
       return {

@@ -438,7 +438,7 @@ export class Prohibitions {
     const entry = this.#entry('operator-freeze', subject, sender);
     const isMissing = holdersOfKey(this.#context, subject).length === 0;
     const mayBeLost = isMissing || this.#entry('operator-freeze', subject, author).isRecovered;
-    if (!mayBeLost || !lossesOf(this.#context.store).isUnheard(sender) || entry.relayed.length > 0)
+    if (!mayBeLost || !lossesOf(this.#context.store).awaitsAnswerFrom(sender) || entry.relayed.length > 0)
       throw forbidden(`the freeze is not signed under the certificate of ${author}`);
     this.#checkSubject(entry, isMissing);
     this.#store(entry, { relayed: [{ author, number: this.#plausible(number), isOverruled: false }] });

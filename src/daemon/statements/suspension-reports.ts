@@ -25,7 +25,7 @@ export class SuspensionReports {
 
   linkUp(peer: PartyName): void {
     this.#sent.delete(peer);
-    this.#tell(peer);
+    this.#sendReport(peer);
   }
 
   /**
@@ -33,7 +33,7 @@ export class SuspensionReports {
    * peers.
    */
   changed(): void {
-    for (const peer of peersIn(this.#context).filter(this.#context.isUp)) this.#tell(peer);
+    for (const peer of peersIn(this.#context).filter(this.#context.isUp)) this.#sendReport(peer);
   }
 
   received(peer: PartyName, report: Report): void {
@@ -65,7 +65,7 @@ export class SuspensionReports {
     return this.#context.isUp(peer) ? this.#received.get(peer) : undefined;
   }
 
-  #tell(peer: PartyName): void {
+  #sendReport(peer: PartyName): void {
     const prohibitions = this.#prohibitions;
     const people = [...prohibitions.suspended, ...prohibitions.unnamed];
     const report: Report = { byReceiver: [], byOthers: [] };

@@ -247,10 +247,10 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
     const { code, message, hint } = asMpcError(error);
     // Closing a page aborts its calls. The resulting errors are not bugs, so they are not reported.
     if (code === 'BUG' && !call.req.raw.signal.aborted) failed(error);
-    const told = code === 'BUG' ? 'the console has failed; the log of the daemon says more' : message;
+    const shownMessage = code === 'BUG' ? 'the console has failed; the log of the daemon says more' : message;
     return answer(
       call,
-      { code, message: told, hint },
+      { code, message: shownMessage, hint },
       code === 'FORBIDDEN' ? 403 : code === 'BUG' ? 500 : 400,
     );
   });

@@ -10,7 +10,7 @@ import { quoted } from '../../core/untrusted.js';
 import { usualHex } from '../../crypto/signatures/described.js';
 import { MAX_REQUEST_BYTES } from '../../daemon/control-messages.js';
 import type { AnyRequest } from '../../daemon/requests/validate-request.js';
-import { hashFields, messageFields, SignatureTeller } from '../../party/one-message.js';
+import { hashFields, messageFields, SignatureEventBuilder } from '../../party/one-message.js';
 import { isOperation, type OperationName } from '../../party/operations/table.js';
 import { isCommand } from '../../service/commands.js';
 import type { Detached } from '../../service/durable-schemas.js';
@@ -87,11 +87,11 @@ async function signMessage(
   { message, ...params }: CallParams,
   { emit, signal }: User,
 ): Promise<object> {
-  const teller = new SignatureTeller();
-  const user = { emit: teller.before(emit), signal };
+  const signatureEvents = new SignatureEventBuilder();
+  const user = { emit: signatureEvents.before(emit), signal };
   const result = await operate(service, 'sign', { ...params, items: [{ message }] }, user);
   if (result.event === 'detached') return result;
-  const event = teller.eventOf(result);
+  const event = signatureEvents.eventOf(result);
   if (event !== undefined) emit(event);
   const [only, another] = result.signatures ?? [];
   return another === undefined ? { ...result, signature: only && usualHex(only) } : result;

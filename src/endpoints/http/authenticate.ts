@@ -136,8 +136,8 @@ export async function checkSignature(
     SIGNED.exec(headers.authorization ?? '') ?? [];
   const signed = new Set(names.split(';'));
   const dated = signed.has('x-amz-date') ? 'x-amz-date' : 'date';
-  const told = once(String(headers[dated]));
-  const signingDate = timeOf(told);
+  const dateHeader = once(String(headers[dated]));
+  const signingDate = timeOf(dateHeader);
   // The signature must cover `x-amz-target`, which names the KMS command. Otherwise, without TLS, an attacker
   // on the network could turn a signed command into a different one.
   const needed = ['host', dated, ...Object.keys(headers).filter((name) => name === 'x-amz-target')];
@@ -161,8 +161,8 @@ export async function checkSignature(
   if (Math.abs(difference) > MAX_SKEW_MILLIS)
     throw invalid(
       difference < 0
-        ? `Signature expired: ${told} is too long ago`
-        : `Signature not yet current: ${told} is in the future`,
+        ? `Signature expired: ${dateHeader} is too long ago`
+        : `Signature not yet current: ${dateHeader} is in the future`,
       'set the clocks of both machines',
     );
   const hash = createHash('sha256').update(body).digest('hex');
@@ -172,7 +172,7 @@ export async function checkSignature(
     .filter((name) => signed.has(name))
     .sort();
   const lines = present.map(
-    (name) => `${name}:${(name === dated ? told : String(headers[name])).replace(/[ \t]+/g, ' ')}\n`,
+    (name) => `${name}:${(name === dated ? dateHeader : String(headers[name])).replace(/[ \t]+/g, ' ')}\n`,
   );
   const canonical = [method, ...canonicalUrl(url), lines.join(''), present.join(';'), hash].join('\n');
   const time = signingDate.toISOString().replace(/[-:]|\.\d+/g, '');

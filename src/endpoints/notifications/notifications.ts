@@ -107,7 +107,7 @@ export class Notifications implements Disposable {
       const notification = (): Notification =>
         notificationOf(this.#source, waitingEvent(this.#source, request), at);
       const script = this.#scripts.get('waiting')!;
-      if (script.program) script.tell(request, over.signal, () => scriptFields(notification()));
+      if (script.program) script.notify(request, over.signal, () => scriptFields(notification()));
       const mark = `${context.policyApprovals.waitsForPeople(request) ? 'policy' : 'user'} ${request.id}`;
       const queue = this.#queueOf('waiting');
       if (queue === undefined || this.#stored.has(mark)) return;
@@ -173,7 +173,7 @@ export class Notifications implements Disposable {
     const { id, at } = message;
     this.#scripts
       .get(event)!
-      .tell(undefined, undefined, () => scriptFields(notificationOf(this.#source, details, at)));
+      .notify(undefined, undefined, () => scriptFields(notificationOf(this.#source, details, at)));
     if (this.#queueOf(event)?.add(message))
       this.#stored.put(id, { event, at, body: message.body() }, at + GIVE_UP_MILLIS);
   }

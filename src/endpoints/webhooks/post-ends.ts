@@ -27,7 +27,7 @@ export function postEnds(
     warn: (client, reason) => logger.warn({ client, reason }, 'webhook'),
   });
   durable.onEnd(({ owner, id, until }) => {
-    if (owner !== undefined) webhooks.tell(owner, id, until);
+    if (owner !== undefined) webhooks.enqueue(owner, id, until);
   });
   return webhooks;
 }

@@ -96,7 +96,7 @@ export class Webhooks {
    * Queues the result of a request for delivery, if its client `owner` has a webhook. Call this after the
    * result has been put into the journal.
    */
-  tell(owner: string, id: string, until: number | undefined): void {
+  enqueue(owner: string, id: string, until: number | undefined): void {
     const lane = this.#laneOf(owner);
     if (lane === undefined || this.#owed.has(keyOf(owner, id))) return;
     this.#owed.put(keyOf(owner, id), null, until);

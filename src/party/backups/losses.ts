@@ -167,7 +167,7 @@ export class Losses {
   }
 
   /** Whether `peer` has yet to report what it knows about an earlier state folder of this party. */
-  isUnheard(peer: PartyName): boolean {
+  awaitsAnswerFrom(peer: PartyName): boolean {
     const { folder } = this.#file;
     return folder !== null && !Object.hasOwn(folder.sums, peer);
   }
@@ -224,7 +224,7 @@ export class Losses {
   }
 
   /** Stores the spend totals that `peer` has reported for the earlier state folder. */
-  heard(peer: PartyName, entries: readonly z.output<typeof entrySchema>[]): void {
+  recordPeerSpendTotals(peer: PartyName, entries: readonly z.output<typeof entrySchema>[]): void {
     const { folder } = this.#file;
     if (folder === null) return;
     if (Buffer.byteLength(JSON.stringify([folder, entries])) > MAX_FOLDER_BYTES) return;

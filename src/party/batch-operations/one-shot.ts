@@ -173,13 +173,13 @@ async function exchange(
       : [],
   );
   const sent = toEach([peer], new Uint8Array(Buffer.concat(own)));
-  const told = await party.during(
+  const received = await party.during(
     { curve: curveByName('P-256'), policy: allOf(parties) },
     (session) => openSession({ ...session, progress() {} }, plan, (run) => run.exchange(round, sent, [peer])),
     // Add the connection timeout, because the peer may still be waiting for a third party to connect.
     { timeoutMillis: Math.min(timeoutMillis + connectTimeoutMillis, MAX_MILLIS) },
   );
-  const bytes = Buffer.from(told.get(peer)!);
+  const bytes = Buffer.from(received.get(peer)!);
   return new Map(
     Array.from({ length: bytes.length / OFFER_BYTES }, (_, n) => {
       const entry = bytes.subarray(n * OFFER_BYTES);

@@ -41,22 +41,22 @@ export class Tally {
 
   waits(key: BatchKey): void {
     this.#waiting.add(key);
-    this.#tell(key, { state: 'waiting' });
+    this.#report(key, { state: 'waiting' });
   }
 
   done(key: BatchKey, { sharing: { epoch, parties }, backup }: BackupOutcome): void {
     this.#done += 1;
-    this.#tell(key, { state: 'done', epoch, parties, backup: backup?.file });
+    this.#report(key, { state: 'done', epoch, parties, backup: backup?.file });
   }
 
   skip(key: BatchKey, reason: string): void {
     this.#skipped += 1;
-    this.#tell(key, { state: 'skipped', reason });
+    this.#report(key, { state: 'skipped', reason });
   }
 
   leave(key: BatchKey, error: MpcError): void {
     this.#left.push([key, error]);
-    this.#tell(key, { state: 'left', reason: error.message, code: error.code, hint: error.hint });
+    this.#report(key, { state: 'left', reason: error.message, code: error.code, hint: error.hint });
   }
 
   /** Marks all waiting keys as failed, because the whole batch operation has ended with `error`. */
@@ -88,7 +88,7 @@ export class Tally {
     });
   }
 
-  #tell(key: BatchKey, what: Omit<BatchKeyEvent, 'event' | 'party'>): void {
+  #report(key: BatchKey, what: Omit<BatchKeyEvent, 'event' | 'party'>): void {
     if (what.state !== 'waiting') this.#waiting.delete(key);
     if (what.state !== 'skipped' && key.keyId !== undefined) this.#handled.add(key.keyId);
     this.#emit({ event: 'lot-key', party: this.#party, ...key, ...what });

@@ -11,13 +11,13 @@ import { printId, type Sharing } from '../../protocol/key-share.js';
 import { directRound, type PeerMap, toEach } from '../../protocol/session/run.js';
 import type { KeyContext } from '../operations/operation.js';
 import { openSession } from '../session.js';
-import { freezesOf, MAX_TOLD, MOST } from './freezes.js';
+import { freezesOf, MAX_REPORTED_FREEZES, MOST } from './freezes.js';
 
 /** The maximum number of a key's lifted freezes that are passed on. The latest ones are sent. */
 const MAX_LIFTED = 512;
 
 const carried = z.strictObject({
-  standing: z.array(approverFreezeSchema).max(MAX_TOLD),
+  standing: z.array(approverFreezeSchema).max(MAX_REPORTED_FREEZES),
   lifted: z.array(freezeNameSchema).max(MAX_LIFTED),
 });
 type Carried = z.output<typeof carried>;
@@ -46,15 +46,18 @@ export async function carryFreezes(context: KeyContext, handover: Handover): Pro
   const plan = { id: `${name} freezes`, operation: 'reshare', parties, keyId, rounds: [round] };
   await openSession(session, plan, async (run) => {
     if (newcomers.includes(keys.self)) {
-      const told = await run.exchange(round, new Map(), holders);
+      const reported = await run.exchange(round, new Map(), holders);
       const isOfKey = ({ standing, lifted }: Carried): boolean =>
         [...standing, ...lifted].every((each) => each.key === key);
-      await run.check('freezes of the key', (peer) => !told.has(peer) || isOfKey(told.get(peer)!));
-      return inherit(context, sharing, told);
+      await run.check('freezes of the key', (peer) => !reported.has(peer) || isOfKey(reported.get(peer)!));
+      return inherit(context, sharing, reported);
     }
     const freezes = freezesOf(keys.store);
     const standing = freezes.byApprovers(key).map(({ freeze }) => freeze);
-    const own = { standing: standing.slice(0, MAX_TOLD), lifted: freezes.liftedOf(key).slice(-MAX_LIFTED) };
+    const own = {
+      standing: standing.slice(0, MAX_REPORTED_FREEZES),
+      lifted: freezes.liftedOf(key).slice(-MAX_LIFTED),
+    };
     await run.exchange(round, toEach(newcomers, own), []);
   });
 }
@@ -63,11 +66,11 @@ export async function carryFreezes(context: KeyContext, handover: Handover): Pro
  * Stores the freezes that the holders sent. One holder's report is enough to accept a freeze. A lifting is
  * accepted only if the holders that report it form a quorum.
  */
-function inherit({ keys, clock }: KeyContext, { keyId, policy }: Sharing, told: PeerMap<Carried>): void {
-  const lifted = tellersOf(told, (each) => each.lifted)
+function inherit({ keys, clock }: KeyContext, { keyId, policy }: Sharing, reported: PeerMap<Carried>): void {
+  const lifted = reportersOf(reported, (each) => each.lifted)
     .filter(({ parties }) => isSatisfied(policy, new Set(parties)))
     .map(({ freeze }) => freeze);
-  const standing = tellersOf(told, (each) => each.standing);
+  const standing = reportersOf(reported, (each) => each.standing);
   if (freezesOf(keys.store).size + standing.length > MOST.inAll)
     throw new MpcError('DISAGREEMENT', `${keys.self} has no room for the freezes of the key`, {
       hint: 'lift some freezes: ecdsa-mpc keys unfreeze KEY',
@@ -76,12 +79,12 @@ function inherit({ keys, clock }: KeyContext, { keyId, policy }: Sharing, told: 
 }
 
 /** Returns each distinct freeze in the holders' lists, together with the holders that reported it. */
-function tellersOf<F extends z.output<typeof freezeNameSchema>>(
-  told: PeerMap<Carried>,
+function reportersOf<F extends z.output<typeof freezeNameSchema>>(
+  reported: PeerMap<Carried>,
   listOf: (carried: Carried) => readonly F[],
 ): readonly { readonly freeze: F; readonly parties: readonly PartyName[] }[] {
   const all = new Map<string, { readonly freeze: F; readonly parties: Set<PartyName> }>();
-  for (const [holder, each] of told)
+  for (const [holder, each] of reported)
     for (const freeze of listOf(each)) {
       const known = all.get(textOfName(freeze)) ?? { freeze, parties: new Set() };
       all.set(textOfName(freeze), known);

@@ -57,7 +57,7 @@ export class Freezer {
       freezes.setByOperator(key, since);
       throw error;
     }
-    this.#tell({ key }, false);
+    this.#emitEvent({ key }, false);
     this.#changed(fromHex(key)!);
     return true;
   }
@@ -81,7 +81,7 @@ export class Freezer {
     this.#record([liftingRecord(lifting, parties)]);
     freezes.lift(lifting, lifting);
     freezes.write();
-    this.#tell(lifting, false);
+    this.#emitEvent(lifting, false);
     this.#changed(fromHex(lifting.key)!);
   }
 
@@ -126,7 +126,7 @@ export class Freezer {
       throw new MpcError(code, message, { hint, cause });
     } finally {
       this.#record(records);
-      for (const { person, freeze: id } of records) this.#tell({ key, person, id }, true);
+      for (const { person, freeze: id } of records) this.#emitEvent({ key, person, id }, true);
       this.#changed(fromHex(key)!);
     }
   }
@@ -136,7 +136,7 @@ export class Freezer {
     this.#log.sync();
   }
 
-  #tell(
+  #emitEvent(
     { key, person, id }: { key: string; person?: string | undefined; id?: string | undefined },
     frozen: boolean,
   ): void {

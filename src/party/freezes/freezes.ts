@@ -40,7 +40,7 @@ export const MAX_KEPT_APPROVALS = 512;
  * The maximum number of approvers' freezes of one key that a message reports. One freeze is enough to freeze
  * the key.
  */
-export const MAX_TOLD = 32;
+export const MAX_REPORTED_FREEZES = 32;
 
 const since = z.iso.datetime();
 
@@ -140,7 +140,8 @@ export class Freezes {
     const keys = this.#heldBy.get(peer) ?? new Map<string, Set<string>>();
     const names = keys.get(name.key) ?? new Set();
     if (!isHeld) names.delete(textOfName(name));
-    else if (names.size < MAX_TOLD) this.#heldBy.set(peer, keys.set(name.key, names.add(textOfName(name))));
+    else if (names.size < MAX_REPORTED_FREEZES)
+      this.#heldBy.set(peer, keys.set(name.key, names.add(textOfName(name))));
   }
 
   forgetHeldBy(peer: PartyName): void {

@@ -323,7 +323,7 @@ export function outsidersOf(key: StoredKey | undefined, parties: readonly PartyN
  * Returns the sharings of a key that this party reports to the other participants. If the party has left the
  * key, it reports the sharing that replaced its own.
  */
-export function toldOfKey(
+export function sharingsToReport(
   store: Pick<Keystore, 'key' | 'lastConfirmed'>,
   keyId: Uint8Array,
 ): readonly KnownSharing[] {
@@ -334,19 +334,19 @@ export function toldOfKey(
 }
 
 /**
- * Returns this party's own record of the sharing `told`, which a peer has reported, if the party may erase
+ * Returns this party's own record of the sharing `reported`, which a peer has reported, if the party may erase
  * its earlier shares for it without a further approval. That is the case if the party holds a share of that
  * sharing, or has approved and noted it as a resharing to other holders.
  */
 export const expectedAs = (
   { sharings, successors }: StoredKey,
-  told: Sharing,
+  reported: Sharing,
   self: PartyName,
 ): Sharing | undefined =>
   [
     ...sharings.map(({ sharing }) => sharing),
     ...successors.map(sharingOfRecord).filter(({ parties }) => !parties.includes(self)),
-  ].find((own) => isSameSharing(own, told));
+  ].find((own) => isSameSharing(own, reported));
 
 async function change(context: KeyContext & BackupInputs, asked: ReshareRequest): Promise<BackupOutcome> {
   const { keys, session, name, emit, clock } = context;
@@ -372,7 +372,7 @@ async function change(context: KeyContext & BackupInputs, asked: ReshareRequest)
   await carryFreezes(context, { sharing: old, holders, newcomers: newcomers.map(({ party }) => party) });
   using held = holders.includes(self) ? store.loadShare(keyId, shid) : undefined;
   const sharing = await openSession(session, plan, (run) =>
-    reshareSession(run, succession, held, toldOfKey(store, keyId), {
+    reshareSession(run, succession, held, sharingsToReport(store, keyId), {
       beforeDealing: () => context.gate(),
       note: (successor) => {
         if (stored !== undefined) store.addSuccessor(successor);

@@ -53,7 +53,7 @@ const SHARE_EVENTS = new Set(
 );
 
 /** Whether the event reports that an operation has created new shares. */
-export const tellsOfShares = ({ event }: PartyEvent): boolean => SHARE_EVENTS.has(event);
+export const reportsNewShares = ({ event }: PartyEvent): boolean => SHARE_EVENTS.has(event);
 
 export const isOperation = (name: string): name is OperationName => Object.hasOwn(TABLE, name);
 

@@ -13,7 +13,7 @@ import type { Service } from '../service.js';
 import { type Client, keyIdsOf, keyNamed, keysOf } from './clients.js';
 
 /** The maximum number of keys that an error names. */
-const MAX_TOLD = 20;
+const MAX_KEYS_IN_HINT = 20;
 
 /** Runs the command `N` on behalf of the client. */
 export type Run<N extends CommandName> = (params: object) => Promise<CommandResult<N>>;
@@ -42,7 +42,7 @@ export class ClientView {
     const what =
       name === undefined ? 'the request does not name the key' : 'the client has no key of that name or id';
     throw new MpcError('USAGE', what, {
-      hint: `the keys of ${client.name}: ${this.keys.slice(0, MAX_TOLD).map(nameOf).join(', ')}`,
+      hint: `the keys of ${client.name}: ${this.keys.slice(0, MAX_KEYS_IN_HINT).map(nameOf).join(', ')}`,
     });
   }
 

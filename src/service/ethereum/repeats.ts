@@ -36,7 +36,7 @@ export const PROMPT_MILLIS = 5_000;
  */
 const ECHO_MILLIS = 15_000;
 /** How long equal calls count as retries if the earlier result may not have reached any caller. */
-const UNHEARD_MILLIS = 3_600_000;
+const UNDELIVERED_MILLIS = 3_600_000;
 
 /**
  * The maximum number of similar, consecutively refused transactions that are signed for one payment. The
@@ -97,7 +97,7 @@ export class Repeats {
     // call without a nonce is a second payment, and a call with a nonce gets the same result only briefly.
     const answers =
       told === undefined
-        ? hash !== undefined || !this.#isOver(ended + UNHEARD_MILLIS)
+        ? hash !== undefined || !this.#isOver(ended + UNDELIVERED_MILLIS)
         : nonceIs === 'given' && !this.#isOver(told + ECHO_MILLIS);
     const body = answers ? this.#store.bodyOf(tracked) : undefined;
     return body === undefined || ('error' in body && body.isByRules) ? undefined : tracked;
@@ -117,7 +117,7 @@ export class Repeats {
     const filled = transactions.filter(({ head }) => head.nonceIs !== 'given');
     const attempts = this.#lastAttempts(call).filter((each) => !call.isCancellation || filled.includes(each));
     const late = [...filled, ...attempts].findLast((each) => this.#isLate(each));
-    if (late !== undefined && isPendingOrPaid(late)) throw maybeUnheard(late);
+    if (late !== undefined && isPendingOrPaid(late)) throw hashMayBeUndelivered(late);
     // The late transaction is neither pending nor mined, so another transaction has used its nonce. The call
     // gets that failure.
     if (late !== undefined) return { earlier: late };
@@ -154,7 +154,7 @@ export class Repeats {
       // The error on the next line contains the hash. Record the hash as delivered late, so that equal calls
       // keep getting that error, because forge repeats any call that fails.
       if (isUnresolved(last)) this.told(last, true, Number.POSITIVE_INFINITY);
-      if (this.#isLate(last) && isPendingOrPaid(last)) throw maybeUnheard(last);
+      if (this.#isLate(last) && isPendingOrPaid(last)) throw hashMayBeUndelivered(last);
     }
     // Also detect the rerun of a payment that is still waiting. A rerun takes a different nonce if a lower
     // nonce has become free, or if another payment also holds the nonce of the waiting one.
@@ -296,11 +296,11 @@ export class Repeats {
    * payment.
    */
   isStale({ told, ended }: Head): boolean {
-    return told === undefined && ended !== undefined && this.#isOver(ended + UNHEARD_MILLIS);
+    return told === undefined && ended !== undefined && this.#isOver(ended + UNDELIVERED_MILLIS);
   }
 
   #isLate({ head }: TrackedTransaction): boolean {
-    return head.late === true && !this.#isOver(head.told! + UNHEARD_MILLIS);
+    return head.late === true && !this.#isOver(head.told! + UNDELIVERED_MILLIS);
   }
 
   #isOver(time: number): boolean {
@@ -317,7 +317,7 @@ const isPendingOrPaid = (tracked: TrackedTransaction): boolean =>
 const isUnresolved = (tracked: TrackedTransaction): boolean =>
   isOpen(tracked) || isUnexplained(tracked) || (tracked.head.told === undefined && isPendingOrPaid(tracked));
 
-const maybeUnheard = ({ request, head }: TrackedTransaction): RequestError =>
+const hashMayBeUndelivered = ({ request, head }: TrackedTransaction): RequestError =>
   new RequestError(
     request,
     failureOf(head) ?? {

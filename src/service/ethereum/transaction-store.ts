@@ -378,10 +378,10 @@ export class TransactionStore {
 
   #keptUntil(head: Head): number | undefined {
     if (head.ended === undefined || isWatched({ head })) return undefined;
-    const isUnheard = head.told === undefined && (head.hash ?? paidBy(head)) !== undefined;
+    const isUndelivered = head.told === undefined && (head.hash ?? paidBy(head)) !== undefined;
     return (
       (head.late ? head.told! : head.ended) +
-      Math.max(KEPT_MILLIS, isUnheard ? this.#context.settings.keepResultsMillis : 0)
+      Math.max(KEPT_MILLIS, isUndelivered ? this.#context.settings.keepResultsMillis : 0)
     );
   }
 

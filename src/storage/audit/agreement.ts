@@ -58,7 +58,7 @@ interface Attempt {
   readonly signers: Set<PartyName>;
 }
 
-interface ToldRequest {
+interface LoggedRequest {
   facts: Facts;
   /** The recipients, contracts and names in the messages, if the logs record decoded fields. */
   payees?: Map<string, string>;
@@ -85,7 +85,7 @@ export class Agreement {
    */
   readonly faults: LogProblem[] = [];
   readonly #gaps = new Map<PartyName, { count: number; id: string; since: string; until: string }>();
-  readonly #requests = new Map<string, ToldRequest>();
+  readonly #requests = new Map<string, LoggedRequest>();
   /** Maps each presignature to the id of the request that used it. */
   readonly #users = new Map<string, string>();
 
@@ -101,22 +101,27 @@ export class Agreement {
     // Skip `rejection` records, because an approver can reject a request that nobody has made.
     if (!('id' in record) || record.event === 'rejection') return undefined;
     const { id, time } = record;
-    const told: ToldRequest = this.#requests.get(id) ?? { facts: {}, first: place, time, parts: new Map() };
-    this.#requests.set(id, told);
-    if ('receiver' in record && record.receiver !== undefined) told.attempts ??= [];
-    const facts = comparableFacts(record, told);
+    const logged: LoggedRequest = this.#requests.get(id) ?? {
+      facts: {},
+      first: place,
+      time,
+      parts: new Map(),
+    };
+    this.#requests.set(id, logged);
+    if ('receiver' in record && record.receiver !== undefined) logged.attempts ??= [];
+    const facts = comparableFacts(record, logged);
     const differs =
-      difference(facts, told.facts) ?? takePayees(record, told) ?? takeAttempt(record, party, told);
-    told.facts = { ...facts, ...told.facts };
-    if (time > told.time) told.time = time;
-    const part = partAfter(record, told.parts.get(party));
-    told.parts.set(party, part);
-    if (record.event === 'done' && record.unneeded && told.facts.operation === 'sign')
-      told.isSignedByOthers = true;
+      difference(facts, logged.facts) ?? takePayees(record, logged) ?? takeAttempt(record, party, logged);
+    logged.facts = { ...facts, ...logged.facts };
+    if (time > logged.time) logged.time = time;
+    const part = partAfter(record, logged.parts.get(party));
+    logged.parts.set(party, part);
+    if (record.event === 'done' && record.unneeded && logged.facts.operation === 'sign')
+      logged.isSignedByOthers = true;
     const isDone = hasShared(part) && (record.event === 'done' || record.event === 'signed');
-    const twice = isDone ? takeSignature(told, party, place) : undefined;
+    const twice = isDone ? takeSignature(logged, party, place) : undefined;
     if (differs !== undefined)
-      return `says of ${id}: ${differs}, as is told from line ${told.first.line} of ${told.first.file} on`;
+      return `says of ${id}: ${differs}, as is told from line ${logged.first.line} of ${logged.first.file} on`;
     if (twice !== undefined) return `tells of a second signature of ${id}: ${twice}`;
     if (record.event !== 'signing') return undefined;
     return presignaturesOf(record)
@@ -144,27 +149,28 @@ export class Agreement {
   ): void {
     for (const presignature of this.#users.keys())
       if (!comesLater?.(presignature)) this.#users.delete(presignature);
-    for (const [id, told] of this.#requests) {
+    for (const [id, logged] of this.#requests) {
       if (comesLater?.(id)) continue;
       this.#requests.delete(id);
-      this.#judge(id, told);
+      this.#judge(id, logged);
       for (const party of parties)
-        if (lacks(told, party) && told.time > (lost.get(party) ?? '')) this.#noteGap(party, id, told.time);
+        if (lacks(logged, party) && logged.time > (lost.get(party) ?? ''))
+          this.#noteGap(party, id, logged.time);
     }
   }
 
-  #judge(id: string, told: ToldRequest): void {
-    if (told.done === undefined) {
-      if (isShared(told) && mayBeSigned(told)) this.signatures.undecided.push(id);
+  #judge(id: string, logged: LoggedRequest): void {
+    if (logged.done === undefined) {
+      if (isShared(logged) && mayBeSigned(logged)) this.signatures.undecided.push(id);
       return;
     }
     this.signatures.made += 1;
-    if (signersOf(told).every((name) => hasSigned(told, name))) this.signatures.confirmed += 1;
-    for (const name of signersOf(told)) {
-      const denial = denialOf(told, name);
+    if (signersOf(logged).every((name) => hasSigned(logged, name))) this.signatures.confirmed += 1;
+    for (const name of signersOf(logged)) {
+      const denial = denialOf(logged, name);
       if (denial !== undefined)
         this.faults.push({
-          ...told.done,
+          ...logged.done,
           fault: `tells of a signature of ${id}, ${denial}, as the log of ${name} says`,
         });
     }
@@ -211,7 +217,7 @@ function asRequestRecord(
  * and that can differ: a party that exited before it could notify the others finishes again with them, and
  * another refresh may have happened in between.
  */
-function comparableFacts(record: AuditRecord, { attempts }: ToldRequest): Facts {
+function comparableFacts(record: AuditRecord, { attempts }: LoggedRequest): Facts {
   const facts = factsOf(record);
   if (record.event !== 'signing') delete facts.epoch;
   if (attempts === undefined && record.event !== 'proposed') return facts;
@@ -248,17 +254,17 @@ const partsOf = ({ facts, readings: decodings }: AuditRecord & { event: 'facts' 
  * Stores the recipients from a `facts` record. Describes the first recipient that differs from an earlier
  * record, if there is one.
  */
-function takePayees(record: AuditRecord, told: ToldRequest): string | undefined {
+function takePayees(record: AuditRecord, logged: LoggedRequest): string | undefined {
   if (record.event !== 'facts' || (record.omitted !== undefined && !record.onlyArguments)) return undefined;
-  told.payees ??= new Map();
+  logged.payees ??= new Map();
   for (const { title, facts, grave: riskFlags } of partsOf(record))
     for (const name of PAYEES) {
       if (facts[name] === undefined || (name === 'to' && riskFlags.some((each) => BY_LISTS.includes(each))))
         continue;
       const [what, value] = [`"${name}" of ${title} is`, asciiJson(facts[name])];
-      const before = told.payees.get(what) ?? value;
+      const before = logged.payees.get(what) ?? value;
       if (before !== value) return `${what} ${value}, and not ${before}`;
-      told.payees.set(what, value);
+      logged.payees.set(what, value);
     }
   return undefined;
 }
@@ -267,7 +273,7 @@ function takePayees(record: AuditRecord, told: ToldRequest): string | undefined 
  * Stores the attempt in which `party` releases its partial signature. Describes the first field that differs
  * from the other records of that attempt, if there is one.
  */
-function takeAttempt(record: AuditRecord, party: PartyName, { attempts }: ToldRequest): string | undefined {
+function takeAttempt(record: AuditRecord, party: PartyName, { attempts }: LoggedRequest): string | undefined {
   if (attempts === undefined || !isSharing(record)) return undefined;
   const facts = factsOf(record);
   const isSame = ({ facts: { quorum, presignatures }, signers }: Attempt): boolean =>
@@ -286,13 +292,13 @@ function takeAttempt(record: AuditRecord, party: PartyName, { attempts }: ToldRe
  * Stores that the attempt of `party` produced a signature. If another attempt also produced one, returns a
  * description of both.
  */
-function takeSignature(told: ToldRequest, party: PartyName, place: RecordLocation): string | undefined {
-  const { done, signed } = told;
-  const attempt = told.attempts?.find(({ signers }) => signers.has(party));
+function takeSignature(logged: LoggedRequest, party: PartyName, place: RecordLocation): string | undefined {
+  const { done, signed } = logged;
+  const attempt = logged.attempts?.find(({ signers }) => signers.has(party));
   if (done !== undefined && signed !== undefined && signed !== attempt)
     return `by ${attempt?.facts.quorum}, while line ${done.line} of ${done.file} tells of one by ${signed.facts.quorum}`;
-  told.done = place;
-  told.signed = attempt;
+  logged.done = place;
+  logged.signed = attempt;
   return undefined;
 }
 
@@ -312,37 +318,39 @@ function partAfter(record: AuditRecord, before: Part | undefined): Part {
 const hasShared = (part: Part | undefined): part is 'shared' | 'shared, and failed' =>
   part === 'shared' || part === 'shared, and failed';
 
-const isShared = ({ parts }: ToldRequest): boolean => [...parts.values()].some(hasShared);
+const isShared = ({ parts }: LoggedRequest): boolean => [...parts.values()].some(hasShared);
 
 const namesIn = (list: string | undefined): readonly PartyName[] => list?.split(',') ?? [];
 
 /** Returns the recorded fields of each attempt. */
-const attemptsOf = (told: ToldRequest): readonly Facts[] =>
-  (told.attempts ?? [told]).map(({ facts }) => facts);
+const attemptsOf = (logged: LoggedRequest): readonly Facts[] =>
+  (logged.attempts ?? [logged]).map(({ facts }) => facts);
 
 /** Returns the quorum that produced the signature. */
-const signersOf = (told: ToldRequest): readonly PartyName[] => namesIn((told.signed ?? told).facts.quorum);
+const signersOf = (logged: LoggedRequest): readonly PartyName[] =>
+  namesIn((logged.signed ?? logged).facts.quorum);
 
 /** Whether the log of `party` says that the party contributed its partial signature to the signature. */
-const hasSigned = ({ parts, signed }: ToldRequest, party: PartyName): boolean =>
+const hasSigned = ({ parts, signed }: LoggedRequest, party: PartyName): boolean =>
   signed?.signers.has(party) ?? hasShared(parts.get(party));
 
 /**
  * Describes how the log of `party`, a member of the quorum, contradicts the signature. Returns undefined if
  * it does not.
  */
-function denialOf(told: ToldRequest, party: PartyName): string | undefined {
-  const part = told.parts.get(party);
+function denialOf(logged: LoggedRequest, party: PartyName): string | undefined {
+  const part = logged.parts.get(party);
   if (part === 'ended') return `which ended before ${party} signed`;
-  return hasShared(part) && !hasSigned(told, party) ? `for which ${party} signed with others` : undefined;
+  return hasShared(part) && !hasSigned(logged, party) ? `for which ${party} signed with others` : undefined;
 }
 
 /**
  * Whether a receiver may have a signature. False only if the logs of all receivers say that signing failed.
  */
-const mayBeSigned = (told: ToldRequest): boolean =>
-  attemptsOf(told).some(
-    ({ receivers }) => !receivers?.split(',').every((name) => told.parts.get(name) === 'shared, and failed'),
+const mayBeSigned = (logged: LoggedRequest): boolean =>
+  attemptsOf(logged).some(
+    ({ receivers }) =>
+      !receivers?.split(',').every((name) => logged.parts.get(name) === 'shared, and failed'),
   );
 
 /**
@@ -353,13 +361,13 @@ const mayBeSigned = (told: ToldRequest): boolean =>
  * - An initiator records its partial signature before it notifies holders that they were not needed.
  * - No partial signature is released before all signers have recorded their approval.
  */
-function lacks(told: ToldRequest, party: PartyName): boolean {
-  const part = told.parts.get(party);
-  const isInitiator = told.facts.from === party;
-  if (told.done !== undefined && signersOf(told).includes(party))
+function lacks(logged: LoggedRequest, party: PartyName): boolean {
+  const part = logged.parts.get(party);
+  const isInitiator = logged.facts.from === party;
+  if (logged.done !== undefined && signersOf(logged).includes(party))
     return part === undefined || part === 'open';
-  if (told.isSignedByOthers && isInitiator) return !hasShared(part);
+  if (logged.isSignedByOthers && isInitiator) return !hasShared(part);
   if (part !== undefined) return false;
-  const isSigner = attemptsOf(told).some(({ quorum }) => namesIn(quorum).includes(party));
-  return isInitiator || (isSigner && isShared(told));
+  const isSigner = attemptsOf(logged).some(({ quorum }) => namesIn(quorum).includes(party));
+  return isInitiator || (isSigner && isShared(logged));
 }

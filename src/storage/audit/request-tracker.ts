@@ -35,18 +35,18 @@ export type Facts = Partial<Record<Fact, string>>;
 export function factsOf(event: AuditEvent): Facts {
   // Skip these events, because their `signature` is an approver's, not the result of the request.
   if (event.event === 'approval' || event.event === 'rejection') return {};
-  const told = event as Partial<Record<Fact, unknown>>;
+  const fields = event as Partial<Record<Fact, unknown>>;
   const facts: Facts = {};
-  for (const name of NAMES) if (told[name] !== undefined) facts[name] = String(told[name]);
+  for (const name of NAMES) if (fields[name] !== undefined) facts[name] = String(fields[name]);
   return facts;
 }
 
 /** Describes the first field that differs. A field that only one side has does not count as different. */
-export function difference(told: Facts, before: Facts): string | undefined {
+export function difference(fields: Facts, before: Facts): string | undefined {
   const name = NAMES.find(
-    (each) => told[each] !== undefined && before[each] !== undefined && told[each] !== before[each],
+    (each) => fields[each] !== undefined && before[each] !== undefined && fields[each] !== before[each],
   );
-  return name === undefined ? undefined : `${FACTS[name]} ${told[name]}, and not ${before[name]}`;
+  return name === undefined ? undefined : `${FACTS[name]} ${fields[name]}, and not ${before[name]}`;
 }
 
 /** The presignatures that a signing uses, in any format. */

@@ -35,16 +35,16 @@ test('runs the script for each request that starts to wait, and a failing script
   const end = new AbortController();
   const options = { failed: (reason: string) => failures.push(reason), signal: end.signal };
   const notifier = new Notifier(program('cat > "$1" && mv "$1" told'), options);
-  const waiting = new ManualApprovals((request) => notifier.tell(request));
+  const waiting = new ManualApprovals((request) => notifier.notify(request));
   const decided = waiting.wait(REQUEST, end.signal);
   await until(() => existsSync(join(folder, 'told')), 'the program has run');
   assert.deepEqual(JSON.parse(readFileSync(join(folder, 'told'), 'utf8')), REQUEST);
 
   notifier.program = program('echo no mail today; exit 3');
-  notifier.tell(REQUEST);
+  notifier.notify(REQUEST);
   await until(() => failures.length === 1, 'the first failure');
   notifier.program = { ...program(''), program: join(folder, 'absent') };
-  notifier.tell(REQUEST);
+  notifier.notify(REQUEST);
   await until(() => failures.length === 2, 'the second failure');
   assert.deepEqual(failures, [
     'the program ended with status 3: no mail today',
@@ -65,7 +65,7 @@ test('removes a request that has ended from the queue of a slow script', async (
   const end = new AbortController();
   context.after(() => end.abort());
   const notifier = new Notifier(program('sleep 10'), { failed: assert.fail, signal: end.signal });
-  const waiting = new ManualApprovals((request, over) => notifier.tell(request, over.signal));
+  const waiting = new ManualApprovals((request, over) => notifier.notify(request, over.signal));
   const decide = async (id: string): Promise<WeakRef<object>> => {
     const request = requestOf(id);
     const decided = waiting.wait(request, end.signal);
@@ -90,7 +90,7 @@ test('limits the queue by count and by bytes, and reports a full queue only once
       limits: { count: 6, bytes: 100 },
     });
     const tellTen = (): void => {
-      for (const id of '0123456789') notifier.tell(requestOf(id, bytes));
+      for (const id of '0123456789') notifier.notify(requestOf(id, bytes));
     };
     for (let round = 0; round < 2; round += 1) {
       tellTen();

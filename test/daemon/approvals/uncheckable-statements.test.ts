@@ -269,7 +269,7 @@ test('an unverifiable freeze is accepted only by its author, during a recovery, 
   const { daemons, key } = await started(['alice', 'bob']);
   const bob = await newMachine(daemons, 'bob');
   assert.deepEqual(
-    [lossesOf(bob.keystore).isUnheard('alice'), lossesOf(bob.keystore).isUnheard('charlie')],
+    [lossesOf(bob.keystore).awaitsAnswerFrom('alice'), lossesOf(bob.keystore).awaitsAnswerFrom('charlie')],
     [false, true],
   );
   relay('alice', bob, freezeOf(key, 1));
@@ -308,7 +308,7 @@ test('a peer that never answered a new state folder cannot freeze the keys that 
     policy: policyWith({ name: 'keys', operation: 'keygen', approvals: 0 }),
   });
   const bob = daemons.at('bob');
-  lossesOf(bob.keystore).isUnheard = () => true;
+  lossesOf(bob.keystore).awaitsAnswerFrom = () => true;
   relay('charlie', bob, freezeOf(key, 1));
   // charlie knows the id of a new key just before bob stores it.
   const addSharing = bob.keystore.addSharing.bind(bob.keystore);

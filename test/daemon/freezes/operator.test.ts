@@ -201,7 +201,7 @@ test('a damaged freezes file causes an error instead of being treated as empty',
 
 test("the thief of a party's replaced TLS key cannot freeze that party", async () => {
   const { daemons, key, alice } = await start();
-  await until(() => !lossesOf(alice.keystore).isUnheard('bob'), 'the word of bob');
+  await until(() => !lossesOf(alice.keystore).awaitsAnswerFrom('bob'), 'the word of bob');
   const stolen = signedBy(alice.context.identity, {
     type: 'operator-freeze',
     author: 'alice',

@@ -139,10 +139,10 @@ test('accepts a claim only for a known share of its sender, and a new full list 
   assert.deepEqual(missing(), none);
   const [share] = sharesOf(own);
   const claims = [{ ...share!, shid: randomBytes(32) }, ...sharesOf(foreign), ...sharesOf(keyOf(['bob']))];
-  coverage.told('bob', { anew: true, folder: 'none', shares: claims });
+  coverage.received('bob', { anew: true, folder: 'none', shares: claims });
   assert.deepEqual(missing(), none);
-  coverage.told('bob', { anew: false, folder: 'none', shares: [share!] });
+  coverage.received('bob', { anew: false, folder: 'none', shares: [share!] });
   assert.deepEqual(missing(), none.slice(1));
-  coverage.told('bob', { anew: true, folder: 'none', shares: [] });
+  coverage.received('bob', { anew: true, folder: 'none', shares: [] });
   assert.deepEqual(missing(), none);
 });

@@ -59,7 +59,7 @@ function recovered(curve: CurveName = 'P-256', millis = 0, bounds?: Clock['bound
   const bothTell = (held: Held, { keyId: key, shid } = sharing, greet = true): void => {
     for (const peer of ['bob', 'charlie']) {
       if (greet) recovery.reconciled(peer);
-      recovery.told(peer, { keys: [{ key, held, sharings: [shid] }] });
+      recovery.reportsReceived(peer, { keys: [{ key, held, sharings: [shid] }] });
     }
   };
   return { store, sharing, keyId, recovery, posted, keys, spending, bothTell, unchecked };
@@ -126,7 +126,7 @@ test('treats only a `bytes` message that contains the Ed25519 public key as a po
 
 test('does not ask again a peer that has sent its spend totals', () => {
   const { store, recovery, posted } = recovered();
-  lossesOf(store).heard('dave', []);
+  lossesOf(store).recordPeerSpendTotals('dave', []);
   recovery.linkUp('dave');
   assert.deepEqual(posted, []);
 });
@@ -135,7 +135,7 @@ test('trusting a peer unblocks the daily limits only after that peer has sent it
   const { store } = recovered();
   lossesOf(store).trust(['bob']);
   assert.deepEqual(lostSpendTotalsOf(store, store.keys()).awaited, ['bob', 'charlie']);
-  lossesOf(store).heard('bob', []);
+  lossesOf(store).recordPeerSpendTotals('bob', []);
   assert.deepEqual(lostSpendTotalsOf(store, store.keys()).awaited, []);
 });
 
@@ -222,8 +222,10 @@ test('reads `losses` files of versions 1 and 2, refuses later versions, and neve
     losses.keys.map((key) => losses.stageOf(key)),
     ['unknown', 'usable', 'unknown'],
   );
-  assert.throws(() => losses.heard('charlie', [{ rule: 'pay', amount: '1', until: Number.NaN }]));
-  losses.heard('charlie', [{ rule: 'x'.repeat(2 ** 24), amount: '1', until: 5 }]);
+  assert.throws(() =>
+    losses.recordPeerSpendTotals('charlie', [{ rule: 'pay', amount: '1', until: Number.NaN }]),
+  );
+  losses.recordPeerSpendTotals('charlie', [{ rule: 'x'.repeat(2 ** 24), amount: '1', until: 5 }]);
   const again = new Losses(store);
   assert.deepEqual([again.trusted, again.folder], [['bob'], { at: 7, isHeld: true, sums: spendTotals }]);
   const second = open({ version: 2, keys: { a: 'unverified' }, trusted: ['bob'], folder: again.folder });

@@ -348,7 +348,7 @@ test('a new machine without backups gets its suspensions, freezes and spend tota
   await until(() => bob.context.statements.suspended.has('ann'), 'the suspension');
   await replace('alice', { from: 'nothing' });
   const { keystore } = await daemons.start('alice', { policy: rules });
-  await until(() => !lossesOf(keystore).isUnheard('bob'), 'the answer');
+  await until(() => !lossesOf(keystore).awaitsAnswerFrom('bob'), 'the answer');
   const alice = await daemons.restart('alice');
   await settled();
   await params('bob', 'reshare', { lost: ['alice'] });

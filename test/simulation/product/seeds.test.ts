@@ -66,10 +66,10 @@ describe('random seeds find', () => {
   const nothing = (): undefined => undefined;
 
   finds('attributes that are taken on the word of one peer', 'G1 attributes', 'lie', (mock) => {
-    const { told } = Recovery.prototype;
+    const { reportsReceived: told } = Recovery.prototype;
     mock.method(
       Recovery.prototype,
-      'told',
+      'reportsReceived',
       function (this: Recovery, ...[, message]: Parameters<typeof told>) {
         for (const peer of ['alice', 'bob', 'carol', 'dave']) told.call(this, peer, message);
       },

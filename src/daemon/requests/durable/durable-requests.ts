@@ -291,7 +291,7 @@ export class DurableRequests {
 
   #heal(): void {
     const { self, audit, record } = this.#context;
-    for (const open of this.#store.leftOver) this.#tell(open, this.find(open.id));
+    for (const open of this.#store.leftOver) this.#notifyAndClose(open, this.find(open.id));
     for (const { id } of this.#openEntries()) {
       const end = audit.unfinished().has(id) ? undefined : audit.begun(self).endOf(id);
       if (end === undefined) continue;
@@ -368,7 +368,7 @@ export class DurableRequests {
     if (open === undefined || open.until !== undefined) return;
     const at = clock.now().getTime();
     const { latest } = boundsOf(clock);
-    this.#tell(
+    this.#notifyAndClose(
       open,
       this.#store.end(open, state, { at, ...end }, latest + settings.keepResultsMillis, latest),
     );
@@ -380,7 +380,7 @@ export class DurableRequests {
    * Notifies the listeners, and only then deletes the open entry from the journal. If that entry still exists
    * at the next start, the listeners may have missed the result, and are notified again.
    */
-  #tell(open: Entry, ended: DurableRequest | undefined): void {
+  #notifyAndClose(open: Entry, ended: DurableRequest | undefined): void {
     if (ended !== undefined) for (const listener of this.#listeners) listener(ended);
     this.#store.close(open);
   }

@@ -43,7 +43,7 @@ export async function confirm({ title, content, verb, isDanger, act }: Question)
       await act();
       dialog.close();
     } catch (error) {
-      problem.textContent = told(error);
+      problem.textContent = errorText(error);
     } finally {
       yes.disabled = false;
     }
@@ -59,7 +59,7 @@ export async function confirm({ title, content, verb, isDanger, act }: Question)
 }
 
 /** Formats an error and its hint as sentences for the user. */
-export const told = (error: unknown): string =>
+export const errorText = (error: unknown): string =>
   `${capital(whatIsWrong(error))}.${error instanceof Refusal && error.hint ? ` ${capital(error.hint)}` : ''}`;
 
 /**

@@ -6,7 +6,7 @@ import type { Challenge } from '../challenge.js';
 import type { InvitationView } from '../invitations.js';
 import { ask, Refusal } from './client.js';
 import { address, button, buttons, card, notice } from './components.js';
-import { told } from './dialogue.js';
+import { errorText } from './dialogue.js';
 import { element, type Part, update } from './elements.js';
 import { brand } from './frame.js';
 import { createPasskey, sign } from './passkeys.js';
@@ -116,7 +116,7 @@ export async function showInvitation(root: HTMLElement, secret: string): Promise
     const pressed = (target as Element).closest('button');
     if (pressed === null || view === undefined || isBusy) return;
     isBusy = true;
-    problem = await enrol(view, pressed.value).then(() => '', told);
+    problem = await enrol(view, pressed.value).then(() => '', errorText);
     isBusy = false;
     draw();
   });
@@ -127,7 +127,7 @@ export async function showInvitation(root: HTMLElement, secret: string): Promise
       if (!isBusy) draw();
     } catch (error) {
       if (error instanceof Refusal) {
-        [view, problem] = [undefined, told(error)];
+        [view, problem] = [undefined, errorText(error)];
         return draw();
       }
     }

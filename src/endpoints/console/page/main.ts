@@ -12,7 +12,7 @@
 import type { ConsoleState } from '../state.js';
 import { ask, forgetSession, isSignedIn, openSession, Refusal, session } from './client.js';
 import { notice } from './components.js';
-import { told, whatIsWrong } from './dialogue.js';
+import { errorText, whatIsWrong } from './dialogue.js';
 import { element, type Part, update } from './elements.js';
 import { frame, SIGN_OUT, waitingOf } from './frame.js';
 import { showInvitation } from './invitation.js';
@@ -85,7 +85,7 @@ async function load(at: PageLocation): Promise<void> {
     at.data = await at.page.load(visitOf(at, state), at.left.signal);
     at.fault = undefined;
   } catch (error) {
-    at.fault = error instanceof Refusal ? told(error) : 'The page could not be loaded.';
+    at.fault = error instanceof Refusal ? errorText(error) : 'The page could not be loaded.';
   }
   const isOld = (at as PageLocation).loading === 'again';
   at.loading = undefined;
@@ -113,7 +113,7 @@ async function act(target: HTMLButtonElement | HTMLFormElement): Promise<void> {
       await page.forms?.[name]?.(target, visitOf(current, state), data);
     else await page.actions?.[name]?.(target.value, visitOf(current, state), data);
   } catch (error) {
-    tell(told(error));
+    tell(errorText(error));
   }
 }
 

@@ -39,11 +39,16 @@ export function announce({ requests, records }: ConsoleState): void {
   const added =
     known === undefined ? [] : requests.filter(({ id, since }) => !known?.has(id) && since >= newest);
   const done = records.flatMap((record) => (record.event === 'done' ? (known?.get(record.id) ?? []) : []));
-  const told = [
+  const announcements = [
     ...added.map((request) => `New request: ${title(request)}.`),
     ...done.filter(({ id }) => !open.has(id)).map((request) => `Done: ${title(request)}.`),
   ];
-  if (told.length > 0) tell(told.length > 2 ? `${told[0]} And ${told.length - 1} more.` : told.join(' '));
+  if (announcements.length > 0)
+    tell(
+      announcements.length > 2
+        ? `${announcements[0]} And ${announcements.length - 1} more.`
+        : announcements.join(' '),
+    );
   known = open;
   for (const { since } of requests) if (since > newest) newest = since;
 }

@@ -4,7 +4,7 @@
  */
 import { ask } from './client.js';
 import { field, notice } from './components.js';
-import { told } from './dialogue.js';
+import { errorText } from './dialogue.js';
 import { element } from './elements.js';
 import { brand } from './frame.js';
 import { freezeAs, signInAs } from './passkeys.js';
@@ -36,7 +36,7 @@ export async function askToSignIn(root: HTMLElement, why: string | undefined): P
     if (name.reportValidity())
       problem.textContent = await freezeAs(name.value).then(
         (key) => (key ? `The key ${key} is frozen.` : ''),
-        told,
+        errorText,
       );
   });
   const form = element(
@@ -85,7 +85,7 @@ export async function askToSignIn(root: HTMLElement, why: string | undefined): P
         problem.textContent =
           error instanceof DOMException
             ? 'No passkey was used. Check the name, and use the device that has your passkey.'
-            : told(error);
+            : errorText(error);
         submit.disabled = false;
         name.focus();
       }

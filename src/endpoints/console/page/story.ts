@@ -59,20 +59,20 @@ export const titleOf = (row: Row): Part =>
     ),
   );
 
-export function story(told: Story | undefined): Part {
+export function story(details: Story | undefined): Part {
   const back = element('a', { class: 'back', href: addressOf('history') }, 'All history');
-  if (told === undefined) return [back, head('Request')];
-  const { messages, note, isKept, key } = told;
+  if (details === undefined) return [back, head('Request')];
+  const { messages, note, isKept, key } = details;
   return [
     back,
     element(
       'div',
       { class: 'story' },
-      head(titleOf(told), [
-        stateBadges(told),
-        key && [' ', badge(['key ', element('strong', {}, keyOf(told))])],
+      head(titleOf(details), [
+        stateBadges(details),
+        key && [' ', badge(['key ', element('strong', {}, keyOf(details))])],
       ]),
-      section('What happened', card(element('ol', { class: 'steps' }, steps(told)))),
+      section('What happened', card(element('ol', { class: 'steps' }, steps(details)))),
       messages.length === 0 && note === undefined
         ? undefined
         : section(
@@ -81,16 +81,16 @@ export function story(told: Story | undefined): Part {
               element(
                 'div',
                 { class: 'content' },
-                riskNotices(told.warnings),
-                !isKept && told.lacksFacts
+                riskNotices(details.warnings),
+                !isKept && details.lacksFacts
                   ? notice('plain', 'Some decoded fields of this request are not in this party’s audit log.')
                   : undefined,
-                messagesOf(messages, told.isSpelt),
+                messagesOf(messages, details.isSpelt),
                 note === undefined ? undefined : element('dl', {}, noteFact(note)),
               ),
             ),
           ),
-      section('Record', card(record(told))),
+      section('Record', card(record(details))),
     ),
   ];
 }
@@ -111,11 +111,11 @@ const step = (tone: Tone, what: Part, when: string | undefined, reason?: Part): 
 
 const strong = (text: string): HTMLElement => element('strong', {}, text);
 
-function steps(told: Story): Part {
-  const { since, lot: batchOperation, people, by, rule, rules = rule === undefined ? [] : [rule] } = told;
+function steps(details: Story): Part {
+  const { since, lot: batchOperation, people, by, rule, rules = rule === undefined ? [] : [rule] } = details;
   const decider = by && `Decided at this party by ${DECIDERS[by] ?? by}`;
   return [
-    step('plain', [strong(requesterOf(told)), ' submitted the request'], since),
+    step('plain', [strong(requesterOf(details)), ' submitted the request'], since),
     batchOperation &&
       step(
         'plain',
@@ -137,8 +137,10 @@ function steps(told: Story): Part {
           undefined,
         )
       : decider && step('plain', decider, undefined),
-    step(STATES[told.state], endOf(told), told.time, reasonOf(told)),
-    told.sending.map((line) => step(SENDING[told.transaction?.state ?? 'queued'], capital(line), undefined)),
+    step(STATES[details.state], endOf(details), details.time, reasonOf(details)),
+    details.sending.map((line) =>
+      step(SENDING[details.transaction?.state ?? 'queued'], capital(line), undefined),
+    ),
   ];
 }
 
