@@ -236,7 +236,7 @@ export class Daemon implements Disposable {
     this.initiator.answers.linkUp(peer);
     this.durable.linkUp();
     this.participant.linkUp(peer);
-    this.#refiller.look();
+    this.#refiller.refillIfDue();
   }
 
   /**
@@ -312,7 +312,7 @@ export class Daemon implements Disposable {
     // the reason why the request failed.
     const { exclusive, facts } = operationOf(content.operation);
     if (exclusive || !isDone) this.confirmations.ended(facts(content).key);
-    this.#refiller.look();
+    this.#refiller.refillIfDue();
   }
 
   /** The handler for each control message. The type makes a missing handler a compile error. */
@@ -375,7 +375,7 @@ export class Daemon implements Disposable {
     'deletion-answer': (from, body) => this.deletions.answered(from, body),
     presign: async (from, body) => {
       await this.#refiller.help(from, body);
-      this.#refiller.look();
+      this.#refiller.refillIfDue();
     },
     disk: (from, body) => this.#options.context.disks.receiveReport(from, body.stalled),
     discard: (from, body) => this.#refiller.discard(from, body.presignatures),
@@ -392,7 +392,7 @@ export class Daemon implements Disposable {
     // Ask the peers for a missing confirmation now. The initiator may have dropped only this party from the
     // session, and may never send `end`.
     if (open?.isApproved) this.confirmations.ended(open.request.facts.key);
-    this.#refiller.look();
+    this.#refiller.refillIfDue();
   }
 
   /**

@@ -2,7 +2,7 @@
 import { asMpcError, type MpcError } from '../core/errors.js';
 import type { Party } from '../party/party.js';
 
-const LOOK_EVERY_MILLIS = 60_000;
+const CHECK_EVERY_MILLIS = 60_000;
 
 export interface RenewalOptions {
   readonly party: Pick<Party, 'certificateExpires' | 'renew'>;
@@ -19,22 +19,22 @@ export class Renewal implements Disposable {
   readonly #options: RenewalOptions;
   readonly #timer: NodeJS.Timeout;
   #complaint = '';
-  #looking: Promise<void> | undefined;
+  #checking: Promise<void> | undefined;
 
   constructor(options: RenewalOptions) {
     this.#options = options;
-    this.#timer = setInterval(() => void this.look(), LOOK_EVERY_MILLIS).unref();
+    this.#timer = setInterval(() => void this.check(), CHECK_EVERY_MILLIS).unref();
   }
 
   /** Checks the files on disk now, unless a check is already running. */
-  look(): Promise<void> {
-    this.#looking ??= this.#look().finally(() => {
-      this.#looking = undefined;
+  check(): Promise<void> {
+    this.#checking ??= this.#check().finally(() => {
+      this.#checking = undefined;
     });
-    return this.#looking;
+    return this.#checking;
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { party, renewed, unfit } = this.#options;
     try {
       // The certificate and its key are replaced one after the other. If they do not match now, they may

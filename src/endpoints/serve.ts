@@ -270,7 +270,7 @@ class Server implements ServiceControl {
       status: async () => {
         // Check for a new certificate first. An operator who has just installed one runs `status` to see
         // whether it is in use.
-        await renewal.look();
+        await renewal.check();
         return this.#status();
       },
       reload: () => this.#reloadInTurn().then(() => this.#host.settings.warnings),

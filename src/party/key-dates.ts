@@ -33,7 +33,7 @@ export class KeyDates {
   readonly #mentions = new Map<string, Mention>();
   /** The archived log files that have been read completely. */
   readonly #read = new Set<string>();
-  #looking: Promise<unknown> = Promise.resolve();
+  #lookup: Promise<unknown> = Promise.resolve();
 
   /** `folder` is the state folder. */
   constructor(folder: string) {
@@ -43,8 +43,8 @@ export class KeyDates {
   /** Returns the date of each key. Only the first call for a key reads the audit log. */
   async of(keys: readonly ListedKey[]): Promise<Date[]> {
     if (!keys.every((key) => this.#knows(key))) {
-      const looking = this.#looking.then(() => this.#lookFor(keys));
-      this.#looking = looking.catch(() => {});
+      const looking = this.#lookup.then(() => this.#lookFor(keys));
+      this.#lookup = looking.catch(() => {});
       await looking;
     }
     return keys.map(({ keyId }) => this.#dates.get(toHex(keyId))!);

@@ -32,10 +32,10 @@ const unfit = (message: string) => new MpcError('CERTIFICATE', message);
 test('reports a new certificate, but not the one in use', async () => {
   const { renewal, disk, told, expires } = renewalOf('same');
   using _renewal = renewal;
-  await renewal.look();
+  await renewal.check();
   assert.deepEqual(told, []);
   disk.holds = 'other';
-  await renewal.look();
+  await renewal.check();
   assert.deepEqual(told, [expires]);
 });
 
@@ -50,7 +50,7 @@ test('reports each error once, and again only if it returns after a different re
     unfit('no key'),
   ] as const) {
     disk.holds = holds;
-    await renewal.look();
+    await renewal.check();
   }
   assert.deepEqual(told, ['expired', 'no key', 'no key']);
 });
@@ -58,9 +58,9 @@ test('reports each error once, and again only if it returns after a different re
 test('a check that starts during another check waits for that one', async () => {
   const { renewal, disk } = renewalOf('same');
   using _renewal = renewal;
-  await Promise.all([renewal.look(), renewal.look()]);
+  await Promise.all([renewal.check(), renewal.check()]);
   assert.equal(disk.looks, 1);
-  await renewal.look();
+  await renewal.check();
   assert.equal(disk.looks, 2);
 });
 

@@ -70,7 +70,7 @@ export interface Plan {
 
 /** The time within which a daemon that has just started normally connects to its peers. */
 const CONNECT_MILLIS = 3_000;
-const LOOK_MILLIS = 100;
+const POLL_MILLIS = 100;
 
 /**
  * Selects the keys of the batch operation, and creates their requests. Keys that are skipped or cannot be
@@ -136,9 +136,9 @@ async function linked(planning: Planning, keys: readonly ListedKey[]): Promise<v
   wanted.delete(self);
   if ([...wanted].every(isUp)) return;
   const end = clock.millis() + connectMillis;
-  while (![...wanted].every(isUp) && clock.millis() < end) await pause(clock, LOOK_MILLIS, signal);
+  while (![...wanted].every(isUp) && clock.millis() < end) await pause(clock, POLL_MILLIS, signal);
   // Wait a little longer, because a peer reports the epochs of its shares just after it connects.
-  await pause(clock, 5 * LOOK_MILLIS, signal);
+  await pause(clock, 5 * POLL_MILLIS, signal);
 }
 
 function whyNeedless({ context, daemon, params }: Planning, key: StoredKey): string | undefined {

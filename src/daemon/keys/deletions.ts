@@ -17,7 +17,7 @@ import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
 import { BusyError } from '../requests/key-lock.js';
 
-const LOOK_EVERY_MILLIS = 3_600_000;
+const CHECK_EVERY_MILLIS = 3_600_000;
 
 /**
  * How long to wait for the answers of all other holders. This is also long enough for their connections to be
@@ -57,14 +57,14 @@ export class Deletions implements Disposable {
   constructor(context: DeletionsContext, failed: (error: MpcError) => void) {
     this.#context = context;
     this.#failed = failed;
-    this.#look();
+    this.#checkDeletions();
   }
 
   /** Called when `peer` connects. Sends it the open questions, and checks the pending deletions again. */
   linkUp(peer: PartyName): void {
     for (const { message, peers } of this.#questions.values())
       if (peers.includes(peer)) this.#context.post(peer, 'deletion', message);
-    if (this.#timer !== undefined) this.#look();
+    if (this.#timer !== undefined) this.#checkDeletions();
   }
 
   /**
@@ -92,7 +92,7 @@ export class Deletions implements Disposable {
 
   /** Called when the attributes of the key may have changed. */
   changed(keyId: Uint8Array): void {
-    if (this.#context.store.list([keyId]).some(isDeleted)) this.#lookLater();
+    if (this.#context.store.list([keyId]).some(isDeleted)) this.#scheduleCheck();
   }
 
   /**
@@ -126,19 +126,19 @@ export class Deletions implements Disposable {
     this.#timer?.[Symbol.dispose]();
   }
 
-  #look(): void {
+  #checkDeletions(): void {
     const { store, clock } = this.#context;
     const deleted = store.list().filter(isDeleted);
-    if (deleted.length > 0) this.#lookLater();
+    if (deleted.length > 0) this.#scheduleCheck();
     for (const key of deleted)
       if (isDue(key.terms, clock.now()) && !this.#questions.has(printId(key.keyId)))
         void this.#eraseIfAgreed(key);
   }
 
-  #lookLater(): void {
-    this.#timer ??= this.#context.clock.after(LOOK_EVERY_MILLIS, () => {
+  #scheduleCheck(): void {
+    this.#timer ??= this.#context.clock.after(CHECK_EVERY_MILLIS, () => {
       this.#timer = undefined;
-      this.#look();
+      this.#checkDeletions();
     });
   }
 

@@ -25,7 +25,7 @@ const DAY_MILLIS = 86_400_000;
  * The limits of the interval between checks for due keys. Within these limits, the daemon checks ten times
  * per period.
  */
-const LOOK_MILLIS = { least: 200, most: 60_000 } as const;
+const CHECK_MILLIS = { least: 200, most: 60_000 } as const;
 
 /**
  * Holders take turns, so that they do not all request the same refresh. Each holder waits this much longer
@@ -122,7 +122,7 @@ export class RefreshSchedule implements Disposable {
     if (context.settings.refreshEveryMillis !== undefined && context.backups.auto === undefined)
       warn(NO_BACKUPS);
     this.#retries.clear();
-    this.#look();
+    this.#check();
   }
 
   status(): ScheduleStatus | undefined {
@@ -158,18 +158,18 @@ export class RefreshSchedule implements Disposable {
     this.#timer?.[Symbol.dispose]();
   }
 
-  #look(): void {
+  #check(): void {
     const { context, warn } = this.#options;
     const period = context.settings.refreshEveryMillis;
     this.#timer?.[Symbol.dispose]();
     if (period === undefined || this.#isOver) return;
-    let pause = Math.min(Math.max(period / 10, LOOK_MILLIS.least), LOOK_MILLIS.most);
+    let pause = Math.min(Math.max(period / 10, CHECK_MILLIS.least), CHECK_MILLIS.most);
     try {
       if (!this.#isAsking) pause = Math.min(pause, this.#askIfDue(period));
     } catch (error) {
       warn(asMpcError(error).message);
     }
-    this.#timer = context.clock.after(pause, () => this.#look());
+    this.#timer = context.clock.after(pause, () => this.#check());
   }
 
   /**
@@ -297,7 +297,7 @@ export class RefreshSchedule implements Disposable {
     // Rest for as long as the refresh took, up to a minute. Signing then gets half of the time even if the
     // period is very short.
     const now = context.clock.millis();
-    this.#restUntil = now + Math.min(now - began, LOOK_MILLIS.most);
+    this.#restUntil = now + Math.min(now - began, CHECK_MILLIS.most);
   }
 
   /**

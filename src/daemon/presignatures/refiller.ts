@@ -89,9 +89,9 @@ export class PoolRefiller implements Disposable {
   readonly #failures = new Map<string, number>();
   /** The timers of the pools that pause after a failed refill. */
   readonly #pausing = new Map<string, Disposable>();
-  /** The timer that calls {@link look} again when a pool may have become quiet. */
+  /** The timer that calls {@link refillIfDue} again when a pool may have become quiet. */
   #later: Disposable | undefined;
-  /** The timer that calls {@link look} again when a pool may be due to shrink. */
+  /** The timer that calls {@link refillIfDue} again when a pool may be due to shrink. */
   #shrinking: Disposable | undefined;
   readonly #helped: HelpedKinds;
   /** The pairwise setups that stay loaded for precomputation, by {@link kindName}. */
@@ -108,7 +108,7 @@ export class PoolRefiller implements Disposable {
    * Starts to refill the pools that are due, the emptiest first. Call this whenever there may be something to
    * do.
    */
-  look(): void {
+  refillIfDue(): void {
     const { settings, pool, pipelineDepth, isUp, self } = this.#context;
     if (this.#over.signal.aborted) return;
     // Do this first, because the rest may have to wait for peers. A pairwise setup that a refresh has erased
@@ -131,8 +131,8 @@ export class PoolRefiller implements Disposable {
     for (const name of this.#failures.keys()) if (!known.has(name)) this.#failures.delete(name);
     if (lowest !== undefined) {
       void this.#refill(lowest);
-      this.look();
-    } else if (wanting.length > 0) this.#lookLater();
+      this.refillIfDue();
+    } else if (wanting.length > 0) this.#checkAgainLater();
     else if (this.#own.size === 0) void this.#workAhead();
   }
 
@@ -141,7 +141,7 @@ export class PoolRefiller implements Disposable {
     const { pool, pipelineDepth, settings, cluster } = this.#context;
     const most = cluster.multiplication === 'paillier' ? MOST_SIZE.paillier : MOST_SIZE.ot;
     if (settings.presignatures === undefined) pool.used(kind, count, most);
-    if (pipelineDepth.areFar(kind.quorum)) this.look();
+    if (pipelineDepth.areFar(kind.quorum)) this.refillIfDue();
   }
 
   /** Returns how many presignatures the pool lacks, not counting those that are already being created. */
@@ -158,7 +158,7 @@ export class PoolRefiller implements Disposable {
     if (!pool.hasGrown) return;
     this.#shrinking ??= clock.after(SHRINK_MILLIS, () => {
       this.#shrinking = undefined;
-      this.look();
+      this.refillIfDue();
     });
   }
 
@@ -197,10 +197,10 @@ export class PoolRefiller implements Disposable {
     return pool.quietFor(kind) >= (canWait ? LONG_QUIET_MILLIS : QUIET_MILLIS) || 4 * level < size;
   }
 
-  #lookLater(): void {
+  #checkAgainLater(): void {
     this.#later ??= this.#context.clock.after(QUIET_MILLIS, () => {
       this.#later = undefined;
-      this.look();
+      this.refillIfDue();
     });
   }
 
@@ -312,7 +312,7 @@ export class PoolRefiller implements Disposable {
     } finally {
       this.#own.delete(batch);
     }
-    this.look();
+    this.refillIfDue();
   }
 
   #pause(kind: PresignatureKind, error: MpcError): void {
@@ -325,7 +325,7 @@ export class PoolRefiller implements Disposable {
     const millis = isBusy ? BUSY_MILLIS : Math.min(PAUSE_MILLIS * 2 ** failures, LONGEST_PAUSE_MILLIS);
     const goOn = (): void => {
       this.#pausing.delete(name);
-      this.look();
+      this.refillIfDue();
     };
     this.#pausing.set(name, this.#context.clock.after(millis, goOn));
     if (!isBusy) this.#listeners.unfilled(error);

@@ -239,16 +239,16 @@ export const expiryOf = (
  */
 export function at(clock: Clock, time: number, lifetime: number, act: () => void): Disposable {
   const last = clock.millis() + lifetime;
-  const look = (): void => {
+  const check = (): void => {
     const left = last - clock.millis();
     if (left <= 0 || (clock.bounds?.().agreed ?? time) >= time) act();
     else
       timer = clock.after(
         Math.min(left, isPastInDoubt(clock, time) ? DOUBT_MILLIS : time - clock.now().getTime()),
-        look,
+        check,
       );
   };
-  let timer = clock.after(Math.min(lifetime, Math.max(0, time - clock.now().getTime())), look);
+  let timer = clock.after(Math.min(lifetime, Math.max(0, time - clock.now().getTime())), check);
   return { [Symbol.dispose]: () => timer[Symbol.dispose]() };
 }
 

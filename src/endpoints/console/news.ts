@@ -8,7 +8,7 @@ import { Snapshot } from './state.js';
 /** The longest time for which a poll waits before it is answered with an unchanged state. */
 const WAIT_MILLIS = 25_000;
 /** The interval at which the state is checked for changes while a poll is waiting. */
-const LOOK_MILLIS = 1_000;
+const CHECK_MILLIS = 1_000;
 
 export class News {
   readonly #service: Service;
@@ -29,12 +29,12 @@ export class News {
     const { clock } = this.#service.context;
     const end = clock.millis() + WAIT_MILLIS;
     for (;;) {
-      if (this.#look === undefined || clock.millis() - this.#look.at >= LOOK_MILLIS)
+      if (this.#look === undefined || clock.millis() - this.#look.at >= CHECK_MILLIS)
         this.#look = { at: clock.millis(), snapshot: Snapshot.of(this.#service, this.#awaited) };
       const { change, json } = await (await this.#look.snapshot).stateFor(view);
       check();
       if (change !== seen || clock.millis() >= end) return `{"change":${change},"state":${json()}}`;
-      await pause(clock, LOOK_MILLIS, signal);
+      await pause(clock, CHECK_MILLIS, signal);
     }
   }
 }
