@@ -8,7 +8,7 @@ import type { Arguments } from '../content/message-type.js';
 import { RISK_FLAG_NAMES } from '../content/risk-flags.js';
 import { memoized } from '../core/memoized.js';
 import { asAddress, asValue, isSubset, mustAllBe, mustBeOne, shown } from './comparisons.js';
-import { condition, coversTexts, type Judged, ofEach } from './condition.js';
+import { type ConditionContext, condition, coversTexts, ofEach } from './condition.js';
 import { oneOf, text, textField } from './fields.js';
 import type { Part } from './parts.js';
 
@@ -228,7 +228,7 @@ function* mustMeet(
   name: string,
   allowed: Wanted,
   { facts, own }: Part,
-  { lists }: Judged,
+  { lists }: ConditionContext,
 ): Generator<string> {
   const title = `argument ${name}`;
   const given = facts.arguments === undefined ? [] : valuesOf(facts.arguments, name);

@@ -49,7 +49,7 @@ export interface Neighbours extends Viewer {
 export type { SumName };
 
 /** All the input that is needed to evaluate the conditions of one rule for one request. */
-export interface Judged {
+export interface ConditionContext {
   readonly rule: Neighbours;
   readonly request: ReadRequest;
   /** The parts of the request (messages or inner calls) that the rule must allow. */
@@ -77,7 +77,7 @@ export interface Condition<V, S extends z.ZodType = z.ZodType> {
    * Returns the reasons why the request does not meet the condition. If the condition holds for a set of
    * parts, it must also hold for every subset of them.
    */
-  refusals(wanted: V, judged: Judged): Iterable<string>;
+  refusals(wanted: V, judged: ConditionContext): Iterable<string>;
   /** Whether the value `wide` allows everything that the value `narrow` allows. */
   covers(wide: V, narrow: V, rules: { readonly wide: Neighbours; readonly narrow: Neighbours }): boolean;
   /** Set if the value may refer to lists. It says whether those lists hold addresses or other strings. */
@@ -97,7 +97,10 @@ export const condition = <S extends z.ZodType>(row: Condition<z.output<S>, S>): 
   row;
 
 /** Runs a check on each part of the request, and yields all reasons. */
-export function* ofEach({ parts }: Judged, refusals: (part: Part) => Iterable<string>): Generator<string> {
+export function* ofEach(
+  { parts }: ConditionContext,
+  refusals: (part: Part) => Iterable<string>,
+): Generator<string> {
   for (const part of parts) yield* refusals(part);
 }
 

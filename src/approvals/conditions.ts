@@ -26,9 +26,9 @@ import {
 import {
   allTexts,
   type Condition,
+  type ConditionContext,
   condition,
   coversTexts,
-  type Judged,
   ofEach,
   oneText,
 } from './condition.js';
@@ -157,7 +157,7 @@ export const CONTENT_CONDITIONS = {
   function: calledFunction,
   to: {
     ...recipients,
-    refusals: (wanted: string[] | undefined, judged: Judged): Iterable<string> =>
+    refusals: (wanted: string[] | undefined, judged: ConditionContext): Iterable<string> =>
       recipients.refusals(
         wanted,
         judged.parts.some(isCancellation)
@@ -194,7 +194,7 @@ export const CONTENT_CONDITIONS = {
       'name',
       'allowlist of certificate names, SSH principals or attested artifacts, with [patterns](#name-patterns) such as `*.example.com`',
     ),
-    refusals: (wanted: string[] | undefined, judged: Judged): Iterable<string> =>
+    refusals: (wanted: string[] | undefined, judged: ConditionContext): Iterable<string> =>
       wanted === undefined
         ? []
         : ofEach(judged, ({ kind, facts }) =>

@@ -3,14 +3,14 @@
  * limits. Only rules with `allow` take part. A wrapper, such as a Safe transaction, needs no rule of its own,
  * and a rule cannot allow a call by naming its wrapper.
  */
-import type { Judged } from './condition.js';
+import type { ConditionContext } from './condition.js';
 import { CONTENT_ROWS } from './conditions.js';
 import { type Part, partsOf, Tally, type Totals, totalsOf } from './parts.js';
 import type { Rule } from './policy.js';
 import { contentRefusals, type Failure, isEmpty } from './refusals.js';
 
 /** The input of an evaluation that is the same for all rules. */
-export type Setting = Omit<Judged, 'rule' | 'parts' | 'totals'>;
+export type Setting = Omit<ConditionContext, 'rule' | 'parts' | 'totals'>;
 
 export interface Division {
   /** The parts that are assigned to each rule. */
@@ -22,7 +22,7 @@ export interface Division {
 }
 
 /** Builds the input for evaluating one rule against all parts of a request. */
-export function judgedBy(rule: Rule, setting: Setting): Judged {
+export function conditionContextOf(rule: Rule, setting: Setting): ConditionContext {
   const parts = partsOf(setting.request.messages, rule);
   let totals: Totals | undefined;
   return { ...setting, rule, parts, totals: () => (totals ??= totalsOf(parts, rule, setting)) };
@@ -60,7 +60,7 @@ export class Divider {
     const sorted = rules.toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
     this.#parts = partsOf(setting.request.messages, { allow: [] });
     for (const rule of rules) {
-      const judged = judgedBy(rule, setting);
+      const judged = conditionContextOf(rule, setting);
       this.#unmet.set(
         rule,
         CONTENT_ROWS.filter(({ field, refusals }) => !isEmpty(refusals(rule[field], judged))),

@@ -11,7 +11,7 @@ import { namesOf } from './key-names.js';
 import { parseAcceptedPolicy } from './parse.js';
 import { pathOf } from './paths.js';
 import type { ApprovalPolicy, PolicyTest } from './policy.js';
-import { type Judgement, judge, type RuleVerdict } from './rules.js';
+import { evaluatePolicy, type PolicyEvaluation, type RuleVerdict } from './rules.js';
 
 /**
  * Parses a new approval policy, and checks that it has no flaws. `shown` is the name of the file in error
@@ -35,7 +35,7 @@ export function checkFlawless(policy: ApprovalPolicy, shown: string): void {
 export function* flawsOf(policy: ApprovalPolicy): Generator<ConfigProblem> {
   yield* checksumProblems(policy);
   for (const [index, test] of policy.tests.entries()) {
-    const { decision, rule, verdicts } = judgeTest(policy, test);
+    const { decision, rule, verdicts } = evaluateTest(policy, test);
     if (decision !== test.expect)
       yield {
         what: `tests[${index}] ("${test.name}") expects ${test.expect}, and the rules say ${decision}`,
@@ -51,10 +51,10 @@ const explained = ({ rules }: ApprovalPolicy, verdicts: readonly RuleVerdict[], 
     .map(({ rule, reasons }) => `"${rule}": ${reasons.join(', ')}`)
     .join('; ') || `there is no rule for ${operation}`;
 
-function judgeTest(
+function evaluateTest(
   policy: ApprovalPolicy,
   { request, approvals, at, spent, feesSpent }: PolicyTest,
-): Judgement {
+): PolicyEvaluation {
   const {
     operation,
     from,
@@ -81,7 +81,7 @@ function judgeTest(
   const given = Object.entries(approvals).flatMap(([person, places]) =>
     [...new Set(places)].map((place) => ({ person, console: place })),
   );
-  return judge(policy, asked, given, {
+  return evaluatePolicy(policy, asked, given, {
     now: at === undefined ? undefined : new Date(at),
     spent: (_rule, sum) => (sum === 'fee' ? feesSpent : spent),
   });

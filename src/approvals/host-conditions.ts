@@ -4,7 +4,7 @@
  */
 import { isHashed, isHashOf, isHostPattern } from '../content/ssh/host-names.js';
 import { allowedText, allows, asHost, type Comparison, itemsOf, type Lists, shown } from './comparisons.js';
-import { type Judged, ofEach, oneText } from './condition.js';
+import { type ConditionContext, ofEach, oneText } from './condition.js';
 import { some } from './wording.js';
 
 const literally: Comparison = { allowed: asHost.allowed, forms: asHost.forms };
@@ -27,7 +27,7 @@ const nameOf = (server: string): string =>
 function serverCondition<K extends 'host' | 'claimedHost'>(fact: K, title: string, description: string) {
   return {
     ...oneText(fact, title, description),
-    refusals: (wanted: string[] | undefined, judged: Judged): Iterable<string> =>
+    refusals: (wanted: string[] | undefined, judged: ConditionContext): Iterable<string> =>
       ofEach(judged, function* ({ facts }) {
         if (wanted === undefined) return;
         const { lists } = judged;

@@ -16,7 +16,7 @@ import { parseAcceptedPolicy } from './parse.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import { type RecordedRequest, unmetConditions } from './recorded-conditions.js';
 import { problemOfFreeze } from './recorded-freezes.js';
-import { judgeApprovals, type RuleJudgement, withNames } from './rules.js';
+import { evaluateApprovals, type RuleEvaluation, withNames } from './rules.js';
 import { titled } from './wording.js';
 
 /** An approval from the log that has been verified. */
@@ -305,8 +305,8 @@ export class RecordedApprovals {
     const counted = given
       .filter((each) => each.policy === policy.hash && each.until > Date.parse(time))
       .filter(({ person }) => approvers?.includes(person) ?? true);
-    const judgeBy = (each: Rule): RuleJudgement =>
-      judgeApprovals(each, { policy, request: { from }, given: counted });
+    const judgeBy = (each: Rule): RuleEvaluation =>
+      evaluateApprovals(each, { policy, request: { from }, given: counted });
     for (const rule of rules) {
       const own = judgeBy(rule);
       const guarded = guardedNames(policy, rule, names);
@@ -346,7 +346,7 @@ export class RecordedApprovals {
     const isAllowed = before.rules.some(
       (rule) =>
         rule.operation === 'approvals' &&
-        judgeApprovals(rule, { policy: before, request: { from }, given }).state === 'allows',
+        evaluateApprovals(rule, { policy: before, request: { from }, given }).state === 'allows',
     );
     return isAllowed ? undefined : 'changes the approval policy without enough approvals';
   }

@@ -7,7 +7,7 @@ import type { RiskFlag } from '../content/risk-flags.js';
 import { type RecordedDecoding, unpackCalls } from '../storage/audit/facts.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
-import { judgedBy, type Setting } from './division.js';
+import { conditionContextOf, type Setting } from './division.js';
 import { hasCoin, isForCoin, type Message, type Part, partsOf, totalsOf } from './parts.js';
 import { pathOf } from './paths.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
@@ -66,7 +66,7 @@ export function unmetConditions(
       const setting: Setting = { request, lists, chains, now, spent: () => '0' };
       reasons = [
         ...rules.flatMap((rule) =>
-          rows.flatMap((row) => [...row.refusals(rule[row.field], judgedBy(rule, setting))]),
+          rows.flatMap((row) => [...row.refusals(rule[row.field], conditionContextOf(rule, setting))]),
         ),
         ...(isSigning ? unmetByContent(rules, setting, read, { format, version }) : []),
       ];
@@ -76,7 +76,7 @@ export function unmetConditions(
 }
 
 /** Whether the log has all the data that is needed to evaluate the condition `field`. */
-const canJudge = (field: string, read: RecordedRequest['read']): boolean =>
+const canEvaluate = (field: string, read: RecordedRequest['read']): boolean =>
   field === 'kind' ||
   (read !== undefined &&
     (read.omitted === undefined || (read.onlyArguments === true && field !== 'arguments')));
@@ -92,7 +92,7 @@ function unmetByContent(
   read: RecordedRequest['read'],
   { format, version }: Pick<RecordedRequest, 'format' | 'version'>,
 ): string[] {
-  const rows = CONTENT_ROWS.filter(({ field }) => canJudge(field, read));
+  const rows = CONTENT_ROWS.filter(({ field }) => canEvaluate(field, read));
   const refusals = (rule: Rule, recorded: readonly Part[]): string[] => {
     const parts = format < 5 ? recorded.map((part) => asInFormat4(part, rule, setting)) : recorded;
     const totals = totalsOf(parts, rule, setting);

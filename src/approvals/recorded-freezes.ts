@@ -2,7 +2,7 @@
 import type { AuditRecord } from '../storage/audit/record.js';
 import { approvalsOf, approverFreezeSchema, checkFreeze, liftingSchema, requestIdOf } from './freeze.js';
 import type { ApprovalPolicy } from './policy.js';
-import { judgeApprovals } from './rules.js';
+import { evaluateApprovals } from './rules.js';
 
 type Of<E extends AuditRecord['event']> = Extract<AuditRecord, { event: E }>;
 
@@ -39,7 +39,7 @@ function problemOfLifting(policy: ApprovalPolicy, record: Of<'unfreeze'>): strin
     return 'lifts a freeze that its request does not name';
   const asked = { policy, request: { from: lifting.from }, given: approvalsOf(policy, lifting) };
   const isAllowed = policy.rules.some(
-    (rule) => rule.operation === 'approvals' && judgeApprovals(rule, asked).state === 'allows',
+    (rule) => rule.operation === 'approvals' && evaluateApprovals(rule, asked).state === 'allows',
   );
   return isAllowed ? undefined : 'lifts a freeze without enough approvals';
 }

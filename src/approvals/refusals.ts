@@ -5,7 +5,7 @@
 
 import { ruleOperationOf } from '../config/operations.js';
 import { asAddress, distinct, mustBeOne } from './comparisons.js';
-import type { Judged } from './condition.js';
+import type { ConditionContext } from './condition.js';
 import { CONTENT_ROWS, type ConditionName, REQUEST_ROWS } from './conditions.js';
 import type { Rule } from './policy.js';
 
@@ -18,7 +18,7 @@ export interface Failure {
 }
 
 /** Yields the failed conditions on the operation, the requester, the key and the time. */
-export function* requestRefusals(rule: Rule, judged: Judged): Generator<Failure> {
+export function* requestRefusals(rule: Rule, judged: ConditionContext): Generator<Failure> {
   if (ruleOperationOf(judged.request.operation) !== rule.operation) {
     yield { field: 'operation', reason: `the rule is for ${rule.operation}` };
     return;
@@ -28,7 +28,11 @@ export function* requestRefusals(rule: Rule, judged: Judged): Generator<Failure>
 }
 
 /** Yields the failed conditions on the content that is signed. */
-export function* contentRefusals(rule: Rule, judged: Judged, rows = CONTENT_ROWS): Generator<Failure> {
+export function* contentRefusals(
+  rule: Rule,
+  judged: ConditionContext,
+  rows = CONTENT_ROWS,
+): Generator<Failure> {
   for (const { field, refusals } of rows) {
     let isFirst = true;
     for (const reason of refusals(rule[field], judged)) {
@@ -38,7 +42,7 @@ export function* contentRefusals(rule: Rule, judged: Judged, rows = CONTENT_ROWS
   }
 }
 
-function unlistedPayee({ to }: Rule, { parts, lists }: Judged): Failure['payee'] {
+function unlistedPayee({ to }: Rule, { parts, lists }: ConditionContext): Failure['payee'] {
   const list = to?.find((text) => text.startsWith('@') && lists.has(text.slice(1)))?.slice(1);
   if (list === undefined) return undefined;
   for (const { facts, own } of parts)

@@ -9,8 +9,8 @@ import { riskFlagsOf } from '../content/risk-flags.js';
 import type { PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import { approversOf, consolesOf } from './checks.js';
-import type { Judged, ReadRequest, SumName } from './condition.js';
-import { Divider, hasDailyLimit, judgedBy, type Setting } from './division.js';
+import type { ConditionContext, ReadRequest, SumName } from './condition.js';
+import { conditionContextOf, Divider, hasDailyLimit, type Setting } from './division.js';
 import { guardedNames } from './key-names.js';
 import { type Part, partsOf, Tally } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
@@ -28,7 +28,7 @@ import {
  * The parts of a request that rules evaluate. An `ApprovalRequest` together with the names of its key fits
  * this type.
  */
-export interface JudgedRequest extends ReadRequest {
+export interface RuleRequest extends ReadRequest {
   /** The names that the key gains or loses through the request. */
   readonly names?: readonly string[] | undefined;
   /** The parties that take part. The request is shown only at their consoles. */
@@ -41,7 +41,7 @@ export interface Given {
   readonly console: PartyName;
 }
 
-export interface Circumstances extends Pick<Judged, 'now' | 'spent' | 'replaced'> {
+export interface Circumstances extends Pick<ConditionContext, 'now' | 'spent' | 'replaced'> {
   /** The suspended approvers, whose approvals do not count. */
   readonly suspended?: ReadonlySet<string> | undefined;
 }
@@ -74,7 +74,7 @@ export interface Count {
   readonly consumes?: readonly string[] | undefined;
 }
 
-export interface Judgement {
+export interface PolicyEvaluation {
   readonly decision: 'approved' | 'waiting' | 'rejected';
   /** The first of `rules`. */
   readonly rule?: string | undefined;
@@ -99,27 +99,27 @@ export interface Judgement {
 /** A request together with all the input for evaluating it. */
 interface Case extends Circumstances {
   readonly policy: ApprovalPolicy;
-  readonly request: JudgedRequest;
+  readonly request: RuleRequest;
   readonly given: readonly Given[];
 }
 
 /** The input for deciding whether a rule has enough approvals. */
 interface ApprovalsCase extends Pick<Case, 'policy' | 'given' | 'suspended'> {
-  readonly request: Pick<JudgedRequest, 'from' | 'parties'>;
+  readonly request: Pick<RuleRequest, 'from' | 'parties'>;
 }
 
 /**
  * Evaluates a request against all rules of the policy, given the approvals so far. The request is approved if
  * one rule allows it, or if several rules together allow all its inner calls.
  */
-export function judge(
+export function evaluatePolicy(
   policy: ApprovalPolicy,
-  request: JudgedRequest,
+  request: RuleRequest,
   given: readonly Given[],
   { now, spent, suspended, replaced }: Circumstances,
-): Judgement {
+): PolicyEvaluation {
   // Cache the spend totals, because each rule looks them up once for every call in the request.
-  const once = memoized((_: JudgedRequest, rule: string, sum: SumName) => spent(rule, sum));
+  const once = memoized((_: RuleRequest, rule: string, sum: SumName) => spent(rule, sum));
   const asked: Case = {
     policy,
     request,
@@ -135,7 +135,9 @@ export function judge(
   // The reasons of the other rules are computed only on demand. Finding them costs more than the decision
   // itself, and few callers need them for an approved request.
   const explained = (): Verdict[] =>
-    policy.rules.map((rule) => met.find((each) => each.rule === rule) ?? { rule, ...judgeBy(rule, asked) });
+    policy.rules.map(
+      (rule) => met.find((each) => each.rule === rule) ?? { rule, ...evaluateRule(rule, asked) },
+    );
   const allowing = met.filter(({ state }) => state === 'allows').map(({ rule }) => rule);
   // Prefer a rule without a daily limit, so that the limits of other rules are not used up.
   const chosen = allowing.find((rule) => !hasDailyLimit(rule)) ?? allowing[0];
@@ -144,17 +146,17 @@ export function judge(
   const judged = explained();
   const hasCalls = request.messages.some(({ calls }) => calls !== undefined);
   return hasCalls && partsOf(request.messages, { allow: [] }).length > 1
-    ? judgeCalls(asked, judged)
+    ? evaluateCalls(asked, judged)
     : notApproved(judged);
 }
 
 /** The result of evaluating one rule. It includes an `Explanation` if the rule's conditions fail. */
-export interface RuleJudgement extends Omit<RuleVerdict, 'rule'>, Partial<Explanation> {
+export interface RuleEvaluation extends Omit<RuleVerdict, 'rule'>, Partial<Explanation> {
   readonly people: readonly string[];
   /** If the rule allows the request: the approvers whose approvals counted. */
   readonly approvers?: readonly string[];
 }
-type Verdict = RuleJudgement & { readonly rule: Rule };
+type Verdict = RuleEvaluation & { readonly rule: Rule };
 
 const verdictsOf = (judged: readonly Verdict[]): readonly RuleVerdict[] =>
   judged.map(({ rule: { name }, state, reasons, missing }) => ({
@@ -164,10 +166,10 @@ const verdictsOf = (judged: readonly Verdict[]): readonly RuleVerdict[] =>
     ...(missing && { missing }),
   }));
 
-const failuresOf = ({ failures, reasons }: RuleJudgement): readonly Failure[] =>
+const failuresOf = ({ failures, reasons }: RuleEvaluation): readonly Failure[] =>
   failures ?? reasons.map((reason) => ({ field: 'approvals', reason }));
 
-const refusing = ({ failures, distance }: Explanation): RuleJudgement => ({
+const refusing = ({ failures, distance }: Explanation): RuleEvaluation => ({
   state: 'refuses',
   reasons: failures.map(({ reason }) => reason),
   failures,
@@ -206,7 +208,7 @@ function approvedBy(
   judged: readonly Verdict[],
   asked: Case,
   explained = (): readonly Verdict[] => judged,
-): Judgement {
+): PolicyEvaluation {
   const counts = shares.flatMap(([rule, parts]) => countsOf(rule, parts, asked));
   const rules = shares.map(([{ name }]) => name);
   return {
@@ -225,7 +227,7 @@ function approvedBy(
   };
 }
 
-function notApproved(judged: readonly Verdict[]): Judgement {
+function notApproved(judged: readonly Verdict[]): PolicyEvaluation {
   const people = [...new Set(judged.flatMap((each) => each.people))];
   const decision = people.length > 0 ? 'waiting' : 'rejected';
   const sorted = judged
@@ -250,12 +252,15 @@ function notApproved(judged: readonly Verdict[]): Judgement {
  * Evaluates a request whose inner calls may match different rules. `whole` holds each rule's verdict on all
  * calls together.
  */
-function judgeCalls(asked: Case, whole: readonly Verdict[]): Judgement {
+function evaluateCalls(asked: Case, whole: readonly Verdict[]): PolicyEvaluation {
   const setting = settingOf(asked);
   const people = new Map(
     asked.policy.rules
-      .filter((rule) => rule.allow !== undefined && isEmpty(requestRefusals(rule, judgedBy(rule, setting))))
-      .map((rule) => [rule, judgeApprovals(rule, asked)]),
+      .filter(
+        (rule) =>
+          rule.allow !== undefined && isEmpty(requestRefusals(rule, conditionContextOf(rule, setting))),
+      )
+      .map((rule) => [rule, evaluateApprovals(rule, asked)]),
   );
   const divider = new Divider([...people.keys()], setting);
   const now = divider.among((rule) => people.get(rule)!.state === 'allows');
@@ -304,7 +309,7 @@ const settingOf = ({ policy: { lists, chains }, request, now, spent, replaced }:
 
 /** Yields the failed conditions of `rule`. */
 function* refusals(rule: Rule, asked: Case): Generator<Failure> {
-  const judged = judgedBy(rule, settingOf(asked));
+  const judged = conditionContextOf(rule, settingOf(asked));
   yield* requestRefusals(rule, judged);
   if (rule.operation !== 'sign' || asked.request.operation !== 'sign') return;
   // Refuse a request without messages explicitly, because every condition on the content would be trivially
@@ -330,19 +335,19 @@ function lackOfAllow(rule: Rule, asked: Case): Explanation | undefined {
   return { failures: [{ field: 'allow', reason }], distance: 1 };
 }
 
-function judgeBy(rule: Rule, asked: Case): RuleJudgement {
+function evaluateRule(rule: Rule, asked: Case): RuleEvaluation {
   const refused = explain(rule, refusals(rule, asked));
   if (refused.failures.length > 0) return refusing(lackOfAllow(rule, asked) ?? refused);
   return judgeApprovers(rule, asked);
 }
 
 /** Returns the verdict of a rule whose conditions hold, which depends only on the approvals. */
-function judgeApprovers(rule: Rule, asked: Case): RuleJudgement {
-  const own = judgeApprovals(rule, asked);
+function judgeApprovers(rule: Rule, asked: Case): RuleEvaluation {
+  const own = evaluateApprovals(rule, asked);
   const names = guardedNames(asked.policy, rule, asked.request.names);
   if (names.length === 0) return own;
   const change: Case = { ...asked, request: { ...asked.request, operation: 'approvals', names: [] } };
-  return withNames(own, names, asked.policy, (other) => judgeBy(other, change));
+  return withNames(own, names, asked.policy, (other) => evaluateRule(other, change));
 }
 
 /**
@@ -351,11 +356,11 @@ function judgeApprovers(rule: Rule, asked: Case): RuleJudgement {
  * therefore allow it too. `judgeChange` evaluates one such rule.
  */
 export function withNames(
-  own: RuleJudgement,
+  own: RuleEvaluation,
   names: readonly string[],
   { rules }: ApprovalPolicy,
-  judgeChange: (rule: Rule) => RuleJudgement,
-): RuleJudgement {
+  judgeChange: (rule: Rule) => RuleEvaluation,
+): RuleEvaluation {
   const changes = rules.flatMap((rule) =>
     rule.operation === 'approvals' ? [{ name: rule.name, ...judgeChange(rule) }] : [],
   );
@@ -380,10 +385,10 @@ export function withNames(
  * Decides whether enough approvers have approved, at enough consoles. The caller must already have checked
  * the rule's conditions.
  */
-export function judgeApprovals(
+export function evaluateApprovals(
   rule: Rule,
   { policy, request, given, suspended }: ApprovalsCase,
-): RuleJudgement {
+): RuleEvaluation {
   const { approvals } = rule;
   const consoles = consolesOf(rule);
   const all = approversOf(rule, policy);

@@ -1,6 +1,6 @@
 /** The conditions that limit amounts, fees and attached coin, either per request or per day. */
 import { DIGITS, decimal, unitsOf } from '../content/amount.js';
-import { condition, type Judged, ofEach, type SumName } from './condition.js';
+import { type ConditionContext, condition, ofEach, type SumName } from './condition.js';
 import { amount } from './fields.js';
 import { hasCoin, isForCoin, type Summed } from './parts.js';
 
@@ -13,7 +13,7 @@ const TITLES: Readonly<Record<Summed, string>> = {
 const coversAmount = (wide: string | undefined, narrow: string | undefined): boolean =>
   wide === undefined || (narrow !== undefined && unitsOf(narrow) <= unitsOf(wide));
 
-function* mustNotExceed(fact: Summed, most: string | undefined, judged: Judged): Generator<string> {
+function* mustNotExceed(fact: Summed, most: string | undefined, judged: ConditionContext): Generator<string> {
   if (most === undefined) return;
   const sum = judged.totals()[fact];
   if (sum === undefined) yield `the ${TITLES[fact]} is not known`;

@@ -4,7 +4,7 @@ import { resolve } from 'node:path';
 import type { ClusterConfig, ClusterParty } from '../config/cluster.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { soundKey } from '../core/sound-key.js';
-import { fingerprintOf, isWeak, judgeCertificate } from '../network/certificate.js';
+import { evaluateCertificate, fingerprintOf, isWeak } from '../network/certificate.js';
 import { displayPath, readPem } from '../storage/files/files.js';
 import { closingHint, isOpenToOthers } from '../storage/files/private.js';
 
@@ -146,7 +146,7 @@ export function checkPartyCertificate(
   const path = party.certPath;
   const shown = displayPath(path);
   const hint = replaceHint(cluster, path);
-  const { names, fault: problem } = judgeCertificate(certificate, [authority], cluster.parties, now);
+  const { names, fault: problem } = evaluateCertificate(certificate, [authority], cluster.parties, now);
   const [name] = names;
   switch (problem) {
     case 'other-authority':

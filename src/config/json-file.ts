@@ -116,7 +116,7 @@ export const within = (shown: string, { message, hint, cause }: MpcError): MpcEr
  * invalid field.
  */
 export function parseFields<T>(schema: z.ZodType<T>, json: unknown, shown: string, words: FileWords): T {
-  const parsed = judge(schema, json, shown, words);
+  const parsed = runSchema(schema, json, shown, words);
   if (!parsed.success) throw invalidFileError(shown, describeIssue(parsed.error.issues[0]!, words));
   return parsed.data;
 }
@@ -125,7 +125,7 @@ export function parseFields<T>(schema: z.ZodType<T>, json: unknown, shown: strin
  * Runs zod, and converts its exceptions into `CONFIG` errors. zod throws for some values, for example if it
  * expects a list and gets an object whose `length` is not a number.
  */
-function judge<T>(schema: z.ZodType<T>, json: unknown, shown: string, words: FileWords) {
+function runSchema<T>(schema: z.ZodType<T>, json: unknown, shown: string, words: FileWords) {
   try {
     return schema.safeParse(json, { reportInput: true });
   } catch (cause) {

@@ -46,7 +46,7 @@ const MIN_RSA_BITS = 2048;
  * Checks a certificate at the time `now`. The same checks apply to this party's own certificate and to those
  * of its peers. `authorities` has one CA, or two while the cluster moves to a new CA.
  */
-export function judgeCertificate(
+export function evaluateCertificate(
   certificate: X509Certificate,
   authorities: readonly X509Certificate[],
   parties: readonly KnownParty[],
@@ -126,7 +126,7 @@ export type Verdict =
  * Identifies the party at the other end of `socket`, or returns the reason for refusing the connection. The
  * TLS handshake must be complete.
  */
-export function judgePeer(
+export function identifyPeer(
   socket: TLSSocket,
   authorities: readonly X509Certificate[],
   self: PartyName,
@@ -134,7 +134,7 @@ export function judgePeer(
 ): Verdict {
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) return { refusal: 'no-certificate' };
-  const { names, fault: problem } = judgeCertificate(certificate, authorities, parties);
+  const { names, fault: problem } = evaluateCertificate(certificate, authorities, parties);
   const party = names.length === 1 ? names[0] : undefined;
   const refusal =
     problemOfConnection(socket) ??

@@ -10,7 +10,7 @@ import { equalBytes } from '../core/bytes.js';
 import { UndecodableError } from '../core/codec.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { versionsDiffer } from '../protocol/session/hello.js';
-import { judgePeer, type KnownParty, type ShownCertificate } from './certificate.js';
+import { identifyPeer, type KnownParty, type ShownCertificate } from './certificate.js';
 import { Connection } from './connection.js';
 import type { Frame } from './frame.js';
 import { decodeHello, encodeHello, type Hello, helloVersion, TRANSPORT_VERSION } from './hello.js';
@@ -52,7 +52,7 @@ const refused = (refusal: Refusal): HandshakeError => new HandshakeError(refusal
 export async function greet(cluster: Cluster, link: Link, socket: TLSSocket): Promise<Connection> {
   const connection = new Connection(socket);
   try {
-    const verdict = judgePeer(socket, cluster.authorities, cluster.self, cluster.parties);
+    const verdict = identifyPeer(socket, cluster.authorities, cluster.self, cluster.parties);
     if (verdict.refusal !== undefined) throw refused(verdict.refusal);
     if (verdict.party !== link.peer) throw refused('other-party');
     const introduction = link.introduction();
@@ -102,7 +102,7 @@ function callerOf(
   cluster: Cluster,
   socket: TLSSocket,
 ): { readonly link: Link; readonly certificate: ShownCertificate } {
-  const verdict = judgePeer(socket, cluster.authorities, cluster.self, cluster.parties);
+  const verdict = identifyPeer(socket, cluster.authorities, cluster.self, cluster.parties);
   if (verdict.refusal === undefined)
     return { link: cluster.link(verdict.party), certificate: verdict.certificate };
   if (verdict.claimed !== undefined && verdict.claimed !== cluster.self) {

@@ -14,7 +14,7 @@ import type { z } from 'zod';
 import type { PartyName } from '../core/errors.js';
 import { soundKey } from '../core/sound-key.js';
 import { partySignature } from '../storage/audit/fields.js';
-import { fingerprintOf, judgeCertificate, type KnownParty } from './certificate.js';
+import { evaluateCertificate, fingerprintOf, type KnownParty } from './certificate.js';
 
 export const partySignatureSchema = partySignature;
 export type PartySignature = z.output<typeof partySignature>;
@@ -73,7 +73,7 @@ export function partySigner(
 export function signingCertificate(signed: PartySignature, digest: Uint8Array): X509Certificate | undefined {
   try {
     const certificate = new X509Certificate(Buffer.from(signed.certificate, 'base64url'));
-    if (judgeCertificate(certificate, [], [{ name: signed.party }]).names.length === 0) return undefined;
+    if (evaluateCertificate(certificate, [], [{ name: signed.party }]).names.length === 0) return undefined;
     const [hash, input] = schemeOf(soundKey(certificate.publicKey));
     const isSigned = verify(
       hash,
@@ -104,10 +104,10 @@ export function verifyPartySignature(
   const certificate = signingCertificate(signed, digest);
   if (certificate === undefined) return 'invalid';
   const unpinned = parties.map(({ name }) => ({ name }));
-  const atIssue = judgeCertificate(certificate, [authority], unpinned, new Date(certificate.validFrom));
+  const atIssue = evaluateCertificate(certificate, [authority], unpinned, new Date(certificate.validFrom));
   if (atIssue.fault !== undefined || atIssue.names[0] !== signed.party) return 'invalid';
   if (inUse !== undefined && inUse !== fingerprintOf(certificate)) return 'replaced';
-  return judgeCertificate(certificate, [authority], parties, now).fault === undefined
+  return evaluateCertificate(certificate, [authority], parties, now).fault === undefined
     ? 'current'
     : 'replaced';
 }

@@ -359,7 +359,7 @@ interface UsedTls {
 
 /**
  * Calls `use` with the TLS options for listening, and with the options for dialling and the CA certificates.
- * In both roles, OpenSSL checks the peer's certificate against the cluster's CA only, and {@link judgePeer}
+ * In both roles, OpenSSL checks the peer's certificate against the cluster's CA only, and {@link identifyPeer}
  * acts on the result.
  *
  * The private key must not stay in memory outside of OpenSSL's contexts. A server keeps the options that it
@@ -384,7 +384,7 @@ function withTls<T>(files: TlsFiles, use: (listening: TlsOptions, tls: UsedTls) 
       secureContext: contextOf(listening),
       ALPNProtocols: listening.ALPNProtocols,
       rejectUnauthorized: false,
-      // Skip Node's host name check. `judgePeer` checks the names later, in the same way on both sides.
+      // Skip Node's host name check. `identifyPeer` checks the names later, in the same way on both sides.
       checkServerIdentity: () => undefined,
     };
     const authorities =

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseAcceptedPolicy, parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { parseCluster } from '#src/config/cluster.js';
 import { PAYEE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
@@ -71,7 +71,7 @@ test('in a policy in force, an address with a wrong checksum matches nothing, bu
       operation: 'sign',
       messages: [{ kind: 'ethereum', facts: { to: [to] } }],
     };
-    return judge(policy, request, [], { now: undefined, spent: () => '0' }).decision;
+    return evaluatePolicy(policy, request, [], { now: undefined, spent: () => '0' }).decision;
   });
   assert.deepEqual(decisions, ['approved', 'rejected', 'rejected']);
 });

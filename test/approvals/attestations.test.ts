@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { messageKind } from '#src/approvals/kind-condition.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { type MessageTypeName, readContent } from '#src/content/content.js';
 import { policyWith } from '../support/approvals/people.js';
 import { PROVENANCE, pae, SHA256, signingInput, statement } from '../support/input/attestations.js';
@@ -14,7 +14,7 @@ async function allows(conditions: object, kind: MessageTypeName, message: Uint8A
   const policy = parseApprovalPolicy(policyWith(rule), 'approvals.json');
   const messages = [{ kind, ...(await readContent(kind, message, { key: keyOn('P-256') })) }];
   const request = { from: 'alice', operation: 'sign', messages };
-  return judge(policy, request, [], { now: new Date(), spent: () => '0' }).decision === 'approved';
+  return evaluatePolicy(policy, request, [], { now: new Date(), spent: () => '0' }).decision === 'approved';
 }
 
 const about = (...names: readonly (string | undefined)[]): Uint8Array =>

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { address } from 'bitcoinjs-lib';
 import { formatUnits, parseUnits } from 'viem';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { type DecodedMessage, readContent } from '#src/content/content.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import {
@@ -179,10 +179,15 @@ test("an allowed request costs the wallet no more than the rule's limits, and ex
         change,
         digests,
       }));
-      const { decision, counts } = judge(policy, { from: 'alice', operation: 'sign', messages }, [], {
-        now: undefined,
-        spent: (_rule, sum) => btc(counted[sum]),
-      });
+      const { decision, counts } = evaluatePolicy(
+        policy,
+        { from: 'alice', operation: 'sign', messages },
+        [],
+        {
+          now: undefined,
+          spent: (_rule, sum) => btc(counted[sum]),
+        },
+      );
       if (decision !== 'approved') continue;
       allowed += 1;
       for (const { sum = 'amount', amount } of counts) counted[sum] += parseUnits(amount, 8);

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import type { Message } from '#src/approvals/parts.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
-import { type Given, type Judgement, judge } from '#src/approvals/rules.js';
+import { evaluatePolicy, type Given, type PolicyEvaluation } from '#src/approvals/rules.js';
 import { warningsOf } from '#src/approvals/warnings.js';
 import type { DecodedFields, InnerCall } from '#src/content/message-type.js';
 import { RISK_FLAG_NAMES } from '#src/content/risk-flags.js';
@@ -34,8 +34,8 @@ const judgeBy = (
   messages: readonly Message[],
   given: Given[] = [],
   spent = { amount: '0', fee: '0' },
-): Judgement =>
-  judge(policy, { from: 'alice', operation: 'sign', messages }, given, {
+): PolicyEvaluation =>
+  evaluatePolicy(policy, { from: 'alice', operation: 'sign', messages }, given, {
     now: new Date(),
     spent: (_rule, sum) => spent[sum],
   });
@@ -487,13 +487,18 @@ test("looks up each rule's spend total once, however many calls a request has", 
   const rule = { allow: [], account: SAFE, chain: 1, asset: 'USDC', perDay: '10' };
   const messages = [batch(...Array.from({ length: 20 }, () => payment('1')))];
   const asked: string[] = [];
-  const { rules } = judge(policyOf([rule, rule]), { from: 'alice', operation: 'sign', messages }, [], {
-    now: new Date(),
-    spent: (name) => {
-      asked.push(name);
-      return '0';
+  const { rules } = evaluatePolicy(
+    policyOf([rule, rule]),
+    { from: 'alice', operation: 'sign', messages },
+    [],
+    {
+      now: new Date(),
+      spent: (name) => {
+        asked.push(name);
+        return '0';
+      },
     },
-  });
+  );
   assert.deepEqual(
     [rules, asked],
     [

@@ -10,7 +10,7 @@ import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { readContent } from '#src/content/content.js';
 import { bytesToBigint } from '#src/core/bytes.js';
 import { policyFile } from '../support/approvals/approvals.js';
@@ -107,7 +107,7 @@ async function said(conditions: object, wanted: Wanted): Promise<string> {
     'it',
   );
   const request = { from: 'alice', operation: 'sign', messages: [{ kind, facts }] };
-  const { decision, verdicts } = judge(policy, request, [], { now: NOW, spent: () => '0' });
+  const { decision, verdicts } = evaluatePolicy(policy, request, [], { now: NOW, spent: () => '0' });
   return verdicts[0]!.reasons.join('; ') || decision;
 }
 

@@ -5,7 +5,7 @@ import { CONTENT_ROWS, REQUEST_ROWS } from '#src/approvals/conditions.js';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { ruleSchema } from '#src/approvals/policy.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { policyFile } from '../support/approvals/approvals.js';
 
 const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json');
@@ -17,7 +17,7 @@ test('every condition refuses a request in which its decoded field is unknown', 
   const decisionBy = (conditions: object): string | undefined => {
     const { data: rule } = ruleSchema.safeParse({ ...OPEN, ...conditions });
     const circumstances = { now: undefined, spent: () => '0' };
-    return rule && judge({ ...policy, rules: [rule] }, request, [], circumstances).decision;
+    return rule && evaluatePolicy({ ...policy, rules: [rule] }, request, [], circumstances).decision;
   };
   assert.equal(decisionBy({}), 'approved');
   for (const { field, schema } of [...REQUEST_ROWS, ...CONTENT_ROWS]) {

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { namesOf } from '#src/approvals/key-names.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { CHANGES, NEEDS, REHEARSALS, type Rule, side, TREASURY } from '../support/approvals/named-keys.js';
 import { policyWith } from '../support/approvals/people.js';
@@ -27,7 +27,7 @@ function judged(rules: readonly Rule[], from: string | null, to: string | null, 
     messages: [],
   };
   const approvals = given.map((each) => ({ person: each.split('@')[0]!, console: each.split('@')[1]! }));
-  return judge(policy, request, approvals, { now: new Date(), spent: () => '0' });
+  return evaluatePolicy(policy, request, approvals, { now: new Date(), spent: () => '0' });
 }
 
 test('gaining or losing a name that a rule mentions also needs the approvers for policy changes', () => {

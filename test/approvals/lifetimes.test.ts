@@ -9,7 +9,7 @@ import { p256 } from '@noble/curves/nist.js';
 import { AsnConvert } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { textOfRule } from '#src/approvals/sentences.js';
 import { readContent } from '#src/content/content.js';
 import { policyWith } from '../support/approvals/people.js';
@@ -72,7 +72,7 @@ async function said(limit: object, kind: Kind, from: number, until: number): Pro
   });
   const policy = policyOf({ kind, ...(kind === 'certificate' && { purposes: 'any' }), ...limit });
   const request = { from: 'alice', operation: 'sign', messages: [{ kind, ...decoded }] };
-  const { decision, verdicts } = judge(policy, request, [], { now: dateOf(NOW), spent: () => '0' });
+  const { decision, verdicts } = evaluatePolicy(policy, request, [], { now: dateOf(NOW), spent: () => '0' });
   return verdicts[0]!.reasons.join('; ') || decision;
 }
 

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { textOfRule } from '#src/approvals/sentences.js';
 import { warningsOf } from '#src/approvals/warnings.js';
 import type { DecodedFields } from '#src/content/message-type.js';
@@ -20,7 +20,7 @@ const policyOf = (conditions: object) =>
 function said(conditions: object, kind: string, facts: DecodedFields): string {
   const request = { from: 'alice', operation: 'sign', messages: [{ kind, facts }] };
   const policy = policyOf({ kind, ...conditions });
-  const { decision, verdicts } = judge(policy, request, [], { now: new Date(), spent: () => '0' });
+  const { decision, verdicts } = evaluatePolicy(policy, request, [], { now: new Date(), spent: () => '0' });
   return verdicts[0]!.reasons.join('; ') || decision;
 }
 

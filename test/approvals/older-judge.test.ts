@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { MESSAGE_TYPES, readContent } from '#src/content/content.js';
 import { approvalOf, withBasicFacts } from '#src/daemon/approvals/approval.js';
 import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
@@ -132,7 +132,7 @@ const auto = approvalOf({ by: 'auto' }, { manualApprovals: new ManualApprovals()
 const THIS_VERSION: Version = {
   readContent,
   parseApprovalPolicy,
-  judge,
+  judge: evaluatePolicy,
   async askProgram(request: ApprovalRequest) {
     const { decision } = await auto(request, new AbortController().signal);
     return decision === 'approved' ? withBasicFacts(request).messages[0]!.facts : undefined;

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
-import { type Given, type JudgedRequest, type Judgement, judge } from '#src/approvals/rules.js';
+import { evaluatePolicy, type Given, type PolicyEvaluation, type RuleRequest } from '#src/approvals/rules.js';
 import { BriefNarrator } from '#src/cli/brief-narrator.js';
 import { MpcError } from '#src/core/errors.js';
 import {
@@ -30,10 +30,10 @@ const REQUEST = {
 };
 const ETHER = { name: 'ether', chain: 1, asset: 'ETH', function: 'transfer', to: '@payees', amount: '1' };
 
-function judged(fields: object[], given: Given[] = [], request: JudgedRequest = REQUEST): Judgement {
+function judged(fields: object[], given: Given[] = [], request: RuleRequest = REQUEST): PolicyEvaluation {
   const rules = fields.map((rule) => ({ operation: 'sign', approvals: 0, ...rule }));
   const policy = readApprovalPolicy(JSON.stringify({ ...policyFile(), rules }), 'approvals.json');
-  return judge(policy, request, given, { now: new Date(), spent: () => '0' });
+  return evaluatePolicy(policy, request, given, { now: new Date(), spent: () => '0' });
 }
 
 const errorOf = (refusal: Refusal, party = 'bob'): MpcError =>

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import type { Group } from '#src/approvals/replacements.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { SPENDING_FILE, Spending } from '#src/approvals/spending.js';
 import { folderInMemory } from '#src/storage/files/folder.js';
 import { policyFile } from '../support/approvals/approvals.js';
@@ -48,7 +48,7 @@ class Party {
       facts: { asset: 'BTC', function: 'transfer', amount: String(amount), fee: String(fee) },
     }));
     const id = String(++this.#requests);
-    const { counts } = judge(policy, { from: 'alice', operation: 'sign', messages }, [], {
+    const { counts } = evaluatePolicy(policy, { from: 'alice', operation: 'sign', messages }, [], {
       now,
       spent: (rule, sum) => spending.spentOrReserved(policy, rule, now, sum),
       replaced: spending.replacedBy(policy, messages, now),

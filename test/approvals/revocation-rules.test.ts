@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { warningsOf } from '#src/approvals/warnings.js';
 import { readContent } from '#src/content/content.js';
 import { policyWith } from '../support/approvals/people.js';
@@ -37,7 +37,7 @@ const policyOf = (...rules: readonly object[]) =>
 async function said(rule: object, kind: 'crl' | 'ocsp' | 'text', message: Uint8Array): Promise<string> {
   const decoded = await readContent(kind, message, { key: keyOn('P-256') });
   const request = { from: 'alice', operation: 'sign', messages: [{ kind, ...decoded }] };
-  const { decision, verdicts } = judge(policyOf(rule), request, [], { now, spent: () => '0' });
+  const { decision, verdicts } = evaluatePolicy(policyOf(rule), request, [], { now, spent: () => '0' });
   return verdicts[0]!.reasons.join('; ') || decision;
 }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { type Circumstances, type Given, type JudgedRequest, judge } from '#src/approvals/rules.js';
+import { type Circumstances, evaluatePolicy, type Given, type RuleRequest } from '#src/approvals/rules.js';
 import type { DecodedFields } from '#src/content/message-type.js';
 import { PAYEE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
@@ -26,11 +26,11 @@ const PAYMENT: DecodedFields = {
   amount: '100',
   fee: '0.001',
 };
-const pay = (facts: DecodedFields = {}): JudgedRequest['messages'][number] => ({
+const pay = (facts: DecodedFields = {}): RuleRequest['messages'][number] => ({
   kind: 'ethereum',
   facts: { ...PAYMENT, ...facts },
 });
-const request = (fields: Partial<JudgedRequest> = {}): JudgedRequest => ({
+const request = (fields: Partial<RuleRequest> = {}): RuleRequest => ({
   from: 'alice',
   operation: 'sign',
   key: '00'.repeat(16),
@@ -53,17 +53,17 @@ const given = (...all: string[]): Given[] =>
 /** Returns the decision, followed by the reasons of the first rule. */
 function judged(
   policy: ReturnType<typeof policyWith>,
-  asked: JudgedRequest = request(),
+  asked: RuleRequest = request(),
   approvals: Given[] = [],
   fields: Partial<Circumstances> = {},
 ) {
-  const { decision, verdicts } = judge(policy, asked, approvals, circumstances(fields));
+  const { decision, verdicts } = evaluatePolicy(policy, asked, approvals, circumstances(fields));
   return [decision, ...(verdicts[0]?.reasons ?? [])];
 }
 
 test('approves a request when enough approvers have approved at enough consoles', () => {
   const policy = policyWith();
-  const waits = judge(policy, request(), given('ann@alice'), circumstances());
+  const waits = evaluatePolicy(policy, request(), given('ann@alice'), circumstances());
   assert.equal(waits.decision, 'waiting');
   assert.deepEqual(waits.verdicts[0], {
     missing: { approvals: 1, people: ['bea', 'cleo'], reason: 'waits for 1 more of @treasury: bea, cleo' },
@@ -75,7 +75,7 @@ test('approves a request when enough approvers have approved at enough consoles'
     ],
   });
   assert.deepEqual(waits.people, ['bea', 'cleo']);
-  const approved = judge(policy, request(), given('ann@alice', 'bea@bob'), circumstances());
+  const approved = evaluatePolicy(policy, request(), given('ann@alice', 'bea@bob'), circumstances());
   assert.equal(approved.decision, 'approved');
   assert.equal(approved.rule, 'payments to known payees');
   assert.deepEqual(approved.verdicts[1], {
@@ -90,13 +90,13 @@ test('rejects a request that no rule allows', () => {
   const others = rules({ operation: 'refresh', approvals: 0 }, { operation: 'approvals', approvals: 1 });
   assert.deepEqual(judged(others), ['rejected', 'the rule is for refresh']);
   assert.equal(
-    judge(others, request({ operation: 'refresh', messages: [] }), [], circumstances()).decision,
+    evaluatePolicy(others, request({ operation: 'refresh', messages: [] }), [], circumstances()).decision,
     'approved',
   );
 });
 
 test('every condition must hold', () => {
-  const wrong: readonly (readonly [Partial<JudgedRequest>, string])[] = [
+  const wrong: readonly (readonly [Partial<RuleRequest>, string])[] = [
     [{ keyName: 'other' }, 'the key other is not treasury'],
     [{ keyName: undefined }, `the key ${'00'.repeat(16)} is not treasury`],
     [{ messages: [] }, 'there is nothing to sign'],
@@ -191,7 +191,7 @@ test('allows a raw digest only if the rule lists the message type digest', () =>
 
 test('evaluates all messages of a request, and adds up their amounts', () => {
   const policy = rules({ asset: 'USDC', chain: 1, to: '@payees', amount: '250', fee: '0.002', approvals: 0 });
-  const asked = (...messages: JudgedRequest['messages']) => judged(policy, request({ messages }));
+  const asked = (...messages: RuleRequest['messages']) => judged(policy, request({ messages }));
   assert.deepEqual(asked(pay({ amount: '150' }), pay({ amount: '100' })), ['approved']);
   assert.deepEqual(asked(pay({ amount: '150' }), pay({ amount: '100.01' })), [
     'rejected',
@@ -222,12 +222,12 @@ test('a daily limit includes the amounts that were signed earlier', () => {
     'rejected',
     'the amount 100 would make 1000.01 in 24 hours, above 1000',
   ]);
-  assert.deepEqual(judge(policy, request(), [], circumstances()).counts, [
+  assert.deepEqual(evaluatePolicy(policy, request(), [], circumstances()).counts, [
     { rule: 'rule 0', sum: 'amount', amount: '100', perDay: '1000' },
   ]);
   // If a rule without a daily limit also allows the request, nothing is counted.
   const free = rules(limited, { asset: 'USDC', chain: 1, amount: '100', approvals: 0 });
-  const { rule, counts } = judge(free, request(), [], circumstances());
+  const { rule, counts } = evaluatePolicy(free, request(), [], circumstances());
   assert.deepEqual([rule, counts], ['rule 1', []]);
 });
 
@@ -348,7 +348,8 @@ test('the order of the rules does not matter', () => {
     [other, wide, strict],
     [wide, other, strict],
   ]) {
-    const decided = (approvals: Given[]) => judge(rules(...order), request(), approvals, circumstances());
+    const decided = (approvals: Given[]) =>
+      evaluatePolicy(rules(...order), request(), approvals, circumstances());
     assert.equal(decided(given('ann@alice')).decision, 'approved');
     assert.equal(decided(given('bea@alice')).decision, 'waiting');
     assert.deepEqual([...decided(given('bea@alice')).people].sort(), ['ann', 'cleo']);

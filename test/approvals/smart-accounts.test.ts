@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { zeroAddress, zeroHash } from 'viem';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import type { DecodedMessage } from '#src/content/message-type.js';
 import { RISK_FLAG_NAMES } from '#src/content/risk-flags.js';
 import { policyFile } from '../support/approvals/approvals.js';
@@ -54,7 +54,8 @@ async function isAllowed(read: Promise<DecodedMessage>, ...fields: readonly obje
   ];
   const circumstances = { now: new Date(), spent: () => '0' };
   return (
-    judge(policy, { from: 'alice', operation: 'sign', messages }, [], circumstances).decision === 'approved'
+    evaluatePolicy(policy, { from: 'alice', operation: 'sign', messages }, [], circumstances).decision ===
+    'approved'
   );
 }
 

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { parseKnownHosts } from '#src/config/known-hosts.js';
 import { readContent } from '#src/content/content.js';
 import { policyFile } from '../support/approvals/approvals.js';
@@ -46,7 +46,7 @@ async function said(conditions: object, lines: readonly string[], login?: Uint8A
   const rule = { name: 'it', operation: 'sign', approvals: 0, ...conditions };
   const messages = [{ kind: 'ssh', ...(await read(lines, login)) }];
   const policy = parseApprovalPolicy(policyWith(rule), 'it');
-  const { decision, verdicts } = judge(policy, { from: 'alice', operation: 'sign', messages }, [], {
+  const { decision, verdicts } = evaluatePolicy(policy, { from: 'alice', operation: 'sign', messages }, [], {
     now: new Date(),
     spent: () => '0',
   });

@@ -5,7 +5,7 @@ import { p256 } from '@noble/curves/nist.js';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { isInNetworks } from '#src/approvals/networks.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { warningsOf } from '#src/approvals/warnings.js';
 import { type MessageTypeName, readContent } from '#src/content/content.js';
 import { policyFile } from '../support/approvals/approvals.js';
@@ -41,7 +41,7 @@ async function said(conditions: object, name: MessageTypeName, message: Uint8Arr
   const decoded = await readContent(name, message, { key: keyOn('P-256', 7n) });
   const policy = parseApprovalPolicy(policyWith(ruleWith(conditions)), 'it');
   const request = { from: 'alice', operation: 'sign', messages: [{ kind: name, ...decoded }] };
-  const { decision, verdicts } = judge(policy, request, [], {
+  const { decision, verdicts } = evaluatePolicy(policy, request, [], {
     now: new Date(BEGINS * 1000),
     spent: () => '0',
   });

@@ -7,7 +7,7 @@ import { toHex } from 'viem';
 import { privateKeyToAddress } from 'viem/accounts';
 import { createSiweMessage } from 'viem/siwe';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { type MessageTypeName, readContent } from '#src/content/content.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
 import { keyOn, utf8 } from '../support/input/content.js';
@@ -26,7 +26,7 @@ const [payments, orders, logins] = [...page.matchAll(/^```json\n(.*?)^```/gms)].
 async function allows(rule: object, kind: MessageTypeName, message: Uint8Array): Promise<boolean> {
   const file = { ...policyFile(), rules: [{ name: 'the rule', operation: 'sign', approvals: 0, ...rule }] };
   const decoded = await readContent(kind, message, { key: keyOn('secp256k1'), tokens });
-  const { decision } = judge(
+  const { decision } = evaluatePolicy(
     parseApprovalPolicy(JSON.stringify(file), 'approvals.json'),
     {
       from: 'alice',

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { addPayee, addToken } from '#src/approvals/edits.js';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { warningsOf } from '#src/approvals/warnings.js';
 import { plainAddress } from '#src/content/addresses.js';
 import { hasWrongChecksum } from '#src/content/checksums.js';
@@ -69,7 +69,7 @@ async function judged(rules: readonly object[], instructions: Instruction[], mor
     names: [],
     messages: [{ kind: 'solana', ...decoded }],
   } as const;
-  return judge(policy, request, [], { now: new Date(), spent: () => '0' });
+  return evaluatePolicy(policy, request, [], { now: new Date(), spent: () => '0' });
 }
 const allows = async (...given: Parameters<typeof judged>) =>
   (await judged(...given)).decision === 'approved';

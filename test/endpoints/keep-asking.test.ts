@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MpcError } from '#src/core/errors.js';
-import { judgeConnect } from '#src/endpoints/control/socket.js';
+import { classifyConnectError } from '#src/endpoints/control/socket.js';
 import { keepAsking } from '#src/endpoints/keep-asking.js';
 
 const lost = new MpcError('UNREACHABLE', 'no answer');
@@ -45,7 +45,7 @@ test('the wait fails with the request id if the daemon stays unreachable', async
 
 test('a connection that is reset before it was accepted means that the daemon has exited', () => {
   assert.equal(
-    judgeConnect('control.sock', Object.assign(new Error(), { code: 'ECONNRESET' })),
+    classifyConnectError('control.sock', Object.assign(new Error(), { code: 'ECONNRESET' })),
     'left behind',
   );
 });

@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { checkPasskeyApproval, passkeyApprovalSchema } from '#src/approvals/assertion.js';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { summaryOf } from '#src/approvals/summary.js';
 import { warningsOf } from '#src/approvals/warnings.js';
 import { CONSOLES, PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
@@ -56,7 +56,7 @@ test('a spoiled approval policy is another one that can judge, or a CONFIG error
       read += 1;
       summaryOf(policy);
       assert.ok([...warningsOf(policy)].every((warning) => warning.length > 0));
-      const { decision } = judge(policy, request, given, { now: new Date(), spent: () => '0' });
+      const { decision } = evaluatePolicy(policy, request, given, { now: new Date(), spent: () => '0' });
       // No spoiled file lets one person of another name sign.
       assert.notEqual(decision, policy.rules.some(({ approvals }) => approvals < 2) ? '' : 'approved');
     }),

@@ -6,7 +6,7 @@ import type { TLSSocket } from 'node:tls';
 import fc from 'fast-check';
 import { concatBytes, randomBytes } from '#src/core/bytes.js';
 import { UndecodableError } from '#src/core/codec.js';
-import { APPLICATION_PROTOCOL, judgePeer } from '#src/network/certificate.js';
+import { APPLICATION_PROTOCOL, identifyPeer } from '#src/network/certificate.js';
 import { encodeFrame, type Frame, FrameDecoder, FrameError } from '#src/network/frame.js';
 import { decodeHello, encodeHello, helloVersion, TRANSPORT_VERSION } from '#src/network/hello.js';
 import { MAX_FRAME_BYTES, MAX_MESSAGE_BYTES } from '#src/network/limits.js';
@@ -176,7 +176,7 @@ test('a spoiled certificate names a party, or is refused', async () => {
         alpnProtocol: APPLICATION_PROTOCOL,
         authorized,
       } as unknown as TLSSocket;
-      const { refusal } = judgePeer(socket, ca, 'alice', parties);
+      const { refusal } = identifyPeer(socket, ca, 'alice', parties);
       assert.ok(refusal !== undefined && Object.hasOwn(REFUSALS, refusal));
     }),
     cases(),

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { before, test } from 'node:test';
 import type { TLSSocket } from 'node:tls';
-import { APPLICATION_PROTOCOL, judgeCertificate, judgePeer } from '#src/network/certificate.js';
+import { APPLICATION_PROTOCOL, evaluateCertificate, identifyPeer } from '#src/network/certificate.js';
 import {
   decodeRefusal,
   encodeRefusal,
@@ -49,7 +49,10 @@ const socketThat = (seen: Seen): TLSSocket =>
   }) as unknown as TLSSocket;
 
 test('a valid certificate identifies its party and gives its expiry', () => {
-  assert.deepEqual(judgePeer(socketThat({}), ca, 'alice', PARTIES), { party: 'bob', certificate: shown() });
+  assert.deepEqual(identifyPeer(socketThat({}), ca, 'alice', PARTIES), {
+    party: 'bob',
+    certificate: shown(),
+  });
 });
 
 test('refuses each problem of the TLS connection with the matching reason', () => {
@@ -61,16 +64,20 @@ test('refuses each problem of the TLS connection with the matching reason', () =
     ['untrusted', { authorized: false }],
   ];
   for (const [refusal, seen] of cases) {
-    assert.deepEqual(judgePeer(socketThat(seen), ca, 'alice', PARTIES), { refusal, claimed: 'bob' }, refusal);
+    assert.deepEqual(
+      identifyPeer(socketThat(seen), ca, 'alice', PARTIES),
+      { refusal, claimed: 'bob' },
+      refusal,
+    );
   }
-  assert.deepEqual(judgePeer(socketThat({ certificate: undefined as never }), ca, 'alice', PARTIES), {
+  assert.deepEqual(identifyPeer(socketThat({ certificate: undefined as never }), ca, 'alice', PARTIES), {
     refusal: 'no-certificate',
   });
 });
 
 test('a pinned fingerprint must match, ignoring colons and case', () => {
   const pinned = (fingerprint: string) =>
-    judgePeer(socketThat({}), ca, 'alice', [{ name: 'alice' }, { name: 'bob', fingerprint }]);
+    identifyPeer(socketThat({}), ca, 'alice', [{ name: 'alice' }, { name: 'bob', fingerprint }]);
   const pin = bob.fingerprint256;
   for (const same of [pin, pin.replaceAll(':', '').toLowerCase()])
     assert.deepEqual(pinned(same), { party: 'bob', certificate: shown() });
@@ -83,7 +90,7 @@ test('a pinned fingerprint must match, ignoring colons and case', () => {
 test('a party name must equal a whole DNS name, not a part, a wildcard or the common name', async () => {
   const names = async (dns: readonly string[], commonName?: string) => {
     const { cert } = await authority.issue(dns, commonName === undefined ? {} : { commonName });
-    return judgeCertificate(new X509Certificate(cert), ca, PARTIES).names;
+    return evaluateCertificate(new X509Certificate(cert), ca, PARTIES).names;
   };
   assert.deepEqual(await names(['bob', 'localhost']), ['bob']);
   assert.deepEqual(await names(['bob-2']), ['bob-2']);

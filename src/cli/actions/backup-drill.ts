@@ -75,7 +75,7 @@ export async function verifyFolders(
   const found = readFolders(folders, problems).filter(({ sharing }) => isWanted?.(sharing) ?? true);
   const keys: Verdict[] = [];
   for (const key of found) {
-    const verdict = await judge(key, problems, isWanted !== undefined);
+    const verdict = await evaluateKey(key, problems, isWanted !== undefined);
     const { rebuilds, needed, parties, epoch, reason, warnings } = verdict;
     keys.push(verdict);
     if (rebuilds)
@@ -143,7 +143,11 @@ function readFolders(folders: readonly string[], problems: Map<string, FileProbl
   return [...keys.keys()].toSorted().map((id) => keys.get(id)!);
 }
 
-async function judge(key: FoundKey, problems: Map<string, FileProblem>, isNamed: boolean): Promise<Verdict> {
+async function evaluateKey(
+  key: FoundKey,
+  problems: Map<string, FileProblem>,
+  isNamed: boolean,
+): Promise<Verdict> {
   const { sharing, files, manifests } = key;
   const newest = manifestThatCounts(
     manifests,

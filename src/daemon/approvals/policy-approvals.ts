@@ -10,7 +10,7 @@ import { Enrolments, type FirstUse } from '../../approvals/enrolments.js';
 import { type KeyNames, namesOf } from '../../approvals/key-names.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { storedGroupSchema } from '../../approvals/replacements.js';
-import type { Judgement } from '../../approvals/rules.js';
+import type { PolicyEvaluation } from '../../approvals/rules.js';
 import { type Counted, Spending } from '../../approvals/spending.js';
 import { isForApproversOnly } from '../../config/operations.js';
 import { type Catalog, catalogOf } from '../../content/catalog.js';
@@ -36,7 +36,7 @@ export type StateFolder = Pick<SecretFolder, 'path' | 'read' | 'replace'>;
  * are reserved against the daily limits until this object is disposed.
  */
 export interface Admission extends Disposable {
-  readonly judgements: readonly Judgement[];
+  readonly judgements: readonly PolicyEvaluation[];
   /** Adds the amounts to the spend totals on disk, and releases the reservation. */
   readonly count: () => Counted;
 }
@@ -259,7 +259,7 @@ export class PolicyApprovals {
    * Returns the result of evaluating the request against each rule. Throws `CONFIG` if no approval policy is
    * installed.
    */
-  judge(request: ApprovalRequest): Judgement {
+  judge(request: ApprovalRequest): PolicyEvaluation {
     return this.verdictOn(request).judgement;
   }
 

@@ -7,7 +7,7 @@ import { checkPasskeyApproval } from '../../approvals/assertion.js';
 import { enrolmentId } from '../../approvals/enrolments.js';
 import { gateDigest, genuineRecords, isCommittedByMajority } from '../../approvals/gate-records.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { judge } from '../../approvals/rules.js';
+import { evaluatePolicy } from '../../approvals/rules.js';
 import type { PartyName } from '../../core/errors.js';
 import { refused, timeOf } from '../../party/operations/fields.js';
 import { describeRequest } from '../requests/validate-request.js';
@@ -63,7 +63,7 @@ export class PolicyChanges {
       console: checkPasskeyApproval(inForce, id, approval),
     }));
     const request = { from, client: content.client ?? undefined, operation: 'approvals', messages: [] };
-    const judgement = judge(inForce, request, given, {
+    const judgement = evaluatePolicy(inForce, request, given, {
       now: new Date(change.at ?? timeOf(content.nonce)),
       spent: () => '0',
     });

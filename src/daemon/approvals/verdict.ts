@@ -7,10 +7,10 @@ import type { KeyNames } from '../../approvals/key-names.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import {
   type Circumstances,
+  evaluatePolicy,
   type Given,
-  type JudgedRequest,
-  type Judgement,
-  judge,
+  type PolicyEvaluation,
+  type RuleRequest,
 } from '../../approvals/rules.js';
 import { judgeBatchOperation } from '../batch-operations/judge.js';
 import type { ApprovalRequest } from './approval-request.js';
@@ -40,7 +40,7 @@ export interface VerdictInputs {
  * Whether a request is allowed, must wait, or is denied. `judgement` contains the rules and approvers that
  * allow the request, or the approvers that it is waiting for.
  */
-export type Verdict = { readonly judgement: Judgement } & (
+export type Verdict = { readonly judgement: PolicyEvaluation } & (
   | { readonly is: 'allow' }
   | {
       readonly is: 'wait';
@@ -56,8 +56,9 @@ export type Verdict = { readonly judgement: Judgement } & (
 export function verdictOf(inputs: VerdictInputs): Verdict {
   const { request, policy, key, approvals, rejection, suspended, spent, spentOrReserved, replaced, now } =
     inputs;
-  const judgeWith = (circumstances: Circumstances): Judgement => {
-    const judgeOne = (one: JudgedRequest): Judgement => judge(policy, one, approvals, circumstances);
+  const judgeWith = (circumstances: Circumstances): PolicyEvaluation => {
+    const judgeOne = (one: RuleRequest): PolicyEvaluation =>
+      evaluatePolicy(policy, one, approvals, circumstances);
     return request.keys ? judgeBatchOperation(request, judgeOne) : judgeOne({ ...request, ...key });
   };
   const strict = judgeWith({ now, replaced, suspended, spent: spentOrReserved ?? spent });

@@ -8,7 +8,7 @@ import type { PasskeyApproval } from '../../approvals/assertion.js';
 import { approverField } from '../../approvals/enrolments.js';
 import { title } from '../../approvals/fields.js';
 import type { Failure } from '../../approvals/refusals.js';
-import type { Judgement } from '../../approvals/rules.js';
+import type { PolicyEvaluation } from '../../approvals/rules.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { legible, quotedText } from '../../core/untrusted.js';
 import type { DecodedItem } from '../../party/operations/operation.js';
@@ -84,7 +84,7 @@ type Denial = Extract<Refusal, { type: 'policy' }>;
 export const isByRules = ({ type }: Refusal): boolean =>
   type === 'policy' || type === 'check' || type === 'not-holder';
 
-export const policyRefusal = ({ nearest, key }: Judgement): Denial => ({
+export const policyRefusal = ({ nearest, key }: PolicyEvaluation): Denial => ({
   type: 'policy',
   ...(key && { key }),
   rules: nearest.slice(0, MAX_RULES).map(({ rule, failures }) => ({
@@ -114,7 +114,7 @@ export const reasonOf = (refusal: Refusal): string => legible(textOf(refusal), M
  * Explains why the approval policy does not allow a request. The text is meant to follow a colon in an error
  * message.
  */
-export const whyNot = (judgement: Judgement): string =>
+export const whyNot = (judgement: PolicyEvaluation): string =>
   legible(rulesText(policyRefusal(judgement)), MAX_TEXT);
 
 function textOf(refusal: Refusal): string {

@@ -2,7 +2,7 @@
  * Evaluates a batch operation against the approval policy. The batch is allowed only if the request for each
  * of its keys is allowed.
  */
-import type { JudgedRequest, Judgement } from '../../approvals/rules.js';
+import type { PolicyEvaluation, RuleRequest } from '../../approvals/rules.js';
 import { ruleOperationOf } from '../../config/operations.js';
 import type { ApprovalRequest } from '../approvals/approval-request.js';
 
@@ -12,8 +12,8 @@ import type { ApprovalRequest } from '../approvals/approval-request.js';
  */
 export function judgeBatchOperation(
   { from, client, operation, parties, keys = [] }: ApprovalRequest,
-  judge: (request: JudgedRequest) => Judgement,
-): Judgement {
+  judge: (request: RuleRequest) => PolicyEvaluation,
+): PolicyEvaluation {
   const asked = { from, client, operation: ruleOperationOf(operation), parties, messages: [] };
   const judged = keys.map(({ key, name }) => ({
     name: name ?? key,

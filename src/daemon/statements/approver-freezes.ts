@@ -11,7 +11,7 @@ import {
   textOfName,
 } from '../../approvals/freeze.js';
 import { genuineRecords, isCommittedByMajority } from '../../approvals/gate-records.js';
-import { judge } from '../../approvals/rules.js';
+import { evaluatePolicy } from '../../approvals/rules.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -83,7 +83,7 @@ export class ApproverFreezes {
     const request = { from, client: client ?? undefined, operation: 'unfreeze', messages: [] };
     const approvals = approvalsOf(policy, lifting);
     const isApproved = (now: Date): boolean =>
-      judge(policy, request, approvals, { now, spent: () => '0' }).decision === 'approved';
+      evaluatePolicy(policy, request, approvals, { now, spent: () => '0' }).decision === 'approved';
     // Try both the time of the request and the current time, because the rule's `hours` may have started
     // after the request was made.
     if (![new Date(madeOf(lifting.nonce)), this.#context.clock.now()].some(isApproved))

@@ -5,7 +5,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { approversOf } from '../../approvals/checks.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import type { Judgement } from '../../approvals/rules.js';
+import type { PolicyEvaluation } from '../../approvals/rules.js';
 import { asMpcError } from '../../core/errors.js';
 import type { PublicContext } from '../../daemon/context.js';
 import { approvalRequest, type ValidRequest } from '../../daemon/requests/validate-request.js';
@@ -50,7 +50,7 @@ export class Awaited {
       const grounds = `${common} ${statements.decisions.approvalsOf(valid.id).length}`;
       let answer = this.#answers.get(valid);
       if (answer?.grounds !== grounds || answer.until <= turn) {
-        answer = { grounds, until: turn + KEEP_MILLIS, people: this.#judge(valid) };
+        answer = { grounds, until: turn + KEEP_MILLIS, people: this.#evaluate(valid) };
         this.#answers.set(valid, answer);
       }
       all.set(valid.id, answer.people);
@@ -58,7 +58,7 @@ export class Awaited {
     return all;
   }
 
-  #judge(valid: ValidRequest): ReadonlySet<string> {
+  #evaluate(valid: ValidRequest): ReadonlySet<string> {
     const { self, policyApprovals, statements } = this.#context;
     const { policy } = policyApprovals.file;
     if (policy === undefined) return new Set();
@@ -83,7 +83,7 @@ export class Awaited {
  * Returns the approvers that another party may still need for a request that this party already allows. These
  * are the approvers of the rules that still wait, or all approvers if no rule waits.
  */
-function furtherApprovers(policy: ApprovalPolicy, { verdicts }: Judgement): readonly string[] {
+function furtherApprovers(policy: ApprovalPolicy, { verdicts }: PolicyEvaluation): readonly string[] {
   const waiting = policy.rules.filter(({ name }) =>
     verdicts.some(({ rule, state }) => rule === name && state === 'waits'),
   );

@@ -4,7 +4,7 @@
  */
 import { approversOf, consolesOf } from '../../approvals/checks.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { independent, type JudgedRequest } from '../../approvals/rules.js';
+import { independent, type RuleRequest } from '../../approvals/rules.js';
 import type { PartyName } from '../../core/errors.js';
 import type { CommandResult } from '../../service/schemas.js';
 
@@ -26,7 +26,7 @@ export interface Progress {
  */
 export function progressOf(
   policy: ApprovalPolicy,
-  { from, parties }: Pick<JudgedRequest, 'from' | 'parties'>,
+  { from, parties }: Pick<RuleRequest, 'from' | 'parties'>,
   { party: self, verdicts, given }: Pick<CommandResult<'explain'>, 'party' | 'verdicts' | 'given'>,
 ): Progress[] {
   const all = verdicts.flatMap(({ rule: name, state, missing }): Progress[] => {

@@ -11,7 +11,7 @@ import type { EventSink, PartyEvent } from '../../party/events.js';
 import { COMMANDS, type CommandName, type CommandParams, type CommandResult } from '../../service/schemas.js';
 import { displayPath } from '../../storage/files/files.js';
 import { Lines } from './lines.js';
-import { isAnswered, judgeConnect, MAX_REQUEST_BYTES, socketOf } from './socket.js';
+import { classifyConnectError, isAnswered, MAX_REQUEST_BYTES, socketOf } from './socket.js';
 
 /** The maximum size of one event from the daemon. */
 const MAX_EVENT_BYTES = 64 * 1024 * 1024;
@@ -100,7 +100,7 @@ function connected(path: string, socket: Socket, signal: AbortSignal | undefined
   })
     .catch((cause) => {
       if (cause instanceof MpcError) throw cause;
-      throw judgeConnect(path, cause) === 'busy' ? busy(path) : noDaemon(path);
+      throw classifyConnectError(path, cause) === 'busy' ? busy(path) : noDaemon(path);
     })
     .finally(() => listening());
 }

@@ -82,7 +82,7 @@ export interface ControlConnection {
 }
 
 /** Whether a request may have to wait for approval. */
-export type WaitingJudge = (request: unknown) => boolean;
+export type MayWaitPredicate = (request: unknown) => boolean;
 
 /**
  * Executes a request and returns the result event. If the handler throws, the client gets an `error` event.
@@ -101,7 +101,7 @@ export interface ControlOptions {
   readonly party: PartyName;
   readonly handle: ControlHandler;
   /** Whether a request may have to wait for approval. Default: false for all requests. */
-  readonly mayWait?: WaitingJudge | undefined;
+  readonly mayWait?: MayWaitPredicate | undefined;
   /**
    * Whether a request is served even when the limit on clients is reached. Default: false for all requests.
    */
@@ -114,7 +114,7 @@ export interface ControlOptions {
 interface Context extends Pick<ControlOptions, 'isEmergency'> {
   readonly party: PartyName;
   readonly handle: ControlHandler;
-  readonly mayWait: WaitingJudge;
+  readonly mayWait: MayWaitPredicate;
   readonly notice: Notice;
   readonly limits: ControlLimits;
   /** The current usage of the limits with the same names in {@link ControlLimits}. */
@@ -228,7 +228,7 @@ class Caller {
         this.#emit(await this.#context.handle(request.value, { emit: (event) => this.#emit(event), signal }));
       this.#finish({ event: 'end' });
     } catch (cause) {
-      this.refuse(this.#judge(cause));
+      this.refuse(this.#toClientError(cause));
     }
   }
 
@@ -269,7 +269,7 @@ class Caller {
   /**
    * Returns the error to send to the client. The details of an internal error go only to the daemon's log.
    */
-  #judge(cause: unknown): MpcError {
+  #toClientError(cause: unknown): MpcError {
     if (cause instanceof MpcError) return cause;
     this.#context.notice('a request has failed', cause);
     return new MpcError('BUG', 'the daemon has failed at this request', { hint: "look at the daemon's log" });

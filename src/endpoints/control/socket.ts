@@ -68,7 +68,7 @@ export function socketOf(path: string, group?: string): SocketFile | undefined {
  * Classifies a failure to connect to a socket. `left behind` means that the daemon has exited, and `busy`
  * that it has too many clients. Throws `FILE` for any other failure.
  */
-export function judgeConnect(path: string, { code }: NodeJS.ErrnoException): 'left behind' | 'busy' {
+export function classifyConnectError(path: string, { code }: NodeJS.ErrnoException): 'left behind' | 'busy' {
   switch (code) {
     // When a daemon exits, the connections that it has not yet accepted are reset.
     case 'ECONNRESET':
@@ -137,7 +137,7 @@ const runningAlready = (path: string): MpcError =>
  */
 export async function isAnswered(path: string): Promise<boolean> {
   const error = await connectError(path);
-  return error === undefined || judgeConnect(path, error) === 'busy';
+  return error === undefined || classifyConnectError(path, error) === 'busy';
 }
 
 /** Connects and disconnects. Returns the system's error if that fails. */

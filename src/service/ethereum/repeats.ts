@@ -108,7 +108,7 @@ export class Repeats {
    * tools estimate them again for a retry. Throws `UNDECIDED` if a new transaction could pay twice, and
    * `USAGE` if the given nonce is already used.
    */
-  judge(call: Call, nonce: bigint | undefined, node: ChainNode): Promise<Verdict> {
+  evaluate(call: Call, nonce: bigint | undefined, node: ChainNode): Promise<Verdict> {
     return nonce === undefined ? this.#withoutNonce(call, node) : this.#withNonce(call, nonce, node);
   }
 

@@ -231,7 +231,11 @@ export class Transactions {
     using _turn = await this.#turnOf(account);
     const isCancellation = params.to?.toLowerCase() === from && params.value === 0n && params.data === '0x';
     const { earlier, nonce: fixed = params.nonce }: Verdict = sends
-      ? await this.#repeats.judge({ ...asked, arrived, isCancellation }, params.nonce, nodeFor('nonce', node))
+      ? await this.#repeats.evaluate(
+          { ...asked, arrived, isCancellation },
+          params.nonce,
+          nodeFor('nonce', node),
+        )
       : {};
     if (earlier !== undefined) return earlier;
     const all = this.#store.activeOf(account);

@@ -152,14 +152,14 @@ export class Agreement {
     for (const [id, logged] of this.#requests) {
       if (comesLater?.(id)) continue;
       this.#requests.delete(id);
-      this.#judge(id, logged);
+      this.#evaluate(id, logged);
       for (const party of parties)
         if (lacks(logged, party) && logged.time > (lost.get(party) ?? ''))
           this.#noteGap(party, id, logged.time);
     }
   }
 
-  #judge(id: string, logged: LoggedRequest): void {
+  #evaluate(id: string, logged: LoggedRequest): void {
     if (logged.done === undefined) {
       if (isShared(logged) && mayBeSigned(logged)) this.signatures.undecided.push(id);
       return;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judgeApprovals } from '#src/approvals/rules.js';
+import { evaluateApprovals } from '#src/approvals/rules.js';
 import { progressOf } from '#src/endpoints/console/progress.js';
 import { CONSOLES } from '../../support/approvals/approvals.js';
 import { policyWith, TWO_PEOPLE } from '../../support/approvals/people.js';
@@ -19,7 +19,7 @@ function after(...approvals: string[]): unknown[] {
     return { person, console, decision: 'approved', until: '' } as const;
   });
   const verdict = {
-    ...judgeApprovals(policy.rules[0]!, { policy, request, given }),
+    ...evaluateApprovals(policy.rules[0]!, { policy, request, given }),
     rule: TWO_PEOPLE.name,
     reasons: [],
   };

@@ -30,7 +30,7 @@ import {
 } from '#src/endpoints/control/server.js';
 import {
   checkSocketPath,
-  judgeConnect,
+  classifyConnectError,
   listenAlone,
   MAX_PATH_BYTES,
   MAX_REQUEST_BYTES,
@@ -363,7 +363,8 @@ test('a file that is not a socket is neither removed nor connected to', async ()
 });
 
 test('a connection error distinguishes a dead daemon from an unusable socket', () => {
-  const judge = (code: string) => judgeConnect('/x/control.sock', Object.assign(new Error(), { code }));
+  const judge = (code: string) =>
+    classifyConnectError('/x/control.sock', Object.assign(new Error(), { code }));
   assert.equal(judge('ENOENT'), 'left behind');
   assert.throws(() => judge('EACCES'), { code: 'FILE', message: /may not be accessed by this user/ });
   assert.throws(() => judge('EPROTOTYPE'), {

@@ -9,7 +9,7 @@ import {
   type ControlHandler,
   type ControlLimits,
   ControlServer,
-  type WaitingJudge,
+  type MayWaitPredicate,
 } from '#src/endpoints/control/server.js';
 import { until } from '../../support/until.js';
 import { RawClient } from './raw-client.js';
@@ -28,7 +28,7 @@ interface Open extends AsyncDisposable {
 async function listening(
   handle: ControlHandler,
   limits: Partial<ControlLimits> = {},
-  mayWait?: WaitingJudge,
+  mayWait?: MayWaitPredicate,
 ): Promise<Open> {
   const path = join(folder, `${++sockets}.sock`);
   const notices: string[] = [];

@@ -7,7 +7,7 @@ import type { TestContext } from 'node:test';
 import { inspect } from 'node:util';
 import { formatUnits, parseUnits } from 'viem';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { judge } from '#src/approvals/rules.js';
+import { evaluatePolicy } from '#src/approvals/rules.js';
 import { type MessageTypeName, readContent } from '#src/content/content.js';
 import type { DecodedMessage, SigningKey } from '#src/content/message-type.js';
 import { policyFile } from '../approvals/approvals.js';
@@ -106,7 +106,7 @@ async function runDay(world: World, chance: Chance): Promise<Trial[]> {
     });
     if (decoded === undefined) continue;
     const request = { operation: 'sign', from: 'alice', messages: [{ kind, ...decoded }] } as const;
-    const verdict = judge(policy, request, [], { now: new Date(0), spent });
+    const verdict = evaluatePolicy(policy, request, [], { now: new Date(0), spent });
     const outcome = verdict.decision === 'approved' && (await trial.run(decoded));
     if (!outcome) continue;
     for (const { rule, sum: name = 'amount', amount } of verdict.counts)

@@ -99,7 +99,7 @@ describe('random seeds find', () => {
     'a retry after a timeout of ethers that is taken for a new payment',
     'G6 paid once',
     (step) => step.action === 'send' && step.tool === 'ethers' && (step.approveAfter ?? 0) > step.timeout,
-    (mock) => mock.method(Repeats.prototype, 'judge', async () => ({})),
+    (mock) => mock.method(Repeats.prototype, 'evaluate', async () => ({})),
   );
   finds(
     'a pending nonce that a waiting payment has',
