@@ -5,7 +5,7 @@
  */
 import { createPublicKey, verify } from 'node:crypto';
 import { z } from 'zod';
-import { type JsonObject, readObject } from '../content/json.js';
+import { type JsonObject, parseStrictObject } from '../content/json.js';
 import { sha256, utf8 } from '../content/message-type.js';
 import { concatBytes, equalBytes, fromHex, toHex } from '../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../core/errors.js';
@@ -194,7 +194,7 @@ function checkClientData(
 
 function readClientData(person: string, bytes: Uint8Array): JsonObject {
   try {
-    return readObject(utf8(bytes) ?? '', 'it');
+    return parseStrictObject(utf8(bytes) ?? '', 'it');
   } catch (error) {
     if (!(error instanceof MpcError)) throw error;
     throw refused(person, 'has sent a clientData that cannot be read');

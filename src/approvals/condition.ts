@@ -19,7 +19,7 @@ import { oneOf, text } from './fields.js';
 import type { Message, Part, Replaced, SumName, Totals, Viewer } from './parts.js';
 
 /** The parts of a request that conditions evaluate. */
-export interface ReadRequest {
+export interface ConditionRequest {
   readonly from: PartyName;
   readonly client?: string | undefined;
   readonly operation: string;
@@ -51,7 +51,7 @@ export type { SumName };
 /** All the input that is needed to evaluate the conditions of one rule for one request. */
 export interface ConditionContext {
   readonly rule: Neighbours;
-  readonly request: ReadRequest;
+  readonly request: ConditionRequest;
   /** The parts of the request (messages or inner calls) that the rule must allow. */
   readonly parts: readonly Part[];
   /** Returns the total amount, fee and attached coin of all parts that count for the rule. */

@@ -6,7 +6,7 @@
 import { catalogFieldsAt } from '../config/catalog.js';
 import { type FileWords, invalidFileError, parseFields, parseJson, within } from '../config/json-file.js';
 import { catalogOf } from '../content/catalog.js';
-import { readObject } from '../content/json.js';
+import { parseStrictObject } from '../content/json.js';
 import { toHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 import { hash } from '../core/transcript.js';
@@ -104,7 +104,7 @@ function readJson(content: string, shown: string): unknown {
     );
   const json = parseJson(content, shown);
   try {
-    readObject(content, 'it');
+    parseStrictObject(content, 'it');
   } catch (error) {
     if (!(error instanceof MpcError)) throw error;
     throw within(shown, error);

@@ -9,7 +9,7 @@ import { riskFlagsOf } from '../content/risk-flags.js';
 import type { PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import { approversOf, consolesOf } from './checks.js';
-import type { ConditionContext, ReadRequest, SumName } from './condition.js';
+import type { ConditionContext, ConditionRequest, SumName } from './condition.js';
 import { conditionContextOf, Divider, hasDailyLimit, type Setting } from './division.js';
 import { guardedNames } from './key-names.js';
 import { type Part, partsOf, Tally } from './parts.js';
@@ -28,7 +28,7 @@ import {
  * The parts of a request that rules evaluate. An `ApprovalRequest` together with the names of its key fits
  * this type.
  */
-export interface RuleRequest extends ReadRequest {
+export interface RuleRequest extends ConditionRequest {
   /** The names that the key gains or loses through the request. */
   readonly names?: readonly string[] | undefined;
   /** The parties that take part. The request is shown only at their consoles. */

@@ -160,7 +160,7 @@ export async function signRequests(
   const signer = loadSigner(cluster, now);
   const requests = new Map<PartyName, PartyRequest>();
   for (const file of files) {
-    const request = await readRequest(cluster, file);
+    const request = await readCsr(cluster, file);
     const { party, key } = request;
     checkKey(cluster, file, key, signer, options.publicKey);
     if (requests.has(party.name))
@@ -291,7 +291,7 @@ interface PartyRequest {
 }
 
 /** Reads the CSR in `file`, and verifies its signature, which proves possession of the key. */
-async function readRequest(cluster: ClusterConfig, file: string): Promise<PartyRequest> {
+async function readCsr(cluster: ClusterConfig, file: string): Promise<PartyRequest> {
   const path = resolve(file);
   const shown = displayPath(path);
   const pem = readPem(path);

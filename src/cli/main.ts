@@ -31,7 +31,7 @@ let command: 'serve' | 'other' | undefined;
 /**
  * Whether the command only prints a long list, so that its consumer may close the pipe early, as `head` does.
  */
-let mayLoseReader = false;
+let toleratesClosedPipe = false;
 /** Whether the command runs the ceremony, whose output is always verbose. */
 let isCeremony = false;
 /**
@@ -48,7 +48,7 @@ const program = buildProgram({
 
 program.hook('preAction', (_program, chosen) => {
   command = chosen.name() === 'serve' ? 'serve' : 'other';
-  mayLoseReader = chosen.name() === 'history';
+  toleratesClosedPipe = chosen.name() === 'history';
   isCeremony = ['run', 'demo'].includes(chosen.name());
   if (isHungUp) hangUp();
 });
@@ -104,7 +104,7 @@ let unwritten: MpcError | undefined;
 function outputFailed({ code }: NodeJS.ErrnoException): void {
   // A service keeps running even if its output fails.
   if (service !== undefined || unwritten !== undefined) return;
-  if (mayLoseReader && code === 'EPIPE') process.exit(0);
+  if (toleratesClosedPipe && code === 'EPIPE') process.exit(0);
   const reason =
     code === 'EPIPE'
       ? 'nobody reads the pipe'

@@ -10,7 +10,7 @@ import type { PartyOptions } from '../party/party.js';
 import { BriefNarrator, type NameOfKey } from './brief-narrator.js';
 import { type CommandContext, LOG_LEVELS, type LogLevel, type SharedOptions } from './options.js';
 import { printToStandardError, type Severity } from './standard-error.js';
-import { humanSink, isRead, jsonSink, type OutputSink } from './ui.js';
+import { humanSink, isBeingConsumed, jsonSink, type OutputSink } from './ui.js';
 
 /** The default of `--timeout` for each security level. Generating safe primes takes most of this time. */
 const TIMEOUT_MILLIS = { 112: 90_000, 128: 300_000 } as const;
@@ -115,7 +115,7 @@ function startPino(party: PartyName, severity: Severity): TransportLogger {
   };
   return pino(options, {
     write(line: string) {
-      if (isRead(process.stderr)) printToStandardError(severity, asciiOnly(line.trimEnd()));
+      if (isBeingConsumed(process.stderr)) printToStandardError(severity, asciiOnly(line.trimEnd()));
     },
   });
 }

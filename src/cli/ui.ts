@@ -62,7 +62,7 @@ const MAX_UNREAD = 1024 * 1024;
  * Whether the consumer of a stream is keeping up. If a log collector stops reading, the daemon must drop its
  * output instead of filling the memory with it.
  */
-export const isRead = ({ writableLength }: Pick<NodeJS.WriteStream, 'writableLength'>): boolean =>
+export const isBeingConsumed = ({ writableLength }: Pick<NodeJS.WriteStream, 'writableLength'>): boolean =>
   writableLength < MAX_UNREAD;
 
 /**

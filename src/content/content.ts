@@ -3,7 +3,7 @@
  * whole message. Every party decodes the message itself, and obtains the digests to sign only if it could
  * decode all of it.
  *
- * {@link readContent} is the entry point. Its result has a one-line `summary` for lists, the `fields` that an
+ * {@link decodeMessage} is the entry point. Its result has a one-line `summary` for lists, the `fields` that an
  * approver has to see (formatted by {@link describe}), the decoded fields that rules evaluate (`facts`), and
  * the `digests` to sign, each with the derivation path of its key.
  *
@@ -140,7 +140,7 @@ function explained(error: MpcError, name: MessageTypeName, message: Uint8Array):
  * Throws `CONTENT` if the decoder does not understand the whole message, or if the signature could also be
  * valid for something else.
  */
-export async function readContent(
+export async function decodeMessage(
   name: MessageTypeName,
   message: Uint8Array,
   context: Context,

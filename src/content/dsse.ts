@@ -9,8 +9,8 @@ import { TOO_LARGE_HINT } from '../core/large-files.js';
 import { savedBase64 } from '../core/saved-text.js';
 import { visible } from '../core/untrusted.js';
 import { BASE64, HEX, textIn } from './forms.js';
-import { type DecodedPayload, isStatement, isVariable, readStatement } from './in-toto.js';
-import { hasExactValue, type JsonObject, readJson, readObject } from './json.js';
+import { type DecodedPayload, decodeStatement, isStatement, isVariable } from './in-toto.js';
+import { hasExactValue, type JsonObject, parseStrictJson, parseStrictObject } from './json.js';
 import { jsonLines } from './json-lines.js';
 import {
   countOf,
@@ -22,7 +22,7 @@ import {
   type TextForm,
   utf8,
 } from './message-type.js';
-import { readText } from './text.js';
+import { decodeText } from './text.js';
 
 const MAX_BYTES = 1024 * 1024;
 const MAX_TYPE = 255;
@@ -65,7 +65,7 @@ export const dsse: MessageType = {
   },
   read: (message, context) => {
     const { type, payload } = partsOf(message);
-    const { summary, fields, facts } = readPayload(type, payload);
+    const { summary, fields, facts } = decodePayload(type, payload);
     return {
       summary,
       fields: [...fields, { name: 'payload type', value: visible(type) }],
@@ -82,7 +82,7 @@ export const dsse: MessageType = {
 function objectIn(text: string): JsonObject | undefined {
   if (text.length > 2 * MAX_BYTES || !/^\s*\{/.test(text)) return undefined;
   try {
-    return readObject(text, 'the envelope');
+    return parseStrictObject(text, 'the envelope');
   } catch (error) {
     if (error instanceof MpcError) return undefined;
     throw error;
@@ -120,7 +120,7 @@ function notEncoded(message: Uint8Array): MpcError {
     : refusal('the message is a statement without its envelope', hint);
 }
 
-function readPayload(type: string, payload: Uint8Array): DecodedPayload {
+function decodePayload(type: string, payload: Uint8Array): DecodedPayload {
   const text = utf8(payload);
   if (text === undefined)
     throw refusal(
@@ -130,11 +130,11 @@ function readPayload(type: string, payload: Uint8Array): DecodedPayload {
   // A consumer may ignore the payload type and parse the payload as JSON anyway. So a payload that begins
   // like JSON must be unambiguous JSON, whatever its type.
   const isJson = /json|in-toto/i.test(type) || /^\s*(?:\{\s*"|\[\s*[{["])/.test(text);
-  const json = isJson ? readJson(text, 'the payload', hasExactValue, isVariable) : undefined;
-  if (isStatement(type, json)) return readStatement(type, json);
+  const json = isJson ? parseStrictJson(text, 'the payload', hasExactValue, isVariable) : undefined;
+  if (isStatement(type, json)) return decodeStatement(type, json);
   return {
     summary: `an envelope (DSSE) of type ${excerpt(type)} with ${excerpt(text)}`,
-    fields: [{ name: 'payload', value: json === undefined ? visible(readText(payload)) : jsonLines(json) }],
+    fields: [{ name: 'payload', value: json === undefined ? visible(decodeText(payload)) : jsonLines(json) }],
     // For in-toto statements, the decoded field `type` holds the predicate type, which is a URI. Omit a
     // payload type that looks like a URI, so that it cannot match a rule for a predicate type.
     facts: { type: type.includes(':') ? undefined : type },

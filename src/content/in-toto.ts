@@ -51,7 +51,7 @@ export function isStatement(payloadType: string, json: Json | undefined): json i
   return /in-toto/i.test(payloadType) && !isOlder;
 }
 
-export function readStatement(payloadType: string, statement: JsonObject): DecodedPayload {
+export function decodeStatement(payloadType: string, statement: JsonObject): DecodedPayload {
   const { _type: version = null, subject, predicateType: type, predicate, ...others } = statement;
   if (!PAYLOAD_TYPE.test(payloadType))
     throw refusal(
@@ -67,7 +67,7 @@ export function readStatement(payloadType: string, statement: JsonObject): Decod
     throw refusal('the statement has no subject', 'list the artifacts in `subject`, each with its digest');
   if (subject.length > MAX_SUBJECTS)
     throw refusal(`the statement has more than ${MAX_SUBJECTS} subjects`, 'make several statements');
-  const artifacts = subject.map(readArtifact);
+  const artifacts = subject.map(decodeArtifact);
   const names = artifacts.flatMap(({ name }) => name ?? []);
   const more = artifacts.length > 1 ? ` and ${countOf(artifacts.length - 1, 'other artifact')}` : '';
   return {
@@ -95,7 +95,7 @@ interface Artifact {
 /** The number of hex digits of each well-known digest algorithm. */
 const HEX_DIGITS = new Map(Object.entries({ sha1: 40, sha224: 56, sha256: 64, sha384: 96, sha512: 128 }));
 
-function readArtifact(subject: Json, index: number): Artifact {
+function decodeArtifact(subject: Json, index: number): Artifact {
   const label = `artifact ${index + 1}`;
   if (!isObject(subject)) throw refusal(`${label} of the statement is not an object`, SPECIFICATION);
   const { name = '', digest, ...others } = subject;

@@ -38,16 +38,16 @@ type MapCheck = (path: JsonPath) => boolean;
  * Parses `text` as JSON. Throws `CONTENT` if it is invalid or ambiguous. `what` names the text in error
  * messages.
  */
-export function readJson(text: string, what: string, isClear = isShortest, isMapKey?: MapCheck): Json {
+export function parseStrictJson(text: string, what: string, isClear = isShortest, isMapKey?: MapCheck): Json {
   const value = parse(text, what);
   checkTokens(text, what, isClear);
   checkNames(text, what, isMapKey);
   return value;
 }
 
-/** Like {@link readJson}, for an object. */
-export function readObject(text: string, what: string, isClear = isShortest): JsonObject {
-  const value = readJson(text, what, isClear);
+/** Like {@link parseStrictJson}, for an object. */
+export function parseStrictObject(text: string, what: string, isClear = isShortest): JsonObject {
+  const value = parseStrictJson(text, what, isClear);
   if (!isObject(value)) throw refusal(`${what} is not a JSON object`, 'write an object: {"name": value}');
   return value;
 }

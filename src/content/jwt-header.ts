@@ -37,7 +37,7 @@ export interface Header {
   readonly riskFlags: readonly RiskFlag[] | undefined;
 }
 
-export function readHeader(header: JsonObject, context: Context): Header {
+export function decodeJwtHeader(header: JsonObject, context: Context): Header {
   const { curve } = context.key;
   if (!ALGORITHMS[curve].some((alg) => alg === header.alg))
     throw refusal(

@@ -5,8 +5,8 @@
  */
 import { quoted, visible } from '../core/untrusted.js';
 import { matches, TOKEN } from './forms.js';
-import { hasExactValue, type Json, type JsonObject, readObject } from './json.js';
-import { readHeader } from './jwt-header.js';
+import { hasExactValue, type Json, type JsonObject, parseStrictObject } from './json.js';
+import { decodeJwtHeader } from './jwt-header.js';
 import {
   excerpt,
   type Field,
@@ -32,7 +32,7 @@ export const jwt: MessageType = {
   },
   read: (message, context) => {
     const [header, claims] = partsOf(message);
-    const { fields, riskFlags } = readHeader(header, context);
+    const { fields, riskFlags } = decodeJwtHeader(header, context);
     const { iss, sub, aud, exp, nbf, iat, jti, ...others } = claims;
     const issuer = textClaim('iss', iss);
     const subject = textClaim('sub', sub);
@@ -119,7 +119,7 @@ function readPart(part: string, what: string): JsonObject {
   if (text === undefined) throw refusal(`${what} is not valid UTF-8`, 'encode the JSON as UTF-8');
   // Also accept times with up to nine decimal places. Libraries write them, although a double cannot hold all
   // these digits.
-  return readObject(text, what, (token) => hasExactValue(token) || /^\d{10}\.\d{1,9}$/.test(token));
+  return parseStrictObject(text, what, (token) => hasExactValue(token) || /^\d{10}\.\d{1,9}$/.test(token));
 }
 
 function textClaim(name: string, value: Json | undefined): string | undefined {

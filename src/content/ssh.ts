@@ -16,7 +16,7 @@ import {
   type Signer,
   sha256,
 } from './message-type.js';
-import { readLogin } from './ssh/login.js';
+import { decodeSshLogin } from './ssh/login.js';
 import { Fields, keyBlob, signatureBlob, string } from './ssh/wire.js';
 
 export { keyBlob, string };
@@ -38,7 +38,7 @@ export const ssh: MessageType = {
       isForFile(message) ? undefined : 'an SSH message that does not begin with SSHSIG, such as a login,',
     write: signatureFile,
   },
-  read: (message, context) => (isForFile(message) ? readSignature : readLogin)(message, context),
+  read: (message, context) => (isForFile(message) ? decodeSshSignature : decodeSshLogin)(message, context),
 };
 
 const isForFile = (message: Uint8Array): boolean =>
@@ -53,7 +53,7 @@ function signatureFile(message: Uint8Array, { next, publicKey }: Signer): string
   return armored('SSH SIGNATURE', concatBytes(SIGNATURE, VERSION, ...parts), 70);
 }
 
-function readSignature(message: Uint8Array, context: Context): DecodedMessage {
+function decodeSshSignature(message: Uint8Array, context: Context): DecodedMessage {
   const fields = new Fields(message.subarray(SIGNATURE.length));
   const namespace = fields.text();
   const reserved = fields.string();

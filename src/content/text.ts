@@ -15,7 +15,7 @@ export const text: MessageType = {
   forms: undefined,
   signed: undefined,
   read: (message, context) => {
-    const content = readText(message, FOR_FILES);
+    const content = decodeText(message, FOR_FILES);
     return {
       summary: checksumSummary(content) ?? `the text ${excerpt(content)}`,
       fields: [{ name: 'text', value: visible(content) }],
@@ -57,7 +57,7 @@ const isBinary = (message: Uint8Array): boolean =>
  * Decodes `message` as a text. Throws `CONTENT` unless it is UTF-8 without control characters other than tab
  * and newline. `forBinary` is the error hint for data that is not a text in any encoding.
  */
-export function readText(
+export function decodeText(
   message: Uint8Array,
   forBinary = 'give a text: this message type does not allow binary data',
 ): string {

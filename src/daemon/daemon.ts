@@ -131,10 +131,10 @@ export class Daemon implements Disposable {
     this.#refiller = new PoolRefiller(context, { unfilled, failed, isBusy: () => initiator.isBusy });
   }
 
-  /** Validates and decodes a request from a user of this party. See {@link Initiator.read}. */
-  async read(content: Request): Promise<ValidRequest> {
+  /** Validates and decodes a request from a user of this party. See {@link Initiator.validate}. */
+  async validate(content: Request): Promise<ValidRequest> {
     try {
-      const request = await this.initiator.read(content);
+      const request = await this.initiator.validate(content);
       const { key, quorum } = request.facts;
       if (key !== undefined && quorum !== undefined) this.epochs.checkOwn(key);
       return request;
@@ -172,11 +172,11 @@ export class Daemon implements Disposable {
   }
 
   /**
-   * Calls {@link read}, {@link open} and {@link run} in turn, for a request whose content is already
+   * Calls {@link validate}, {@link open} and {@link run} in turn, for a request whose content is already
    * complete.
    */
   async ask(content: Request, caller: Caller): Promise<Outcome> {
-    return await this.run(this.open(await this.read(content), caller));
+    return await this.run(this.open(await this.validate(content), caller));
   }
 
   /**

@@ -85,7 +85,7 @@ export class Metrics implements Disposable {
       name: string,
       help: string,
       labelNames: readonly L[],
-      read: Reader<L>,
+      read: GaugeCollector<L>,
     ): void => {
       new Gauge({
         registers,
@@ -143,7 +143,7 @@ export class Metrics implements Disposable {
       },
     );
     const capacity =
-      (field: 'used' | 'limit'): Reader<'resource'> =>
+      (field: 'used' | 'limit'): GaugeCollector<'resource'> =>
       ({ capacity = {} }, set) => {
         for (const [resource, usage] of Object.entries(capacity)) if (usage) set(usage[field], { resource });
       };
@@ -290,7 +290,7 @@ export interface Measured extends Status {
 }
 
 /** Sets the values of one gauge from a measurement, by calling `set` with each value and its labels. */
-type Reader<L extends string> = (
+type GaugeCollector<L extends string> = (
   measured: Measured,
   set: (value: number, labels: Partial<Record<L, string>>) => void,
 ) => void;

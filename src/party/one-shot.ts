@@ -58,7 +58,7 @@ export async function runOneShot<N extends OperationName>(
   const participants = operation.participants(request, { cluster, store, clock: systemClock });
   const { parties, sharing, hasSetup } = participants;
   const facts = operation.facts(request);
-  const messages = await operation.read?.(request, options);
+  const messages = await operation.decode?.(request, options);
   const contents = messages?.map((message) => message.summary);
   const all = riskFlagsOf(...(messages ?? []).map((message) => message.riskFlags));
   const riskFlags = all.length > 0 ? all : undefined;

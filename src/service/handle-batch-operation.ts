@@ -52,7 +52,7 @@ export async function handleBatchOperation(
   if (params.keys === undefined) leaveUnheld(planning, removal);
   if (planned.length > 0)
     try {
-      const request = await daemon.read({
+      const request = await daemon.validate({
         operation: name,
         ...head,
         entries: planned.map(({ entry }) => entry),

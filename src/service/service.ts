@@ -98,7 +98,7 @@ export class Service implements PublicParts {
 
   /** Decodes the signing request that `params` would create, without opening it. */
   decode(params: object, client: string): Promise<ValidRequest> {
-    return this.daemon.initiator.read(
+    return this.daemon.initiator.validate(
       sign.requestOf(parse(sign.params, params), requesterContextOf(this.#parts, client)),
     );
   }

@@ -47,7 +47,7 @@ export async function wayOfRequest<N extends OperationName>(
   emit(commandEvent(context, name, operation.participants(content, context), operation.facts(content)));
   const target = operation.backupTarget?.(params);
   if (target !== undefined) context.backups.check(target);
-  const request = await daemon.read(content);
+  const request = await daemon.validate(content);
   requester.checkRead?.(request.messages);
 
   // 4. Ask. Record the request and send it to each participant, whose rules or approvers decide on it.

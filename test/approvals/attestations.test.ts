@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { messageKind } from '#src/approvals/kind-condition.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { evaluatePolicy } from '#src/approvals/rules.js';
-import { type MessageTypeName, readContent } from '#src/content/content.js';
+import { decodeMessage, type MessageTypeName } from '#src/content/content.js';
 import { policyWith } from '../support/approvals/people.js';
 import { PROVENANCE, pae, SHA256, signingInput, statement } from '../support/input/attestations.js';
 import { keyOn } from '../support/input/content.js';
@@ -12,7 +12,7 @@ import { keyOn } from '../support/input/content.js';
 async function allows(conditions: object, kind: MessageTypeName, message: Uint8Array): Promise<boolean> {
   const rule = { name: 'rule', operation: 'sign', approvals: 0, ...conditions };
   const policy = parseApprovalPolicy(policyWith(rule), 'approvals.json');
-  const messages = [{ kind, ...(await readContent(kind, message, { key: keyOn('P-256') })) }];
+  const messages = [{ kind, ...(await decodeMessage(kind, message, { key: keyOn('P-256') })) }];
   const request = { from: 'alice', operation: 'sign', messages };
   return evaluatePolicy(policy, request, [], { now: new Date(), spent: () => '0' }).decision === 'approved';
 }

@@ -9,7 +9,7 @@ import { address } from 'bitcoinjs-lib';
 import { formatUnits, parseUnits } from 'viem';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { evaluatePolicy } from '#src/approvals/rules.js';
-import { type DecodedMessage, readContent } from '#src/content/content.js';
+import { type DecodedMessage, decodeMessage } from '#src/content/content.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import {
   ann,
@@ -58,7 +58,7 @@ const [ECDSA, SCHNORR] = [keyOf(own), keyOf(own, 'BIP-340')];
 const wallets = [{ descriptor: descriptorOf() }];
 
 const read = ({ inputs, outputs }: Transaction): Promise<DecodedMessage> =>
-  readContent('bitcoin', psbtOf(inputs.map(coinOf), outputs.map(coinOf)).toBuffer(), {
+  decodeMessage('bitcoin', psbtOf(inputs.map(coinOf), outputs.map(coinOf)).toBuffer(), {
     key: inputs[0]![0] === 'taproot' ? SCHNORR : ECDSA,
     wallets,
   });

@@ -11,7 +11,7 @@ import * as x509 from '@peculiar/asn1-x509';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { evaluatePolicy } from '#src/approvals/rules.js';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import { bytesToBigint } from '#src/core/bytes.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { policyWith } from '../support/approvals/people.js';
@@ -101,7 +101,7 @@ function derOf({
  */
 async function said(conditions: object, wanted: Wanted): Promise<string> {
   const { kind = 'certificate' } = wanted;
-  const { facts } = await readContent(kind, new Uint8Array(derOf(wanted)), { key: keyOn('P-256', secret) });
+  const { facts } = await decodeMessage(kind, new Uint8Array(derOf(wanted)), { key: keyOn('P-256', secret) });
   const policy = parseApprovalPolicy(
     policyWith({ name: 'it', operation: 'sign', approvals: 0, ...conditions }),
     'it',

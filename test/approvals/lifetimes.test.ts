@@ -11,7 +11,7 @@ import * as x509 from '@peculiar/asn1-x509';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { evaluatePolicy } from '#src/approvals/rules.js';
 import { textOfRule } from '#src/approvals/sentences.js';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import { policyWith } from '../support/approvals/people.js';
 import { keyOn } from '../support/input/content.js';
 import { crlOf, ocspOf, single, utcTime } from '../support/input/revocation.js';
@@ -67,7 +67,7 @@ const policyOf = (conditions: object) =>
  * and `until` are seconds from the current time.
  */
 async function said(limit: object, kind: Kind, from: number, until: number): Promise<string> {
-  const decoded = await readContent(kind, MESSAGES[kind](NOW + from, NOW + until), {
+  const decoded = await decodeMessage(kind, MESSAGES[kind](NOW + from, NOW + until), {
     key: keyOn('P-256', 7n),
   });
   const policy = policyOf({ kind, ...(kind === 'certificate' && { purposes: 'any' }), ...limit });

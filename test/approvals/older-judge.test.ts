@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { evaluatePolicy } from '#src/approvals/rules.js';
-import { MESSAGE_TYPES, readContent } from '#src/content/content.js';
+import { decodeMessage, MESSAGE_TYPES } from '#src/content/content.js';
 import { approvalOf, withBasicFacts } from '#src/daemon/approvals/approval.js';
 import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
@@ -130,7 +130,7 @@ const KNOWN = ['chain', 'asset', 'function', 'to', 'amount', 'fee', 'contract', 
 
 const auto = approvalOf({ by: 'auto' }, { manualApprovals: new ManualApprovals() });
 const THIS_VERSION: Version = {
-  readContent,
+  readContent: decodeMessage,
   parseApprovalPolicy,
   judge: evaluatePolicy,
   async askProgram(request: ApprovalRequest) {

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { evaluatePolicy } from '#src/approvals/rules.js';
 import { warningsOf } from '#src/approvals/warnings.js';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import { policyWith } from '../support/approvals/people.js';
 import { keyOn } from '../support/input/content.js';
 import {
@@ -35,7 +35,7 @@ const policyOf = (...rules: readonly object[]) =>
 
 /** Evaluates a message against one rule. Returns `approved`, or the reasons for refusing. */
 async function said(rule: object, kind: 'crl' | 'ocsp' | 'text', message: Uint8Array): Promise<string> {
-  const decoded = await readContent(kind, message, { key: keyOn('P-256') });
+  const decoded = await decodeMessage(kind, message, { key: keyOn('P-256') });
   const request = { from: 'alice', operation: 'sign', messages: [{ kind, ...decoded }] };
   const { decision, verdicts } = evaluatePolicy(policyOf(rule), request, [], { now, spent: () => '0' });
   return verdicts[0]!.reasons.join('; ') || decision;

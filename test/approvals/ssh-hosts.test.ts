@@ -9,7 +9,7 @@ import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { evaluatePolicy } from '#src/approvals/rules.js';
 import { parseKnownHosts } from '#src/config/known-hosts.js';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { policyWith } from '../support/approvals/people.js';
 import { keyOn } from '../support/input/content.js';
@@ -37,7 +37,7 @@ function hashed(name: string): string {
 }
 
 const read = (lines: readonly string[], login: Uint8Array = LOGIN) =>
-  readContent('ssh', login, { key: keyOn('P-256', 7n), hosts: parseKnownHosts(lines.join('\n')) });
+  decodeMessage('ssh', login, { key: keyOn('P-256', 7n), hosts: parseKnownHosts(lines.join('\n')) });
 
 /**
  * Evaluates a login against a rule with these conditions. Returns `approved`, or the reasons for refusing.

@@ -7,7 +7,7 @@ import { isInNetworks } from '#src/approvals/networks.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { evaluatePolicy } from '#src/approvals/rules.js';
 import { warningsOf } from '#src/approvals/warnings.js';
-import { type MessageTypeName, readContent } from '#src/content/content.js';
+import { decodeMessage, type MessageTypeName } from '#src/content/content.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { policyWith } from '../support/approvals/people.js';
 import { keyOn } from '../support/input/content.js';
@@ -38,7 +38,7 @@ const ruleWith = (conditions: object, name = 'it') => ({
  * Evaluates a message against a rule with these conditions. Returns `approved`, or the reasons for refusing.
  */
 async function said(conditions: object, name: MessageTypeName, message: Uint8Array): Promise<string> {
-  const decoded = await readContent(name, message, { key: keyOn('P-256', 7n) });
+  const decoded = await decodeMessage(name, message, { key: keyOn('P-256', 7n) });
   const policy = parseApprovalPolicy(policyWith(ruleWith(conditions)), 'it');
   const request = { from: 'alice', operation: 'sign', messages: [{ kind: name, ...decoded }] };
   const { decision, verdicts } = evaluatePolicy(policy, request, [], {

@@ -8,7 +8,7 @@ import { privateKeyToAddress } from 'viem/accounts';
 import { createSiweMessage } from 'viem/siwe';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { evaluatePolicy } from '#src/approvals/rules.js';
-import { type MessageTypeName, readContent } from '#src/content/content.js';
+import { decodeMessage, type MessageTypeName } from '#src/content/content.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
 import { keyOn, utf8 } from '../support/input/content.js';
 import { json, membersOf } from '../support/input/typed-data.js';
@@ -25,7 +25,7 @@ const [payments, orders, logins] = [...page.matchAll(/^```json\n(.*?)^```/gms)].
 
 async function allows(rule: object, kind: MessageTypeName, message: Uint8Array): Promise<boolean> {
   const file = { ...policyFile(), rules: [{ name: 'the rule', operation: 'sign', approvals: 0, ...rule }] };
-  const decoded = await readContent(kind, message, { key: keyOn('secp256k1'), tokens });
+  const decoded = await decodeMessage(kind, message, { key: keyOn('secp256k1'), tokens });
   const { decision } = evaluatePolicy(
     parseApprovalPolicy(JSON.stringify(file), 'approvals.json'),
     {

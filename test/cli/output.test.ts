@@ -17,7 +17,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isRead, printResult } from '#src/cli/ui.js';
+import { isBeingConsumed, printResult } from '#src/cli/ui.js';
 import { HOST } from '../network/node.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { LAUNCHER, start } from '../support/processes/command.js';
@@ -70,8 +70,8 @@ test('output that does not fit on the disk is an error', { skip: process.platfor
 });
 
 test('a daemon buffers only a limited amount of output that nobody reads', () => {
-  assert.ok(isRead({ writableLength: 100_000 }));
-  assert.ok(!isRead({ writableLength: 2_000_000 }));
+  assert.ok(isBeingConsumed({ writableLength: 100_000 }));
+  assert.ok(!isBeingConsumed({ writableLength: 2_000_000 }));
 });
 
 test('prints a result on standard error if standard output cannot be written', ({ mock }) => {

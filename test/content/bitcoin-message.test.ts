@@ -5,7 +5,7 @@ import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { HDKey } from '@scure/bip32';
 import { WIF } from '@scure/btc-signer';
 import { crypto, networks, payments } from 'bitcoinjs-lib';
-import { checkKinds, readContent } from '#src/content/content.js';
+import { checkKinds, decodeMessage } from '#src/content/content.js';
 import { finisherOf } from '#src/content/signed.js';
 import { signingKeyOf } from '#src/content/signing-key.js';
 import { bytesToBigint, concatBytes } from '#src/core/bytes.js';
@@ -20,7 +20,7 @@ const PREFIX = utf8(networks.bitcoin.messagePrefix as string);
 
 test('produces the same signature as bitcoinjs-message, and shows the signing address to approvers', async () => {
   const message = utf8('This is an example of a signed message.');
-  const { summary, fields, digests } = await readContent('bitcoin-message', message, { key });
+  const { summary, fields, digests } = await decodeMessage('bitcoin-message', message, { key });
   const address = 'bc1qngw83fg8dz0k749cg7k3emc7v98wy0c74dlrkd';
   assert.equal(
     summary,
@@ -49,7 +49,7 @@ test('encodes the message length in bytes as a CompactSize integer', async () =>
     ['a'.repeat(253), [0xfd, 253, 0]],
     ['a'.repeat(65_536), [0xfe, 0, 0, 1, 0]],
   ] as const) {
-    const { digests } = await readContent('bitcoin-message', utf8(text), { key });
+    const { digests } = await decodeMessage('bitcoin-message', utf8(text), { key });
     assert.deepEqual(
       digests[0]!.digest,
       crypto.hash256(concatBytes(PREFIX, Uint8Array.from(length), utf8(text))),
@@ -60,7 +60,10 @@ test('encodes the message length in bytes as a CompactSize integer', async () =>
 test('a derived key on a test network signs with its own address', async () => {
   const master = HDKey.fromMasterSeed(new Uint8Array(32).fill(3));
   const root = signingKeyOf(curveByName('secp256k1').point(master.publicKey!)!, master.chainCode!, 'regtest');
-  const { fields, digests } = await readContent('bitcoin-message', utf8('mine'), { key: root, path: [0, 5] });
+  const { fields, digests } = await decodeMessage('bitcoin-message', utf8('mine'), {
+    key: root,
+    path: [0, 5],
+  });
   const own = { pubkey: master.derive('m/0/5').publicKey!, network: networks.regtest };
   assert.deepEqual(
     fields.map(({ value }) => value),

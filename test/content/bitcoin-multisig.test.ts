@@ -5,7 +5,7 @@ import { HDKey } from '@scure/bip32';
 import { address, Psbt } from 'bitcoinjs-lib';
 import { catalogProblems } from '#src/config/catalog.js';
 import { walletList } from '#src/config/wallet-list.js';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import { descriptorChecksum } from '#src/content/descriptors.js';
 import type { Context, DecodedMessage } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
@@ -37,7 +37,7 @@ const paying = (coin: WalletScript, change: WalletScript): Psbt =>
   psbtOf([coin], [payment, { ...change, value: 69_990_000n }]);
 const usual = paying(shared('m/0/5'), shared('m/1/6'));
 const read = (psbt: Psbt, by = context): Promise<DecodedMessage> =>
-  readContent('bitcoin', psbt.toBuffer(), by);
+  decodeMessage('bitcoin', psbt.toBuffer(), by);
 const refuses = (psbt: Psbt, why: RegExp, by = context): Promise<void> =>
   refused('bitcoin', psbt.toBuffer(), by, why);
 const stranger = rootOf(10);

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { Transaction as Draft } from '@scure/btc-signer';
 import { address, networks, Psbt, payments, Transaction } from 'bitcoinjs-lib';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import type { Context, DecodedMessage } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
 import { refused } from '../support/input/content.js';
@@ -36,7 +36,7 @@ const rest = (place: WalletScript): Output => ({ ...place, value: 69_990_000n })
 const hex = (text: string): Buffer => Buffer.from(text, 'hex');
 
 const read = (psbt: Psbt, by: Context = context): Promise<DecodedMessage> =>
-  readContent('bitcoin', psbt.toBuffer(), by);
+  decodeMessage('bitcoin', psbt.toBuffer(), by);
 const refuses = (psbt: Psbt, why: RegExp): Promise<void> => refused('bitcoin', psbt.toBuffer(), context, why);
 const finished = async (psbt: Psbt): Promise<Transaction> =>
   finalised(await signedBy(own, psbt.toBuffer(), context));
@@ -222,7 +222,7 @@ test('ignores extended keys, proprietary fields and unknown fields, and keeps th
 test('decodes a PSBT of version 2 in the same way as version 0', async () => {
   const psbt = psbtOf([{ ...coin, sequence: 0 }, single('m/0/1', 'pkh')], [payment, rest(single('m/1/6'))]);
   const second = Draft.fromPSBT(psbt.setLocktime(800_000).toBuffer()).toPSBT(2);
-  assert.deepEqual(await readContent('bitcoin', second, context), await read(psbt));
+  assert.deepEqual(await decodeMessage('bitcoin', second, context), await read(psbt));
 });
 
 test('accepts a previous transaction with witnesses, unusual outputs, any version or a coinbase input', async () => {

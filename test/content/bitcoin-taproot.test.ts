@@ -8,7 +8,7 @@ import { Psbt, payments } from 'bitcoinjs-lib';
 import { entry, withEntries } from '#src/content/bitcoin/entries.js';
 import { taprootDigestOf } from '#src/content/bitcoin/taproot.js';
 import { transactionOf } from '#src/content/bitcoin/transaction.js';
-import { describe, readContent } from '#src/content/content.js';
+import { decodeMessage, describe } from '#src/content/content.js';
 import { toHex } from '#src/core/bytes.js';
 import { refused } from '../support/input/content.js';
 import {
@@ -33,7 +33,7 @@ const coin = { ...taproot('m/0/5'), claimed: BTC };
 const hex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'hex'));
 
 const read = (coins: readonly Coin[], outputs: readonly Output[] = [payment]) =>
-  readContent('bitcoin', psbtOf(coins, outputs).toBuffer(), context);
+  decodeMessage('bitcoin', psbtOf(coins, outputs).toBuffer(), context);
 const refuses = (coins: readonly Coin[], why: RegExp) =>
   refused('bitcoin', psbtOf(coins, [payment]).toBuffer(), context, why);
 
@@ -93,7 +93,7 @@ test('a Taproot payment from several keys is decoded like a SegWit payment, and 
     paths.map((path) => single(path)),
     [payment, { ...single('m/1/6'), value: change }],
   );
-  const other = await readContent('bitcoin', segwit.toBuffer(), { key: keyOf(own) });
+  const other = await decodeMessage('bitcoin', segwit.toBuffer(), { key: keyOf(own) });
   assert.deepEqual([decoded.summary, decoded.facts], [other.summary, other.facts]);
   assert.deepEqual([decoded.facts.amount, decoded.facts.fee], ['0.3', '0.0001']);
   assert.deepEqual([decoded.riskFlags, decoded.change], [[], [[1, 6]]]);
@@ -134,7 +134,7 @@ test('every supported way to describe an input gives a PSBT that finalises with 
 test('a PSBT of version 2 has the same digests as version 0, and can be finalised', async () => {
   const first = psbtOf([coin, { ...taproot('m/0/6'), claimed: BTC }], [payment]).toBuffer();
   const second = transactionOf(first).toPSBT(2);
-  const [a, b] = await Promise.all([first, second].map((psbt) => readContent('bitcoin', psbt, context)));
+  const [a, b] = await Promise.all([first, second].map((psbt) => decodeMessage('bitcoin', psbt, context)));
   assert.deepEqual(a!.digests, b!.digests);
   const signed = transactionOf(Buffer.from(await signedBy(own, second, context), 'base64'));
   finalised(Buffer.from(signed.toPSBT(0)).toString('base64'));
@@ -155,7 +155,7 @@ test('decodes a PSBT of an imported account on a test network', async () => {
     { ...taproot("m/86'/1'/0'/1/0"), value: 6n },
   ];
   const psbt = psbtOf([taproot("m/86'/1'/0'/0/3")], outputs).toBuffer();
-  const { facts, change, digests } = await readContent('bitcoin', psbt, { key });
+  const { facts, change, digests } = await decodeMessage('bitcoin', psbt, { key });
   assert.deepEqual([facts.asset, change, digests[0]!.path], ['tBTC', [[1, 0]], [0, 3]]);
   assert.match(facts.to!.join(), /^tb1p\w{58}$/);
 });
@@ -167,7 +167,7 @@ test('counts an output as change only if it pays to the key or a derived key, wi
   const withTree = payments.p2tr({ internalPubkey: back.tapInternalKey, scriptTree }).output!;
   const foreign = taproot('m/1/6', ann);
   const isChange = async (psbt: Uint8Array) => {
-    const { change, facts } = await readContent('bitcoin', psbt, context);
+    const { change, facts } = await decodeMessage('bitcoin', psbt, context);
     assert.equal(facts.amount, change!.length === 0 ? '0.00000007' : '0');
     return change!.length > 0;
   };
@@ -264,6 +264,6 @@ test('rejects a mix of Taproot and other inputs, with a key on either curve', as
   const ecdsa = { key: keyOf(own) };
   await refused('bitcoin', psbtOf([single('m/0/1'), coin], [payment]).toBuffer(), ecdsa, /key on BIP-340/);
   const outputs = [taproot('m/1/6'), taproot('m')].map((place) => ({ ...place, value: 7n }));
-  const { change } = await readContent('bitcoin', psbtOf([single('m/0/1')], outputs).toBuffer(), ecdsa);
+  const { change } = await decodeMessage('bitcoin', psbtOf([single('m/0/1')], outputs).toBuffer(), ecdsa);
   assert.deepEqual(change, []);
 });

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { HDKey } from '@scure/bip32';
 import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
-import { describe, readContent } from '#src/content/content.js';
+import { decodeMessage, describe } from '#src/content/content.js';
 import type { SigningKey } from '#src/content/message-type.js';
 import { signingKeyOf } from '#src/content/signing-key.js';
 import { toHex } from '#src/core/bytes.js';
@@ -110,7 +110,7 @@ test('bitcoinjs-lib computes the example of BIP-143', () => {
 test('signing the digest of each input gives a transaction that bitcoinjs-lib accepts', async () => {
   const coins = [coin, { path: [], amount: 5000n }, { path: [1, 2], amount: 700n, isWrapped: true }];
   const psbt = psbtOf(coins, [payment, back([1, 6], 69_990_000n)]);
-  const { digests, facts } = await readContent('bitcoin', psbt.toBuffer(), context);
+  const { digests, facts } = await decodeMessage('bitcoin', psbt.toBuffer(), context);
   assert.deepEqual(facts, { asset: 'BTC', function: 'transfer', to: [bob], amount: '0.3', fee: '0.000157' });
   assert.deepEqual(
     digests.map(({ digest, path }) => [toHex(digest), path]),
@@ -132,11 +132,11 @@ test('signing the digest of each input gives a transaction that bitcoinjs-lib ac
 
 test('distinguishes payments from change', async () => {
   const psbt = psbtOf([coin], [back([1, 6], 69_990_000n), payment]).setLocktime(800_000);
-  const final = await readContent('bitcoin', psbt.toBuffer(), context);
+  const final = await decodeMessage('bitcoin', psbt.toBuffer(), context);
   assert.ok(!final.fields.some(({ name }) => name === 'not before'));
   psbt.setInputSequence(0, 0xfffffffd);
   const previous = paying(coin).getId();
-  const decoded = await readContent('bitcoin', psbt.toBuffer(), context);
+  const decoded = await decodeMessage('bitcoin', psbt.toBuffer(), context);
   assert.deepEqual(describe(decoded, 120), [
     `a payment of 0.3 BTC to ${bob}, fee 0.0001 BTC`,
     `  to:         ${bob}: 0.3 BTC`,
@@ -145,7 +145,7 @@ test('distinguishes payments from change', async () => {
     `  from:       ${previous}:1: 1 BTC, derived key 0/5`,
     '  not before: block 800000',
   ]);
-  const all = await readContent('bitcoin', psbtOf([coin], [back([], 99_000_000n)]).toBuffer(), context);
+  const all = await decodeMessage('bitcoin', psbtOf([coin], [back([], 99_000_000n)]).toBuffer(), context);
   assert.equal(all.summary, 'a payment from the key to itself, fee 0.01 BTC');
   assert.deepEqual([all.facts.to, all.facts.amount], [[], '0']);
 });
@@ -165,7 +165,7 @@ test('treats an output as a payment if it only claims to be change', async () =>
     [{ address: addressOf([1, 6]), value: 1n }, addressOf([1, 6])],
   ];
   for (const [output, to] of cases) {
-    const decoded = await readContent('bitcoin', psbtOf([coin], [output]).toBuffer(), context);
+    const decoded = await decodeMessage('bitcoin', psbtOf([coin], [output]).toBuffer(), context);
     assert.deepEqual(decoded.facts.to, [to]);
   }
 });
@@ -178,8 +178,8 @@ test('the PSBT of an imported account may give the whole path from the seed', as
     return psbt.toBuffer();
   };
   assert.deepEqual(
-    await readContent('bitcoin', from("m/84'/0'/0'"), context),
-    await readContent('bitcoin', from('m'), context),
+    await decodeMessage('bitcoin', from("m/84'/0'/0'"), context),
+    await decodeMessage('bitcoin', from('m'), context),
   );
 });
 
@@ -265,7 +265,7 @@ test('spends a coin from a transaction with 10,000 outputs, but rejects a PSBT t
   };
   const payout = (count: number, script: Uint8Array) =>
     spending(({ outs }) => outs.push(...Array(count).fill({ script, value: 1n })));
-  await readContent('bitcoin', payout(10_000, paying(coin).outs[1]!.script), context);
+  await decodeMessage('bitcoin', payout(10_000, paying(coin).outs[1]!.script), context);
 
   const empty = new Uint8Array();
   const witnessed = spending((previous) => previous.setWitness(0, Array(70_000).fill(empty)));

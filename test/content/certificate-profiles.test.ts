@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { test } from 'node:test';
-import { type DecodedMessage, readContent } from '#src/content/content.js';
+import { type DecodedMessage, decodeMessage } from '#src/content/content.js';
 import { element, sequenceOf } from '#src/core/der.js';
 import {
   asked,
@@ -22,8 +22,8 @@ import {
 import { lacks, refused } from '../support/input/content.js';
 
 const skip = lacks('openssl');
-const read = (message: Uint8Array) => readContent('certificate', message, context);
-const readRequest = (message: Uint8Array) => readContent('certificate-request', message, context);
+const read = (message: Uint8Array) => decodeMessage('certificate', message, context);
+const readRequest = (message: Uint8Array) => decodeMessage('certificate-request', message, context);
 const SERVER = 'extendedKeyUsage=serverAuth';
 const server = (...lines: string[]) => issued('/CN=a.example.com', [SERVER, ...lines]);
 

@@ -13,7 +13,7 @@ import { p256 } from '@noble/curves/nist.js';
 import { Attributes, CertificationRequest, CertificationRequestInfo } from '@peculiar/asn1-csr';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
-import { describe, readContent } from '#src/content/content.js';
+import { decodeMessage, describe } from '#src/content/content.js';
 import type { Context } from '#src/content/message-type.js';
 import { bytesToBigint, toHex } from '#src/core/bytes.js';
 import { keyOn, lacks, refused } from '../support/input/content.js';
@@ -93,7 +93,7 @@ test('decodes a whole certificate, and openssl trusts it once its digest is sign
 }, async () => {
   const leaf = made('-x509', '-days', '30', '-extensions', 'leaf');
   const content = contentOf(leaf);
-  const decoded = await readContent('certificate', bytes(content), leaf.context);
+  const decoded = await decodeMessage('certificate', bytes(content), leaf.context);
   assert.equal(
     decoded.summary,
     'a certificate for shop.example, *.shop.example, 10.0.0.1 and 2 more, for 30 days, to be used for "1.2.3.4", TLS',
@@ -140,7 +140,7 @@ test('the summary of a CA certificate starts by saying so, and the fields show i
   skip,
 }, async () => {
   const authority = made('-x509', '-days', '3650', '-extensions', 'authority', '-subj', '/CN=Example CA');
-  const decoded = await readContent('certificate', bytes(contentOf(authority)), authority.context);
+  const decoded = await decodeMessage('certificate', bytes(contentOf(authority)), authority.context);
   assert.equal(decoded.summary, 'a certificate of a CA, for "Example CA", for 3650 days');
   const { expires: _expires, ...facts } = decoded.facts;
   assert.deepEqual(facts, { names: ['Example CA'], days: 3650, ca: true, purposes: ['any', 'cRLSign'] });
@@ -252,7 +252,7 @@ test('accepts only the canonical DER encoding of a certificate', { skip }, async
     replaced(der, version, 'a0800201020000'),
     replaced(der, version, 'a00402020002'),
   ];
-  await readContent('certificate', replaced(der, version, version), leaf.context);
+  await decodeMessage('certificate', replaced(der, version, version), leaf.context);
   // Key usages with a wrong number of unused bits, or with no bit set.
   for (const bits of ['030207c0', '03020680', '03020700'])
     await refused('certificate', replaced(der, '03020780', bits), leaf.context, /key usage is not encoded/);
@@ -263,7 +263,7 @@ test('accepts only the canonical DER encoding of a certificate', { skip }, async
 test('decodes a CSR for the signing key, and rejects a CSR for another key', { skip }, async () => {
   const request = made('-reqexts', 'asked');
   const { certificationRequestInfo: content } = AsnConvert.parse(request.der, CertificationRequest);
-  const decoded = await readContent('certificate-request', bytes(content), request.context);
+  const decoded = await decodeMessage('certificate-request', bytes(content), request.context);
   assert.equal(decoded.summary, 'a request for a certificate for shop.example, O=Example');
   assert.deepEqual(decoded.facts, { names: ['shop.example', 'O=Example'], ca: false, purposes: [] });
   const { signature } = AsnConvert.parse(request.der, CertificationRequest);

@@ -10,11 +10,11 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import {
   checkKinds,
+  decodeMessage,
   describe,
   isMessageTypeName,
   MESSAGE_TYPES,
   type MessageTypeName,
-  readContent,
 } from '#src/content/content.js';
 import type { MessageType } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
@@ -92,13 +92,13 @@ test('rejects a 32-byte message if its signature could authorise a Bitcoin payme
   assert.equal(message.length, 32);
   for (const kind of ['bytes', 'text'] as const) {
     await refused(kind, message, secp256k1, /32 bytes.*Bitcoin/);
-    await readContent(kind, message, p256);
-    await readContent(kind, message.subarray(1), secp256k1);
+    await decodeMessage(kind, message, p256);
+    await decodeMessage(kind, message.subarray(1), secp256k1);
   }
 });
 
 test('bytes are shown as text or in hex, with their size and hash', async () => {
-  const binary = await readContent('bytes', Uint8Array.of(0xff, 0, 1), p256);
+  const binary = await decodeMessage('bytes', Uint8Array.of(0xff, 0, 1), p256);
   const hash = createHash('sha256')
     .update(Uint8Array.of(0xff, 0, 1))
     .digest('hex');
@@ -112,15 +112,15 @@ test('bytes are shown as text or in hex, with their size and hash', async () => 
     binary.digests.map(({ digest, path }) => [toHex(digest), path]),
     [[hash, []]],
   );
-  const text = await readContent('bytes', utf8('hello\u001b[2J'), { ...p256, path: [0, 5] });
+  const text = await decodeMessage('bytes', utf8('hello\u001b[2J'), { ...p256, path: [0, 5] });
   assert.deepEqual(text.fields.at(-1), { name: 'as text', value: 'hello\\u{1b}[2J' });
   assert.deepEqual(text.digests[0]?.path, [0, 5]);
-  const long = await readContent('bytes', new Uint8Array(2000).fill(0xff), p256);
+  const long = await decodeMessage('bytes', new Uint8Array(2000).fill(0xff), p256);
   assert.match(long.fields.at(-1)?.value ?? '', /too long to read/);
 });
 
 test('shows a whole text with unusual characters escaped, and rejects control characters', async () => {
-  const decoded = await readContent('text', utf8('Pay bob.\n\tThanks, \u0430lice'), p256);
+  const decoded = await decodeMessage('text', utf8('Pay bob.\n\tThanks, \u0430lice'), p256);
   assert.deepEqual(describe(decoded), [
     'the text "Pay bob.\\u{a}\\u{9}Thanks, \\u{430}lice"',
     '  text:',
@@ -143,12 +143,12 @@ test('the hint for binary data does not suggest converting it to UTF-8', async (
     [Buffer.from('Z\xfcrich\r\n', 'latin1'), /convert the text/],
     [Buffer.from('Z\xfcrich', 'utf16le'), /save the text as UTF-8/],
   ] as const)
-    await assert.rejects(readContent('text', message, p256), { hint });
+    await assert.rejects(decodeMessage('text', message, p256), { hint });
 });
 
 test('a raw digest must have 32 bytes, and its summary says that the message is unknown', async () => {
   const digest = createHash('sha256').update('x').digest();
-  const decoded = await readContent('digest', digest, secp256k1);
+  const decoded = await decodeMessage('digest', digest, secp256k1);
   assert.match(decoded.summary, /^the bare digest [0-9a-f]{64}; nobody can show you/);
   assert.deepEqual(decoded.digests, [{ digest: new Uint8Array(digest), path: [] }]);
   await refused('digest', digest.subarray(1), secp256k1, /32 bytes/);

@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
-import { checkKinds, describe, plainMessage, readContent } from '#src/content/content.js';
+import { checkKinds, decodeMessage, describe, plainMessage } from '#src/content/content.js';
 import { finisherOf } from '#src/content/signed.js';
 import { Signature } from '#src/crypto/curve/ecdsa.js';
 import { IN_TOTO, PROVENANCE, pae, SHA256, statement } from '../support/input/attestations.js';
 import { keyOn, refused, utf8 } from '../support/input/content.js';
 
 const context = { key: keyOn('P-256') };
-const read = (message: Uint8Array) => readContent('dsse', message, context);
+const read = (message: Uint8Array) => decodeMessage('dsse', message, context);
 const digest = { sha256: SHA256 };
 const envelope = { payloadType: IN_TOTO, payload: btoa(JSON.stringify(statement())) };
 
@@ -138,14 +138,14 @@ test('the signed form is the envelope', async () => {
 
 test('an attestation is also a valid text, so a key cannot sign both message types', async () => {
   for (const message of [pae(statement()), utf8('DSSEv1 and anything')])
-    assert.match((await readContent('text', message, context)).summary, /^the text "DSSEv1 /);
+    assert.match((await decodeMessage('text', message, context)).summary, /^the text "DSSEv1 /);
   for (const other of ['text', 'bytes', 'digest'] as const)
     assert.throws(() => checkKinds(['dsse', other], 'P-256'), { code: 'USAGE', message: /must not sign/ });
   checkKinds(['dsse', 'jwt'], 'P-256');
 });
 
 test('the summary of a list of checksums names its files', async () => {
-  const summaryOf = async (text: string) => (await readContent('text', utf8(text), context)).summary;
+  const summaryOf = async (text: string) => (await decodeMessage('text', utf8(text), context)).summary;
   const list = `${SHA256}  a.tar\nSHA256 (b c.zip) = ${SHA256}\n${SHA256} *d\n`;
   assert.equal(await summaryOf(list), 'the text with the checksums of 3 files: "a.tar", "b c.zip", ...');
   assert.match(await summaryOf(`${list}I owe you 7 BTC\n`), /^the text "abab/);

@@ -17,7 +17,7 @@ import {
 } from 'viem';
 import { privateKeyToAccount } from 'viem/accounts';
 import { hashAuthorization, recoverAuthorizationAddress } from 'viem/utils';
-import { kindByLooks, plainMessage, readContent } from '#src/content/content.js';
+import { decodeMessage, kindByLooks, plainMessage } from '#src/content/content.js';
 import { finisherOf } from '#src/content/signed.js';
 import { refused, utf8 } from '../support/input/content.js';
 import {
@@ -60,7 +60,7 @@ async function signedForm(kind: 'ethereum' | typeof KIND, bytes: Uint8Array): Pr
 test('an authorization has the same digest as in viem and ethers, and its signed form recovers to the key', async () => {
   for (const nonce of [0, 1, 127, 128, 2 ** 40]) {
     const request = { chainId: 1, address: DELEGATE, nonce };
-    const decoded = await readContent(KIND, message(DELEGATE, 1, nonce), CONTEXT);
+    const decoded = await decodeMessage(KIND, message(DELEGATE, 1, nonce), CONTEXT);
     assert.equal(bytesToHex(decoded.digests[0]!.digest), hashAuthorization(request));
     assert.equal(bytesToHex(decoded.digests[0]!.digest), ethersHash(request));
     assert.equal(
@@ -114,7 +114,7 @@ test('an authorization must name one chain, and either a listed delegate or the 
     [hexToBytes(concatHex(['0x05', toRlp(['0x01', DELEGATE, '0xffffffffffffffff'])])), /too large/],
   ] as const;
   for (const [bytes, why] of cases) await refused(KIND, bytes, CONTEXT, why);
-  const end = await readContent(KIND, message(zeroAddress), { key: CONTEXT.key });
+  const end = await decodeMessage(KIND, message(zeroAddress), { key: CONTEXT.key });
   assert.match(end.summary, /^the end of the delegation/);
   assert.deepEqual([end.facts.contract, end.riskFlags], [zeroAddress, ['delegations']]);
 });

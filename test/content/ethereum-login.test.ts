@@ -4,12 +4,12 @@ import { test } from 'node:test';
 import { hashMessage, toHex } from 'viem';
 import { privateKeyToAddress } from 'viem/accounts';
 import { createSiweMessage } from 'viem/siwe';
-import { describe, readContent } from '#src/content/content.js';
+import { decodeMessage, describe } from '#src/content/content.js';
 import { keyOn, utf8 } from '../support/input/content.js';
 import { digestOf } from '../support/input/typed-data.js';
 
 const address = privateKeyToAddress(toHex(7, { size: 32 }));
-const read = (text: string) => readContent('ethereum-message', utf8(text), { key: keyOn('secp256k1') });
+const read = (text: string) => decodeMessage('ethereum-message', utf8(text), { key: keyOn('secp256k1') });
 
 const least = {
   address,

@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { hashMessage } from 'viem';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import { toHex } from '#src/core/bytes.js';
 import { keyOn, refused, utf8 } from '../support/input/content.js';
 
 const context = { key: keyOn('secp256k1') };
 
 test('computes the same digests as wallets (EIP-191)', async () => {
-  const hello = await readContent('ethereum-message', utf8('Hello World'), context);
+  const hello = await decodeMessage('ethereum-message', utf8('Hello World'), context);
   assert.equal(
     toHex(hello.digests[0]!.digest),
     'a1de988600a42c4b4ab089b619297c17d53cffae5d5120d82d8a92d0bb3b78f2',
@@ -20,7 +20,7 @@ test('computes the same digests as wallets (EIP-191)', async () => {
     .filter((text) => !/[^\P{Cc}\t\n]/u.test(text) && utf8(text).length !== 32);
   await fc.assert(
     fc.asyncProperty(readable, async (text) => {
-      const { digests } = await readContent('ethereum-message', utf8(text), context);
+      const { digests } = await decodeMessage('ethereum-message', utf8(text), context);
       assert.equal(`0x${toHex(digests[0]!.digest)}`, hashMessage(text));
     }),
   );
@@ -38,5 +38,5 @@ test('rejects every 32-byte message, even a readable text', async () => {
     new Uint8Array(32),
   ])
     await refused('ethereum-message', message, context, /has 32 bytes/);
-  for (const length of [31, 33]) await readContent('ethereum-message', utf8('a'.repeat(length)), context);
+  for (const length of [31, 33]) await decodeMessage('ethereum-message', utf8('a'.repeat(length)), context);
 });

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { computeAddress, toBeHex } from 'ethers';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import type { Context, DecodedFields, DecodedMessage } from '#src/content/message-type.js';
 import { keyOn } from '../support/input/content.js';
 import { digestOf, digestsOfLibraries, json, membersOf } from '../support/input/typed-data.js';
@@ -36,7 +36,7 @@ async function read(
     ([, name, list]) => [name!, membersOf(list!)] as const,
   );
   const data = json({ types: Object.fromEntries(types), primaryType: types[0]![0], domain, message });
-  const decoded = await readContent('ethereum-typed-data', data, { ...context, ...more });
+  const decoded = await decodeMessage('ethereum-typed-data', data, { ...context, ...more });
   assert.deepEqual(digestsOfLibraries(data), [digestOf(decoded)]);
   assert.deepEqual([decoded.signer, decoded.riskFlags], [OWN, undefined]);
   return decoded;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { describe, plainMessage, readContent } from '#src/content/content.js';
+import { decodeMessage, describe, plainMessage } from '#src/content/content.js';
 import { keyOn, refused, utf8 } from '../support/input/content.js';
 import { digestOf, digestsOfLibraries, json, membersOf } from '../support/input/typed-data.js';
 
@@ -40,7 +40,7 @@ const mail = {
 };
 
 test('decodes and hashes the example from EIP-712', async () => {
-  const decoded = await readContent('ethereum-typed-data', json(mail), context);
+  const decoded = await decodeMessage('ethereum-typed-data', json(mail), context);
   assert.equal(digestOf(decoded), '0xbe609aee343fb3c4b28e1df9e632fca64fcfaede20f02e86244efddf30957bd2');
   assert.deepEqual(describe(decoded, 120), [
     'typed data (Mail) for "Ether Mail" at 0xCcCCccccCCCCcCCCCCCcCcCccCcCCCcCcccccccC on Ethereum',
@@ -72,9 +72,12 @@ test('decodes and hashes the example from EIP-712', async () => {
     domain: { name: 'x' },
     types: { ...mail.types, EIP712Domain: [{ name: 'name', type: 'string' }] },
   };
-  assert.match((await readContent('ethereum-typed-data', json(anywhere), context)).summary, /on any chain$/);
+  assert.match(
+    (await decodeMessage('ethereum-typed-data', json(anywhere), context)).summary,
+    /on any chain$/,
+  );
   const { EIP712Domain: _, ...types } = mail.types;
-  const short = await readContent('ethereum-typed-data', json({ ...mail, types }), context);
+  const short = await decodeMessage('ethereum-typed-data', json({ ...mail, types }), context);
   assert.deepEqual(short, decoded);
 });
 
@@ -168,7 +171,7 @@ test('rejects typed data with more than 1000 values', async () => {
       domain: { name: 'test' },
       message: { items: Array(count).fill(0) },
     });
-  await readContent('ethereum-typed-data', list(999), context);
+  await decodeMessage('ethereum-typed-data', list(999), context);
   await refused('ethereum-typed-data', list(1000), context, /more than 1000 values/);
 });
 
@@ -182,7 +185,7 @@ test('rejects names and types of more than 256 characters', async () => {
         message: { [name]: [] },
       }),
     );
-  await readContent('ethereum-typed-data', list('a'.repeat(248)), context);
+  await decodeMessage('ethereum-typed-data', list('a'.repeat(248)), context);
   for (const message of [list('a'.repeat(249)), list('a', `uint8${'[]'.repeat(126)}`)])
     await refused('ethereum-typed-data', message, context, /more than 256 characters/);
 });
@@ -209,7 +212,7 @@ test('accepts every unambiguous notation of a value', async () => {
   ] as const;
   for (const [type, text, literals] of spellings)
     for (const literal of literals) {
-      const decoded = await readContent('ethereum-typed-data', withValue(type, literal), context);
+      const decoded = await decodeMessage('ethereum-typed-data', withValue(type, literal), context);
       assert.deepEqual(decoded.facts.arguments, { x: [text] }, literal);
       assert.deepEqual(digestsOfLibraries(withValue(type, literal)), [digestOf(decoded)], literal);
     }
@@ -264,14 +267,14 @@ test('accepts the variations of types and domains that real applications write',
     },
   ].map(json);
   for (const sample of samples) {
-    const decoded = await readContent('ethereum-typed-data', sample, context);
+    const decoded = await decodeMessage('ethereum-typed-data', sample, context);
     assert.deepEqual(digestsOfLibraries(sample), [digestOf(decoded)], Buffer.from(sample).toString());
   }
   assert.deepEqual(plainMessage('ethereum-typed-data', json(JSON.stringify(mail))), json(mail));
 });
 
 test('lists unsigned members by name only, and leaves them out of the decoded fields', async () => {
-  const plain = await readContent('ethereum-typed-data', json(mail), context);
+  const plain = await decodeMessage('ethereum-typed-data', json(mail), context);
   const more = changed((data) => {
     Object.assign(data.message, { amount: '5' });
     Object.assign(data.message.to, { 'n\u00f6te\n': 'x' });
@@ -279,12 +282,12 @@ test('lists unsigned members by name only, and leaves them out of the decoded fi
     Object.assign(data, { metadata: 0.5 });
   });
   const value = '"domain.url", "message.to.n\\u{f6}te\\u{a}", "message.amount", "metadata"';
-  assert.deepEqual(await readContent('ethereum-typed-data', more, context), {
+  assert.deepEqual(await decodeMessage('ethereum-typed-data', more, context), {
     ...plain,
     fields: [...plain.fields, { name: 'not signed', value }],
   });
   const many = changed(({ message }) => Object.assign(message, Array(500).fill(0)));
-  const { fields } = await readContent('ethereum-typed-data', many, context);
+  const { fields } = await decodeMessage('ethereum-typed-data', many, context);
   assert.match(fields.at(-1)!.value, /"message\.9" and 490 more$/);
 });
 
@@ -292,7 +295,7 @@ test('collects all values of a list under one argument name', async () => {
   const { from, to } = mail.message;
   const types = { Mail: membersOf('Person[] to,uint8[][] marks,bool[] none'), Person: mail.types.Person };
   const message = { to: [from, to], marks: [[1], ['0x02', 3]], none: [] };
-  const { facts } = await readContent('ethereum-typed-data', json({ ...mail, types, message }), context);
+  const { facts } = await decodeMessage('ethereum-typed-data', json({ ...mail, types, message }), context);
   assert.deepEqual(facts.arguments, {
     'to.name': ['Cow', 'Bob'],
     'to.wallet': [from.wallet, to.wallet],

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { getAddress } from 'viem';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import { toHex } from '#src/core/bytes.js';
 import { keyOn } from '../support/input/content.js';
 import { refusalWith } from '../support/input/fuzz.js';
@@ -105,7 +105,7 @@ const typedData = fc
 test('computes the same digests as viem and ethers for all types and notations', async () => {
   await fc.assert(
     fc.asyncProperty(typedData.map(json), async (message) => {
-      const decoded = await readContent('ethereum-typed-data', message, context);
+      const decoded = await decodeMessage('ethereum-typed-data', message, context);
       assert.deepEqual(digestsOfLibraries(message), [digestOf(decoded)]);
     }),
     { numRuns: 200, seed: 712 },
@@ -121,7 +121,7 @@ test('rejects a declared domain type exactly if viem and ethers hash it differen
       const types = { EIP712Domain: declared, Empty: [] };
       const message = json({ types, primaryType: 'Empty', domain: Object.fromEntries(given), message: {} });
       const digests = digestsOfLibraries(message);
-      const read = readContent('ethereum-typed-data', message, context);
+      const read = decodeMessage('ethereum-typed-data', message, context);
       if (digests.length === 1) assert.equal(digestOf(await read), digests[0]);
       else await assert.rejects(read, refusalWith('CONTENT'));
     }),

@@ -18,7 +18,7 @@ import {
 import { privateKeyToAddress } from 'viem/accounts';
 import * as chains from 'viem/chains';
 import { tokenList } from '#src/config/token-list.js';
-import { describe, readContent } from '#src/content/content.js';
+import { decodeMessage, describe } from '#src/content/content.js';
 import { chainText, coinOf } from '#src/content/ethereum/assets.js';
 import { toHex } from '#src/core/bytes.js';
 import { keyOn, refused } from '../support/input/content.js';
@@ -37,7 +37,8 @@ const context = {
 
 const encoded = (transaction: TransactionSerializable): Uint8Array =>
   hexToBytes(serializeTransaction(transaction));
-const read = (transaction: TransactionSerializable) => readContent('ethereum', encoded(transaction), context);
+const read = (transaction: TransactionSerializable) =>
+  decodeMessage('ethereum', encoded(transaction), context);
 
 const fees = { maxFeePerGas: 30_000_000_000n, maxPriorityFeePerGas: 1_000_000_000n, gas: 21_000n };
 const payment = { type: 'eip1559', chainId: 1, nonce: 3, to: bob, value: 15n * 10n ** 17n, ...fees } as const;
@@ -46,7 +47,7 @@ test('decodes and hashes the example from EIP-155', async () => {
   const message = hexToBytes(
     '0xec098504a817c800825208943535353535353535353535353535353535353535880de0b6b3a764000080018080',
   );
-  const decoded = await readContent('ethereum', message, context);
+  const decoded = await decodeMessage('ethereum', message, context);
   assert.equal(
     toHex(decoded.digests[0]!.digest),
     'daf5a779ae972f972197303d7b574746c7ef83eadac0f2791ad23db92e4c8e53',

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { test } from 'node:test';
 import { Transaction, Wallet } from 'ethers';
-import { MESSAGE_TYPES, type MessageTypeName, plainMessage, readContent } from '#src/content/content.js';
+import { decodeMessage, MESSAGE_TYPES, type MessageTypeName, plainMessage } from '#src/content/content.js';
 import { toHex } from '#src/core/bytes.js';
 import {
   opensslDraft,
@@ -152,7 +152,7 @@ test('rejects a complete certificate or CSR because it is already signed', { ski
   await assertRefused('certificate', request.pem, /looks like one of type certificate-request$/);
   const offset = /(\d+):d=1/.exec(runWith({}, ['openssl', 'asn1parse'], request.pem).toString())![1];
   const whole = plainMessage('certificate-request', utf8(request.pem));
-  await assert.rejects(readContent('certificate-request', whole, { key: keyOn('P-256') }), {
+  await assert.rejects(decodeMessage('certificate-request', whole, { key: keyOn('P-256') }), {
     hint: new RegExp(`-strparse ${offset} `),
   });
   const key = privateKey.export({ type: 'pkcs8', format: 'pem' });

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { AsnConvert } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
 import { calculateJwkThumbprint, EmbeddedJWK, jwtVerify, SignJWT } from 'jose';
-import { describe, plainMessage, readContent } from '#src/content/content.js';
+import { decodeMessage, describe, plainMessage } from '#src/content/content.js';
 import { jwkOf } from '#src/content/jwk.js';
 import { bytesToBigint } from '#src/core/bytes.js';
 import { OTHERS } from '../support/corpus/others.js';
@@ -16,7 +16,7 @@ const pair = () => generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const { privateKey, publicKey } = pair();
 const { d = '', ...jwk } = privateKey.export({ format: 'jwk' });
 const context = { key: keyOn('P-256', bytesToBigint(Buffer.from(d, 'base64url'))) };
-const read = (header: object) => readContent('jwt', signingInput(header), context);
+const read = (header: object) => decodeMessage('jwt', signingInput(header), context);
 
 /**
  * Returns the DER of a certificate for the public key `spki`. Its signature is a dummy, because the decoder
@@ -58,7 +58,7 @@ test('shows the headers of real issuers, without a risk flag', async () => {
 
 test('only an ACME request may have an empty payload', async () => {
   const message = plainMessage('jwt', signingInput({ nonce: '1', url: 'https://ca.example/order/1' }, ''));
-  assert.match((await readContent('jwt', message, context)).summary, /to "https:\/\/ca.example\/order\/1"/);
+  assert.match((await decodeMessage('jwt', message, context)).summary, /to "https:\/\/ca.example\/order\/1"/);
   await refused('jwt', signingInput({}, ''), context, /not valid JSON/);
 });
 
@@ -74,7 +74,7 @@ test('accepts a DPoP proof whose jwk header is the signing key', async () => {
     .setProtectedHeader({ alg: 'ES256', typ: 'dpop+jwt', jwk })
     .sign(privateKey);
   await jwtVerify(proof, EmbeddedJWK);
-  const { fields, riskFlags } = await readContent(
+  const { fields, riskFlags } = await decodeMessage(
     'jwt',
     utf8(proof.slice(0, proof.lastIndexOf('.'))),
     context,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
 import { exportJWK, generateKeyPair, importJWK, jwtVerify, SignJWT } from 'jose';
-import { describe, readContent } from '#src/content/content.js';
+import { decodeMessage, describe } from '#src/content/content.js';
 import { keyOn, refused, utf8 } from '../support/input/content.js';
 
 const context = { key: keyOn('P-256') };
@@ -15,7 +15,7 @@ const token = (claims: unknown, header: unknown = { alg: 'ES256' }): Uint8Array 
 test('the summary of a DPoP proof names its request, and still shows any other claims', async () => {
   const summaryOf = async (more: object, typ = 'dpop+jwt') => {
     const claims = { htm: 'POST', htu: 'https://a.example/token', iat: 1, ...more };
-    return (await readContent('jwt', token(claims, { alg: 'ES256', typ }), context)).summary;
+    return (await decodeMessage('jwt', token(claims, { alg: 'ES256', typ }), context)).summary;
   };
   const proof = 'a token (JWT) as a DPoP proof for POST "https://a.example/token"';
   assert.equal(await summaryOf({}), proof);
@@ -29,7 +29,7 @@ test('decodes the example from RFC 7515, appendix A.3', async () => {
   const signature = 'DtEhU3ljbEg8L38VWAfUAqOyKAM6-Xx-F4GawxaepmXFCgfTjDxw5djxLa8ISlSApmWQxfKTUJqPP3-Kg6NU1Q';
   const x = 'f83OJ3D2xF1Bg8vub9tLe1gHMzV76e8Tus9uPHvRVEU';
   const y = 'x_FEzRu9m36HLN_tue659LNpXW6pCyStikYjKIWI5a0';
-  const decoded = await readContent('jwt', utf8(input), context);
+  const decoded = await decodeMessage('jwt', utf8(input), context);
   const point = Buffer.concat([Uint8Array.of(4), Buffer.from(x, 'base64url'), Buffer.from(y, 'base64url')]);
   const options = { prehash: false, lowS: false };
   assert.ok(p256.verify(Buffer.from(signature, 'base64url'), decoded.digests[0]!.digest, point, options));
@@ -56,7 +56,7 @@ test('signing the digest gives a JWT that jose accepts', async () => {
     .setJti('7')
     .sign(privateKey);
   const input = signed.slice(0, signed.lastIndexOf('.'));
-  const decoded = await readContent('jwt', utf8(input), context);
+  const decoded = await decodeMessage('jwt', utf8(input), context);
   const secret = Buffer.from((await exportJWK(privateKey)).d!, 'base64url');
   const signature = p256.sign(decoded.digests[0]!.digest, secret, { prehash: false });
   const ours = `${input}.${Buffer.from(signature).toString('base64url')}`;
@@ -77,7 +77,7 @@ test('signing the digest gives a JWT that jose accepts', async () => {
 });
 
 test('the summary points out a JWT that never expires', async () => {
-  const decoded = await readContent('jwt', token({ sub: 'ann' }), context);
+  const decoded = await decodeMessage('jwt', token({ sub: 'ann' }), context);
   assert.match(decoded.summary, /valid for ever$/);
   assert.deepEqual(decoded.facts.expires, undefined);
 });
@@ -124,7 +124,7 @@ test('rejects a header with the wrong algorithm, or with a field that changes ho
     [{ alg: 'ES256', kid: 7 }, /kid .* not a text/],
   ];
   for (const [header, why] of cases) await refused('jwt', token({ sub: 'ann' }, header), context, why);
-  await readContent('jwt', token({ sub: 'ann' }, { alg: 'ES256K' }), { key: keyOn('secp256k1') });
+  await decodeMessage('jwt', token({ sub: 'ann' }, { alg: 'ES256K' }), { key: keyOn('secp256k1') });
 });
 
 test('accepts only the canonical encoding of a JWT', async () => {
@@ -164,7 +164,7 @@ test('rejects a text that a verifier could mistake for a JWT, even if it is not 
   for (const text of cases)
     await refused('text', utf8(text), context, /could be mistaken for one of type jwt/);
   for (const text of ['Eyjafjallajokull is a volcano. It is in Iceland.', '{"alg":"ES256"}.x', 'a.b', header])
-    await readContent('text', utf8(text), context);
+    await decodeMessage('text', utf8(text), context);
 });
 
 test('rounds a fractional time in the direction that gives the longer validity', async () => {
@@ -174,12 +174,12 @@ test('rounds a fractional time in the direction that gives the longer validity',
     '1790000000.987654321': 1,
     '1.7900000005E9': 1,
   })) {
-    const { facts, fields } = await readContent(
+    const { facts, fields } = await decodeMessage(
       'jwt',
       token(`{"exp":${time},"nbf":${time},"iat":${time}}`),
       context,
     );
-    const whole = await readContent(
+    const whole = await decodeMessage(
       'jwt',
       token({ exp: 1790000000 + more, nbf: 1790000000, iat: 1790000000 }),
       context,
@@ -191,5 +191,5 @@ test('rounds a fractional time in the direction that gives the longer validity',
 test('an Ed25519 key signs a JWT even if it is as long as a hash', async () => {
   const [sub, edwards] = ['a'.repeat(22), { key: keyOn('Ed25519') }];
   const message = token({ sub }, { alg: 'EdDSA' });
-  assert.deepEqual([message.length, (await readContent('jwt', message, edwards)).facts.subject], [64, sub]);
+  assert.deepEqual([message.length, (await decodeMessage('jwt', message, edwards)).facts.subject], [64, sub]);
 });

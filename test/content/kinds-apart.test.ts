@@ -13,9 +13,9 @@ import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import {
   checkKinds,
   type DecodedMessage,
+  decodeMessage,
   MESSAGE_TYPES,
   type MessageTypeName,
-  readContent,
 } from '#src/content/content.js';
 import type { MessageType } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
@@ -151,7 +151,7 @@ const catalog = parseApprovalPolicy(
 );
 
 const read = (kind: MessageTypeName, message: Uint8Array): Promise<DecodedMessage | undefined> =>
-  readContent(kind, message, { ...catalog, key: keyFor(kind) }).catch((error: unknown) => {
+  decodeMessage(kind, message, { ...catalog, key: keyFor(kind) }).catch((error: unknown) => {
     if (!refusalWith('CONTENT')(error)) throw error;
     return undefined;
   });
@@ -344,7 +344,7 @@ test('for the other hash functions, the hashed bytes of each message type have o
 test("a Bitcoin message cannot end like a transaction, and no SHA-256 message can be a transaction's inner hash", async () => {
   assert.equal(await read('bitcoin-message', utf8('pay\t\0\0\0')), undefined);
   for (const kind of ALL.filter((each) => MESSAGE_TYPES[each].hash === 'SHA-256'))
-    await assert.rejects(readContent(kind, utf8('x'.repeat(32)), { key: keyFor('bitcoin') }), {
+    await assert.rejects(decodeMessage(kind, utf8('x'.repeat(32)), { key: keyFor('bitcoin') }), {
       message: /32 bytes|no key on secp256k1/,
     });
 });

@@ -5,7 +5,7 @@ import { createHash, createPrivateKey, sign } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe as group, test } from 'node:test';
-import { type DecodedMessage, describe, plainMessage, readContent } from '#src/content/content.js';
+import { type DecodedMessage, decodeMessage, describe, plainMessage } from '#src/content/content.js';
 import { armored } from '#src/content/forms.js';
 import { finisherOf } from '#src/content/signed.js';
 import { bytesToBigint, toHex } from '#src/core/bytes.js';
@@ -38,8 +38,8 @@ import { savedForms } from '../support/input/saved-forms.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
 
 const context = { key: keyOn('P-256') };
-const crl = (parts?: Parameters<typeof crlOf>[0]) => readContent('crl', crlOf(parts), context);
-const ocsp = (parts?: Parameters<typeof ocspOf>[0]) => readContent('ocsp', ocspOf(parts), context);
+const crl = (parts?: Parameters<typeof crlOf>[0]) => decodeMessage('crl', crlOf(parts), context);
+const ocsp = (parts?: Parameters<typeof ocspOf>[0]) => decodeMessage('ocsp', ocspOf(parts), context);
 const lines = ({ fields }: DecodedMessage): string[] => fields.map(({ name, value }) => `${name}: ${value}`);
 const assertHas = (decoded: DecodedMessage, ...wanted: readonly string[]): void => {
   for (const line of wanted)
@@ -55,7 +55,7 @@ test('a CRL shows the revoked serial numbers with time and reason, the latest fi
     entries: [entry('1001', [], utcTime('991231235959Z')), entry('00ff', [because(1), since])],
     extensions: [extension('2.5.29.20', integer('0100'))],
   });
-  const decoded = await readContent('crl', message, context);
+  const decoded = await decodeMessage('crl', message, context);
   const hash = createHash('sha256').update(message).digest('hex');
   assert.equal(decoded.summary, `a CRL that revokes 00ff, 1001${WEEK}${OTHERS}`);
   assert.deepEqual(lines(decoded), [
@@ -312,14 +312,14 @@ group('with OpenSSL', { skip: lacks('openssl') }, () => {
     const key = createPrivateKey(file('ca.key'));
     const secret = bytesToBigint(Buffer.from(key.export({ format: 'jwk' }).d!, 'base64url'));
     const own = { key: keyOn('P-256', secret) };
-    const error: MpcError = await readContent(kind, plainMessage(kind, file(draft)), own).then(
+    const error: MpcError = await decodeMessage(kind, plainMessage(kind, file(draft)), own).then(
       () => assert.fail('a draft is read'),
       (refusal) => refusal,
     );
     assert.match(error.message, /^the (revocation list|OCSP response) is signed already$/);
     openssl(error.hint!.replace(/.*: openssl /, '').replace(/FILE\.\w+/, draft));
     const content = file('content.der');
-    const decoded = await readContent(kind, content, own);
+    const decoded = await decodeMessage(kind, content, own);
     const raw = sign('sha256', content, { key, dsaEncoding: 'ieee-p1363' });
     const signature = new Signature(bytesToBigint(raw.subarray(0, 32)), bytesToBigint(raw.subarray(32)), 0);
     const [text = ''] = await finisherOf(kind, [content])([signature], own.key.publicKey([])!);

@@ -12,7 +12,7 @@ import { Transaction as Draft } from '@scure/btc-signer';
 import { Psbt } from 'bitcoinjs-lib';
 import { getBytes, Transaction, Wallet } from 'ethers';
 import { jwtVerify } from 'jose';
-import { type MessageTypeName, readContent } from '#src/content/content.js';
+import { decodeMessage, type MessageTypeName } from '#src/content/content.js';
 import { finisherOf } from '#src/content/signed.js';
 import { Secret, toHex } from '#src/core/bytes.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
@@ -46,7 +46,7 @@ async function finished(
 ): Promise<string[]> {
   const ecdsa = curve === 'P-256' ? p256 : secp256k1;
   const key = { curve, publicKey: (path: readonly number[]) => ecdsa.getPublicKey(secretAt(path)) };
-  const decodings = await Promise.all(messages.map((message) => readContent(kind, message, { key })));
+  const decodings = await Promise.all(messages.map((message) => decodeMessage(kind, message, { key })));
   const signatures = decodings
     .flatMap(({ digests }) => digests)
     .map(({ digest, path }) => {

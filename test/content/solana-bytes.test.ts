@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { base58 } from '@scure/base';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import { keyOn, refused } from '../support/input/content.js';
 
 const key = keyOn('Ed25519');
@@ -26,7 +26,7 @@ const TRANSFER = Buffer.concat([
 ]);
 
 test('a transfer shows its amount and its recipient', async () => {
-  const { summary } = await readContent('solana', TRANSFER, context);
+  const { summary } = await decodeMessage('solana', TRANSFER, context);
   assert.match(summary, /\b1\.5 SOL/);
   assert.ok(summary.includes(base58.encode(PAYEE)), summary);
 });

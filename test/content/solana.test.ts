@@ -11,7 +11,7 @@ import { evaluatePolicy } from '#src/approvals/rules.js';
 import { warningsOf } from '#src/approvals/warnings.js';
 import { plainAddress } from '#src/content/addresses.js';
 import { hasWrongChecksum } from '#src/content/checksums.js';
-import { checkKinds, describe, plainMessage, readContent } from '#src/content/content.js';
+import { checkKinds, decodeMessage, describe, plainMessage } from '#src/content/content.js';
 import { addressOf } from '#src/content/solana/address.js';
 import { associatedAccount } from '#src/content/solana/token-accounts.js';
 import { fieldSegments } from '#src/endpoints/console/page/segments.js';
@@ -54,7 +54,7 @@ const textWith = (rules: readonly object[], more: object = {}): string =>
 const policyWith = (rules: readonly object[], more?: object) =>
   parseApprovalPolicy(textWith(rules, more), 'policy');
 const context = { ...policyWith([{}]), key };
-const read = (...instructions: Instruction[]) => readContent('solana', message(instructions), context);
+const read = (...instructions: Instruction[]) => decodeMessage('solana', message(instructions), context);
 const refuses = (why: RegExp, ...instructions: Instruction[]) =>
   refused('solana', message(instructions), context, why);
 const SOL = { chain: 'solana', asset: 'SOL' };
@@ -62,7 +62,7 @@ const FACTS = { ...SOL, function: 'transfer', to: [PAYEE], fee: '0.000005' };
 
 async function judged(rules: readonly object[], instructions: Instruction[], more?: object) {
   const policy = policyWith(rules, more);
-  const decoded = await readContent('solana', message(instructions), { ...policy, key });
+  const decoded = await decodeMessage('solana', message(instructions), { ...policy, key });
   const request = {
     operation: 'sign',
     from: 'alice',
@@ -88,7 +88,7 @@ const withAccount = (instruction: Instruction, at: number, address: string): Ins
 test('decodes a SOL transfer in both message versions and in every input format', async () => {
   for (const isLegacy of [true, false]) {
     const bytes = message([sol(PAYEE, 1_500_000_000)], { isLegacy });
-    const { facts, digests, summary, riskFlags } = await readContent('solana', bytes, context);
+    const { facts, digests, summary, riskFlags } = await decodeMessage('solana', bytes, context);
     assert.deepEqual([facts, riskFlags], [{ ...FACTS, amount: '1.5' }, []]);
     assert.equal(summary, `a payment of 1.5 SOL to ${PAYEE} (Acme Ltd) on Solana`);
     assert.ok(createHash('sha256').update(bytes).digest().equals(digests[0]!.digest));
@@ -161,7 +161,7 @@ test('the fee includes the signature fees, priority fee and rent that the key pa
   assert.equal(await feeOf(limit(1_000_000), price(2n ** 64n - 1n)), '18446744073.709556615');
   assert.equal(await feeOf(create(PAYEE), create(STRANGER)), '0.00408356');
   assert.equal(await feeOf(sponsor.create(PAYEE)), '0.00001');
-  const sponsored = await readContent('solana', sponsor.message([sol(PAYEE, 1)]), context);
+  const sponsored = await decodeMessage('solana', sponsor.message([sol(PAYEE, 1)]), context);
   assert.equal(sponsored.facts.fee, '0');
   assert.match(
     describe(sponsored, 200).join('\n'),
@@ -196,7 +196,7 @@ test('warns of recipients that are not wallets, and listing an address removes t
   for (const to of [...lost, vault])
     for (const paying of [[sol(to, 1)], [usdc(PAYEE, 9), create(to), usdc(to, 1)]])
       for (const by of [context, listing]) {
-        const { summary } = await readContent('solana', message(paying), by);
+        const { summary } = await decodeMessage('solana', message(paying), by);
         assert.equal(summary.includes(`${to} (WARNING: `), to !== vault || by !== listing, summary);
       }
 });

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
-import { checkKinds, describe, plainMessage, readContent } from '#src/content/content.js';
+import { checkKinds, decodeMessage, describe, plainMessage } from '#src/content/content.js';
 import { finisherOf } from '#src/content/signed.js';
 import type { Signature } from '#src/crypto/curve/ecdsa.js';
 import { keyOn, lacks, refused, utf8 } from '../support/input/content.js';
@@ -38,7 +38,7 @@ const context = { key: keyOn('P-256', 7n) };
 const point = p256.getPublicKey(secret, false);
 const authority = keyBlob(point);
 const content = (changes?: Parts): Buffer => certificateContent(authority, changes);
-const read = (changes?: Parts) => readContent(KIND, content(changes), context);
+const read = (changes?: Parts) => decodeMessage(KIND, content(changes), context);
 const fingerprint = (blob: Uint8Array): string =>
   `SHA256:${createHash('sha256').update(blob).digest('base64').slice(0, 43)}`;
 
@@ -150,7 +150,7 @@ test('no message is valid both as a login and as a certificate', async () => {
   await refused('ssh', content(), context, /looks like one of type ssh-certificate/);
   // The session id of this login equals the first field of a certificate.
   const login = loginContent(authority, undefined, { session: string('ssh-ed25519-cert-v01@openssh.com') });
-  await readContent('ssh', login, context);
+  await decodeMessage('ssh', login, context);
   await refused(KIND, login, context, /is not an SSH certificate/);
   assert.throws(() => checkKinds([KIND, 'bytes'], 'P-256'), /in disguise/);
 });
@@ -199,7 +199,7 @@ test("decodes ssh-keygen's certificates for every key type, and ssh-keygen accep
     );
     const draft = blobIn(`${name}-cert.pub`);
     const message = Buffer.concat([draft.subarray(0, draft.lastIndexOf(draftAuthority)), string(authority)]);
-    const { facts, fields, digests } = await readContent(KIND, message, context);
+    const { facts, fields, digests } = await decodeMessage(KIND, message, context);
     assert.deepEqual([facts.names, facts.days, facts.forceCommand], [['a', 'b'], 1, 'x y']);
     const holder = fields.find((field) => field.name === "holder's key")!.value;
     assert.ok(holder.endsWith(keygen('-l', '-f', `${name}.pub`).split(' ')[1]!), holder);

@@ -4,7 +4,7 @@ import { createHash, generateKeyPairSync, sign } from 'node:crypto';
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
 import { parseKnownHosts } from '#src/config/known-hosts.js';
-import { describe, readContent } from '#src/content/content.js';
+import { decodeMessage, describe } from '#src/content/content.js';
 import { keyOn, refused } from '../support/input/content.js';
 import {
   certificateContent,
@@ -32,17 +32,17 @@ function issued(changes: Parts, signer: Pick<typeof authority, 'sign'> = authori
 }
 
 test('a login that names no server has a risk flag, and no decoded field host', async () => {
-  const { summary, facts, riskFlags } = await readContent('ssh', loginContent(blob, undefined), context);
+  const { summary, facts, riskFlags } = await decodeMessage('ssh', loginContent(blob, undefined), context);
   assert.equal(summary, 'a login as "deploy" on ANY server: the login names none');
   assert.deepEqual([facts, riskFlags], [{ user: 'deploy' }, ['unbound-logins']]);
-  assert.equal((await readContent('ssh', loginContent(blob, server.blob), context)).riskFlags, undefined);
+  assert.equal((await decodeMessage('ssh', loginContent(blob, server.blob), context)).riskFlags, undefined);
 });
 
 const claimed = (signature: Uint8Array, login = loginContent(blob, undefined)): Buffer =>
   strings('session-bind@openssh.com', server.blob, signature, login);
 
 test('verifies and shows a claimed server, and keeps the risk flag', async () => {
-  const decoded = await readContent('ssh', claimed(server.sign(SESSION)), context);
+  const decoded = await decodeMessage('ssh', claimed(server.sign(SESSION)), context);
   assert.deepEqual(describe(decoded, 100), [
     'a login as "deploy" that names no server, claimed to be on build.example',
     '  user:           deploy',
@@ -65,7 +65,7 @@ test('verifies and shows a claimed server, and keeps the risk flag', async () =>
 test('accepts a session id that begins like a JWT by chance, but rejects one that is a JWT', async () => {
   for (const start of ['eyI', 'e30', 'IHsi']) {
     const session = string(Buffer.alloc(32, 9).fill(start, 0, start.length).fill('QUJD', 20));
-    await readContent('ssh', loginContent(blob, server.blob, { session }), context);
+    await decodeMessage('ssh', loginContent(blob, server.blob, { session }), context);
   }
   for (const header of ['{"alg":"ES256"}', '{}', '{ "a\\"" :1}']) {
     const token = Buffer.from(`${Buffer.from(header).toString('base64url')}.eyJzdWIiOiJyb290In0=`);
@@ -79,7 +79,7 @@ test('accepts a login with a certificate for the signing key, but not for anothe
   const algorithm = string('ecdsa-sha2-nistp256-cert-v01@openssh.com');
   const own = { algorithm, key: strings('nistp256', point) };
   const login = (certificate: Uint8Array) => loginContent(certificate, server.blob, { algorithm });
-  const decoded = await readContent('ssh', login(issued(own)), context);
+  const decoded = await decodeMessage('ssh', login(issued(own)), context);
   assert.deepEqual(decoded.facts, { user: 'deploy', host: 'build.example', servers });
   assert.deepEqual(describe(decoded, 120).slice(4, 7), [
     '  certificate: "ann", serial 7, valid from 2026-03-02 09:30:00 UTC until 2026-03-02 10:30:00 UTC',
@@ -96,7 +96,7 @@ test('names a server with a certificate by its known host key, or by the princip
   const web = { ...FOR_HOST, key: string(server.point), principals: principals('web', 'web.example.com') };
   const hostOf = async (certificate: Uint8Array, ...lines: readonly string[]) => {
     const hosts = parseKnownHosts(lines.join('\n'));
-    return (await readContent('ssh', loginContent(blob, certificate), { ...context, hosts })).facts.host;
+    return (await decodeMessage('ssh', loginContent(blob, certificate), { ...context, hosts })).facts.host;
   };
   const trusts = (patterns: string) => `@cert-authority ${patterns} ${authority.line}`;
   const all = trusts('*');

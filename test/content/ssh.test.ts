@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
-import { describe, readContent } from '#src/content/content.js';
+import { decodeMessage, describe } from '#src/content/content.js';
 import { keyOn, lacks, refused, utf8 } from '../support/input/content.js';
 import {
   keyBlob,
@@ -40,11 +40,11 @@ const login = (changes?: Parts): Uint8Array => loginContent(blob, host, changes)
 const fingerprint = `SHA256:${createHash('sha256').update(host).digest('base64').slice(0, 43)}`;
 
 test('a login shows its user and its server', async () => {
-  const unknown = await readContent('ssh', login(), context);
+  const unknown = await decodeMessage('ssh', login(), context);
   assert.equal(unknown.summary, `a login as "deploy" on an unknown server, ${fingerprint}`);
   assert.deepEqual(unknown.facts, { user: 'deploy', host: fingerprint });
   const hosts = new Map([[fingerprint, 'build.example']]);
-  const known = await readContent('ssh', login(), { ...context, hosts });
+  const known = await decodeMessage('ssh', login(), { ...context, hosts });
   assert.deepEqual(describe(known, 100), [
     'a login as "deploy" on build.example',
     '  user:       deploy',
@@ -85,7 +85,7 @@ test('accepts only well-formed logins with the signing key', async () => {
 
 test('an SSH signature shows its namespace, and that its content is unknown', async () => {
   const hash = createHash('sha512').update('x').digest();
-  const decoded = await readContent('ssh', toBeSigned('git', 'sha512', hash), context);
+  const decoded = await decodeMessage('ssh', toBeSigned('git', 'sha512', hash), context);
   assert.equal(decoded.summary, 'an SSH signature for "git" on a hash');
   assert.deepEqual(decoded.facts, { namespace: 'git' });
   assert.deepEqual(decoded.fields[1], { name: 'sha512', value: hash.toString('hex') });
@@ -101,7 +101,7 @@ test('an SSH signature shows its namespace, and that its content is unknown', as
 test('ssh-keygen accepts a signature on the digest', { skip: lacks('ssh-keygen') }, async () => {
   writeFileSync(join(folder, 'message'), 'to be released\n');
   const hash = createHash('sha256').update('to be released\n').digest();
-  const { digests } = await readContent('ssh', toBeSigned('file', 'sha256', hash), context);
+  const { digests } = await decodeMessage('ssh', toBeSigned('file', 'sha256', hash), context);
   const signature = p256.sign(digests[0]!.digest, secret, { prehash: false });
   writeFileSync(join(folder, 'message.sig'), signatureFile(blob, 'file', 'sha256', signature));
   writeFileSync(join(folder, 'signers'), `ann ecdsa-sha2-nistp256 ${blob.toString('base64')}\n`);
@@ -133,7 +133,7 @@ test('computes the same digest that ssh-keygen signs', { skip: lacks('ssh-keygen
   const numbers = next();
   const [r, s] = [next(numbers), next()].map((value) => BigInt(`0x${value.toString('hex')}`));
   const message = toBeSigned(namespace, hash, createHash(hash).update('tree 1\n').digest());
-  const { digests } = await readContent('ssh', message, context);
+  const { digests } = await decodeMessage('ssh', message, context);
   const compact = Buffer.from([r, s].map((value) => value!.toString(16).padStart(64, '0')).join(''), 'hex');
   assert.ok(p256.verify(compact, digests[0]!.digest, key.subarray(-65), { prehash: false, lowS: false }));
 });
@@ -141,8 +141,8 @@ test('computes the same digest that ssh-keygen signs', { skip: lacks('ssh-keygen
 test("an Ed25519 key signs a file's sha256 signature request, even though that message is as long as a hash", async () => {
   const [message, edwards] = [toBeSigned('file', 'sha256', Buffer.alloc(32, 1)), { key: keyOn('Ed25519') }];
   assert.deepEqual(
-    [message.length, (await readContent('ssh', message, edwards)).facts.namespace],
+    [message.length, (await decodeMessage('ssh', message, edwards)).facts.namespace],
     [64, 'file'],
   );
-  await assert.rejects(readContent('ssh', createHash('sha512').digest(), edwards), { code: 'CONTENT' });
+  await assert.rejects(decodeMessage('ssh', createHash('sha512').digest(), edwards), { code: 'CONTENT' });
 });

@@ -150,7 +150,7 @@ test('a read error is never stored as the result, and callers get the id of the 
 
 test('the daemon exits if a decoder cannot be loaded', async (t) => {
   const pair = await DurablePair.of(two);
-  t.mock.method(pair.alice.daemon.initiator, 'read', () => import('./missing.js' as string));
+  t.mock.method(pair.alice.daemon.initiator, 'validate', () => import('./missing.js' as string));
   await assert.rejects(pair.ask(ORDER));
   assert.match(pair.alice.faults[0]!.message, /a module cannot be loaded/);
 });

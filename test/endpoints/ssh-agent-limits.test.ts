@@ -61,7 +61,7 @@ test('limits the total size of the data that waits to be signed', async (context
   const ended = new Promise<never>((_resolve, reject) => {
     end = () => reject(new MpcError('REJECTED', 'no'));
   });
-  const { mock } = context.mock.method(commands.daemon, 'read', () => ended);
+  const { mock } = context.mock.method(commands.daemon, 'validate', () => ended);
   const sockets = [];
   for (let count = 1; count <= 64; count += 1) {
     sockets.push(askLarge());
@@ -208,7 +208,7 @@ test('a login that names no server must be for the bound session, and only the a
   const plain = (session: Uint8Array) => loginContent(blob, undefined, { session: string(session) });
   const proof = [strings('ssh-ed25519', point), strings('ssh-ed25519', signed(id))];
   const claimed = strings('session-bind@openssh.com', ...proof, plain(id));
-  const asked = context.mock.method(commands.daemon, 'read', () =>
+  const asked = context.mock.method(commands.daemon, 'validate', () =>
     Promise.reject(new MpcError('REJECTED', 'no')),
   );
   await answersTo(toSign(claimed), bind(), toSign(plain(randomBytes(32))), toSign(plain(id)));

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { describe, readContent } from '#src/content/content.js';
+import { decodeMessage, describe } from '#src/content/content.js';
 import { toHex } from '#src/core/bytes.js';
 import { element } from '#src/core/der.js';
 import { asked, context, hex, PROFILES, profile, withPart } from '../support/input/certificates.js';
@@ -28,7 +28,7 @@ test('a spoiled certificate or request is refused, or is safe to show and reads 
       .map(([der, at, byte]) => Uint8Array.from(der).with(at % der.length, byte));
     await fc.assert(
       fc.asyncProperty(fc.oneof(withByte, anythingFor(fc.constantFrom(...honest[kind]))), async (message) => {
-        const decoded = await readContent(kind, message, context).catch((error: unknown) => {
+        const decoded = await decodeMessage(kind, message, context).catch((error: unknown) => {
           if (!refusalWith('CONTENT')(error)) throw error;
         });
         if (decoded === undefined) return;
@@ -87,12 +87,16 @@ test('certificates and requests are read up to their limits, and no further', { 
     ['certificate', long, 128, /object identifier of more than 128 bytes/],
     ['certificate-request', values, 1000, /more than 1000 values/],
   ] as const) {
-    await readContent(kind, make(most), context);
+    await decodeMessage(kind, make(most), context);
     await refused(kind, make(most + 1), context, why);
   }
   // As many elements as fit.
   const empty = list(65_000, () => hex('0500'));
-  await readContent('certificate', having(extension(hex('2b06010505070103'), element(0x30, empty))), context);
+  await decodeMessage(
+    'certificate',
+    having(extension(hex('2b06010505070103'), element(0x30, empty))),
+    context,
+  );
   for (const kind of ['certificate', 'certificate-request'] as const)
     await refused(kind, element(0x30, empty), context, /not encoded in DER/);
 });

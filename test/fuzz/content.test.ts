@@ -26,7 +26,7 @@ import {
 import { hashAuthorization } from 'viem/utils';
 import { issueAuthority, issueParty, issueRequest } from '#src/certificates/issue.js';
 import type { ClusterParty } from '#src/config/cluster.js';
-import { describe, MESSAGE_TYPES, type MessageTypeName, readContent } from '#src/content/content.js';
+import { decodeMessage, describe, MESSAGE_TYPES, type MessageTypeName } from '#src/content/content.js';
 import type { Context, DecodedMessage } from '#src/content/message-type.js';
 import { keyBlob } from '#src/content/ssh/wire.js';
 import { concatBytes, toHex } from '#src/core/bytes.js';
@@ -68,7 +68,7 @@ async function fuzz(
   agrees: (message: Uint8Array, decoded: DecodedMessage) => void = () => {},
 ): Promise<void> {
   fuzzed.add(kind);
-  for (const message of honest) agrees(message, await readContent(kind, message, context));
+  for (const message of honest) agrees(message, await decodeMessage(kind, message, context));
   const bytes = anythingFor(fc.constantFrom(...honest));
   const texts = spoiledText(
     fc.constantFrom(...honest).map((message) => Buffer.from(message).toString('latin1')),
@@ -79,7 +79,7 @@ async function fuzz(
   );
   await fc.assert(
     fc.asyncProperty(messages, async (message) => {
-      const decoded = await unlessRefused(readContent(kind, message, context));
+      const decoded = await unlessRefused(decodeMessage(kind, message, context));
       if (decoded === undefined) return;
       for (const line of describe(decoded)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
       for (const { digest } of decoded.digests) assert.equal(digest.length, 32);

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { Psbt, Transaction } from 'bitcoinjs-lib';
 import fc from 'fast-check';
 import { walletProblems } from '#src/config/wallet-list.js';
-import { describe, readContent } from '#src/content/content.js';
+import { decodeMessage, describe } from '#src/content/content.js';
 import { toHex } from '#src/core/bytes.js';
 import { refused } from '../support/input/content.js';
 import { anythingFor, cases, refusalWith, spoiledText } from '../support/input/fuzz.js';
@@ -32,7 +32,7 @@ test('a spoiled PSBT is refused, or gets the digest that bitcoinjs-lib computes 
   ].map((psbt) => new Uint8Array(psbt.toBuffer()));
   await fc.assert(
     fc.asyncProperty(anythingFor(fc.constantFrom(...drafts)), async (message) => {
-      const decoded = await readContent('bitcoin', message, context).catch((error: unknown) => {
+      const decoded = await decodeMessage('bitcoin', message, context).catch((error: unknown) => {
         if (!refusalWith('CONTENT')(error)) throw error;
       });
       if (decoded === undefined) return;
@@ -66,7 +66,7 @@ test('64 inputs of a wallet of 15 keys are read, and 65 are not', async () => {
   const shape = { roots: Array.from({ length: 15 }, (_, at) => rootOf(7 + at)), threshold: 11 };
   const listed = { ...context, wallets: [{ descriptor: descriptorOf(shape) }] };
   const coins = Array.from({ length: 65 }, (_, at) => shared(`m/1/${at % 8}`, shape));
-  const { digests } = await readContent('bitcoin', psbtOf(coins.slice(1), [payment]).toBuffer(), listed);
+  const { digests } = await decodeMessage('bitcoin', psbtOf(coins.slice(1), [payment]).toBuffer(), listed);
   assert.equal(digests.length, 64);
   await refused('bitcoin', psbtOf(coins, [payment]).toBuffer(), listed, /65 inputs/);
 });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { callOf } from '#src/cli/cosign/call.js';
-import { type DecodedMessage, describe, type MessageTypeName, readContent } from '#src/content/content.js';
+import { type DecodedMessage, decodeMessage, describe, type MessageTypeName } from '#src/content/content.js';
 import { jwkOf } from '#src/content/jwk.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { pae, SHA256, signingInput, statement } from '../support/input/attestations.js';
@@ -17,7 +17,7 @@ async function readOrRefused(
   kind: MessageTypeName,
   message: Uint8Array,
 ): Promise<DecodedMessage | undefined> {
-  const decoded = await readContent(kind, message, context).catch((error) => {
+  const decoded = await decodeMessage(kind, message, context).catch((error) => {
     if (!refusalWith('CONTENT')(error)) throw error;
     return undefined;
   });
@@ -105,7 +105,7 @@ test('what is shown of the largest attestations is at most ten times as long', a
   const nested = (depth: number): unknown => (depth === 0 ? Array(500_000).fill(0) : [nested(depth - 1)]);
   for (const predicate of [nested(5), nested(29), 'a'.repeat(1_000_000), '"'.repeat(500_000)]) {
     const message = pae(statement({ predicate }));
-    const { fields } = await readContent('dsse', message, context);
+    const { fields } = await decodeMessage('dsse', message, context);
     assert.ok(JSON.stringify(fields).length < 10 * message.length);
   }
 });

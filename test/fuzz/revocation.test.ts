@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { AsnConvert } from '@peculiar/asn1-schema';
 import { TBSCertList } from '@peculiar/asn1-x509';
 import fc from 'fast-check';
-import { describe, readContent } from '#src/content/content.js';
+import { decodeMessage, describe } from '#src/content/content.js';
 import { element } from '#src/core/der.js';
 import { keyOn, refused } from '../support/input/content.js';
 import { cases, refusalWith, spoiled } from '../support/input/fuzz.js';
@@ -27,7 +27,7 @@ test('100,000 entries are all shown, in few fields, and the one that is taken ba
   const entries = Array.from({ length: 100_000 }, (_, at) =>
     entry(serialOf(at), [because(at === 77_777 ? 8 : 1)]),
   );
-  const decoded = await readContent('crl', crlOf({ entries }), context);
+  const decoded = await decodeMessage('crl', crlOf({ entries }), context);
   assert.match(
     decoded.summary,
     new RegExp(`^a CRL that makes ${serialOf(77_777)} good again.* and 99998 more`),
@@ -50,7 +50,7 @@ test('what passes a limit is refused', async () => {
   const entries = many(3, (at) => entry('01', [by(at)]));
   await refused('crl', crlOf({ entries }), context, /other issuers have more than 131072 bytes/);
   await refused('ocsp', ocspOf({ answers: many(1400, () => single()) }), context, /more than 131072 bytes/);
-  await readContent('ocsp', ocspOf({ answers: many(1000, () => single()) }), context);
+  await decodeMessage('ocsp', ocspOf({ answers: many(1000, () => single()) }), context);
   for (const kind of ['crl', 'ocsp'] as const)
     await refused(kind, sequence(Buffer.alloc(100_000, hex('3000'))), context, /not encoded in DER/);
 });
@@ -60,7 +60,7 @@ test('a spoiled list is refused, or has the entries that the library finds', asy
     entries: [entry('1001', [because(1)]), entry('1002'), entry('00ff', [because(8)])],
   });
   const agrees = async (message: Uint8Array): Promise<void> => {
-    const decoded = await readContent('crl', message, context).catch((error: unknown) => {
+    const decoded = await decodeMessage('crl', message, context).catch((error: unknown) => {
       if (!refusalWith('CONTENT')(error)) throw error;
     });
     if (decoded === undefined) return;

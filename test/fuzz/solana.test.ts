@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { decimal } from '#src/content/amount.js';
-import { describe, plainMessage, readContent } from '#src/content/content.js';
+import { decodeMessage, describe, plainMessage } from '#src/content/content.js';
 import { keyOn } from '../support/input/content.js';
 import { cases, refusalWith, spoiled } from '../support/input/fuzz.js';
 import {
@@ -48,7 +48,7 @@ test('a spoiled message that is read has one encoding, and the amounts that web3
     .map(([bytes, at, byte]) => bytes.with(at % bytes.length, byte));
   const property = fc.asyncProperty(fc.oneof(spoiled(honest), flipped), async (given) => {
     const bytes = plainMessage('solana', given);
-    const decoded = await readContent('solana', bytes, { key, tokens: [USDC] }).catch((error) => {
+    const decoded = await decodeMessage('solana', bytes, { key, tokens: [USDC] }).catch((error) => {
       if (!refusalWith('CONTENT')(error)) throw error;
     });
     if (decoded === undefined) return;

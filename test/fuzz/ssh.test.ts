@@ -5,7 +5,7 @@ import { p256 } from '@noble/curves/nist.js';
 import fc from 'fast-check';
 import { isInNetworks } from '#src/approvals/networks.js';
 import { parseKnownHosts } from '#src/config/known-hosts.js';
-import { describe, type MessageTypeName, readContent } from '#src/content/content.js';
+import { decodeMessage, describe, type MessageTypeName } from '#src/content/content.js';
 import { keyOn, refused } from '../support/input/content.js';
 import { anythingFor, cases, refusalWith, spoiledText } from '../support/input/fuzz.js';
 import {
@@ -29,7 +29,7 @@ const isRefusal = refusalWith('CONTENT');
 /** All that the approver reads; `undefined` for a message that is refused. */
 async function shown(kind: MessageTypeName, message: Uint8Array): Promise<string | undefined> {
   try {
-    const lines = describe(await readContent(kind, message, context));
+    const lines = describe(await decodeMessage(kind, message, context));
     for (const line of lines) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
     return lines.join('\n');
   } catch (error) {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Psbt, Transaction } from 'bitcoinjs-lib';
 import fc from 'fast-check';
-import { describe, readContent } from '#src/content/content.js';
+import { decodeMessage, describe } from '#src/content/content.js';
 import { toHex } from '#src/core/bytes.js';
 import { refused } from '../support/input/content.js';
 import { anythingFor, cases, refusalWith } from '../support/input/fuzz.js';
@@ -19,7 +19,7 @@ test('a spoiled PSBT of Taproot is refused, or gets the digests of bitcoinjs-lib
   const draft = new Uint8Array(psbtOf(coins, [payment, { ...back, value: 5n }]).toBuffer());
   await fc.assert(
     fc.asyncProperty(anythingFor(fc.constant(draft)), async (message) => {
-      const decoded = await readContent('bitcoin', message, context).catch((error: unknown) => {
+      const decoded = await decodeMessage('bitcoin', message, context).catch((error: unknown) => {
         if (!refusalWith('CONTENT')(error)) throw error;
       });
       if (decoded === undefined) return;
@@ -41,7 +41,7 @@ test('a spoiled PSBT of Taproot is refused, or gets the digests of bitcoinjs-lib
 
 test('64 inputs of Taproot are read, and 65 are not', async () => {
   const coins = Array.from({ length: 65 }, (_, at) => ({ ...taproot(`m/0/${at}`), claimed: 9000n }));
-  const { digests } = await readContent('bitcoin', psbtOf(coins.slice(1), [payment]).toBuffer(), context);
+  const { digests } = await decodeMessage('bitcoin', psbtOf(coins.slice(1), [payment]).toBuffer(), context);
   assert.equal(digests.length, 64);
   await refused('bitcoin', psbtOf(coins, [payment]).toBuffer(), context, /65 inputs/);
 });

@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { toHex } from 'viem';
 import { privateKeyToAddress } from 'viem/accounts';
 import { createSiweMessage, parseSiweMessage } from 'viem/siwe';
-import { describe, type MessageTypeName, readContent } from '#src/content/content.js';
+import { decodeMessage, describe, type MessageTypeName } from '#src/content/content.js';
 import type { DecodedMessage } from '#src/content/message-type.js';
 import { keyOn, refused, utf8 } from '../support/input/content.js';
 import { cases, refusalWith, spoiledData, spoiledText } from '../support/input/fuzz.js';
@@ -21,7 +21,7 @@ const context = {
 async function read(kind: MessageTypeName, message: Uint8Array): Promise<DecodedMessage | undefined> {
   let decoded: DecodedMessage;
   try {
-    decoded = await readContent(kind, message, context);
+    decoded = await decodeMessage(kind, message, context);
   } catch (error) {
     if (refusalWith('CONTENT')(error)) return undefined;
     throw error;

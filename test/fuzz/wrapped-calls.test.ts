@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { bytesToHex, hexToBytes, zeroAddress, zeroHash } from 'viem';
 import { entryPoint08Abi, toPackedUserOperation } from 'viem/account-abstraction';
 import { encodeFunctionData } from 'viem/utils';
-import { describe, readContent } from '#src/content/content.js';
+import { decodeMessage, describe } from '#src/content/content.js';
 import type { DecodedMessage } from '#src/content/message-type.js';
 import { cases, refusalWith, spoiled } from '../support/input/fuzz.js';
 import {
@@ -94,7 +94,7 @@ test('two wrapped transactions that differ in any byte never have the same field
     assert.equal(seen.get(shown) ?? bytesToHex(message), bytesToHex(message), shown);
     seen.set(shown, bytesToHex(message));
   };
-  for (const message of honest) remember(message, await readContent('ethereum', message, CONTEXT));
+  for (const message of honest) remember(message, await decodeMessage('ethereum', message, CONTEXT));
   const flipped = fc
     .tuple(fc.constantFrom(...honest), fc.integer({ min: 0, max: 2 ** 20 }), fc.constantFrom(1, 2, 128))
     .map(([message, at, bit]) => message.with(at % message.length, message[at % message.length]! ^ bit));
@@ -105,7 +105,7 @@ test('two wrapped transactions that differ in any byte never have the same field
         { weight: 1, arbitrary: spoiled(fc.constantFrom(...honest)) },
       ),
       async (message) => {
-        const decoded = await unlessRefused(readContent('ethereum', message, CONTEXT));
+        const decoded = await unlessRefused(decodeMessage('ethereum', message, CONTEXT));
         if (decoded !== undefined) remember(message, decoded);
       },
     ),

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { address, Psbt, Transaction } from 'bitcoinjs-lib';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import { finalised, keyOf, type Output, own, PAYEE, signedBy, single } from '../support/input/psbts.js';
 import { lacksWallets, startWallets, type Wallets } from '../support/programs/bitcoin-wallets.js';
 
@@ -28,7 +28,7 @@ async function spend(count: number, outputs: Output[]): Promise<{ summary: strin
   wallets ??= startWallets();
   const answer = await wallets.ask({ transaction, previous: previous.toHex() });
   assert.deepEqual(answer, { verdicts: coins.map(() => true) });
-  const { summary, fields } = await readContent('bitcoin', psbt, context);
+  const { summary, fields } = await decodeMessage('bitcoin', psbt, context);
   return { summary, text: fields.map(({ name, value }) => `${name}: ${value}`).join('\n') };
 }
 

@@ -10,7 +10,7 @@ import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { HDKey } from '@scure/bip32';
 import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { transactionOf } from '#src/content/bitcoin/transaction.js';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import type { Context } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
 import { refused } from '../support/input/content.js';
@@ -68,7 +68,7 @@ async function signed(
     ? await signedBy(ann, Buffer.from(psbt, 'base64'), contextOf(ann, descriptor))
     : psbt;
   const [message, context] = [Buffer.from(cosigned, 'base64'), contextOf(root, descriptor)];
-  const { facts, riskFlags, change } = await readContent('bitcoin', message, context);
+  const { facts, riskFlags, change } = await decodeMessage('bitcoin', message, context);
   assert.deepEqual(facts, {
     asset: 'tBTC',
     function: 'transfer',

@@ -27,7 +27,7 @@ type Conditions = typeof CONTENT_CONDITIONS;
 type Fits<Wanted, T extends Wanted> = T;
 
 export type Accepted = [
-  Fits<Deletion, Omit<Deletion, 'read'>>,
+  Fits<Deletion, Omit<Deletion, 'decode'>>,
   Fits<ContentConditions, Conditions>,
   Fits<{ keyId: string; signatures: unknown }, OperationResult<'sign'>>,
 ];

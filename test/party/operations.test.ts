@@ -121,7 +121,7 @@ test('signing: refuses an unusable key, a wrong quorum or receiver, and a wrong 
 
 test('signing: refuses more than 64 signatures when the request is decoded', async () => {
   const read = (count: number) =>
-    sign.read!({ ...signing, items: Array(count).fill(signing.items[0]) }, alice());
+    sign.decode!({ ...signing, items: Array(count).fill(signing.items[0]) }, alice());
   assert.equal((await read(64)).length, 64);
   await assert.rejects(read(65), { code: 'USAGE', message: /^65 signatures in one request/ });
 });
@@ -156,7 +156,7 @@ test('signing: stops decoding at the message that exceeds 1,000 inner calls', as
   store.addSharing(share, 'keygen', undefined, DEFAULT_ATTRIBUTES);
   store.confirmSharing(share.sharing.keyId, share.sharing.shid);
   const read = (...messages: readonly string[]) =>
-    sign.read!({ ...signing, key: share.sharing.keyId, items: messages.map(item) }, { ...alice(), store });
+    sign.decode!({ ...signing, key: share.sharing.keyId, items: messages.map(item) }, { ...alice(), store });
   assert.equal((await read(...Array(4).fill(permit))).length, 4);
   await assert.rejects(read(...Array(5).fill(permit), '{}'), {
     code: 'USAGE',
@@ -269,7 +269,7 @@ test('key generation and import: a test network must be agreed on, is shown, and
   );
   assertDisagreement(outcomes, 'network');
   assert.match(importKey.facts({ ...importing, network }).summary, /for test coins on Bitcoin's signet$/);
-  const [read] = await importKey.read!({ ...importing, network }, alice());
+  const [read] = await importKey.decode!({ ...importing, network }, alice());
   assert.match(
     read!.fields.find(({ name }) => name === 'Bitcoin network')!.value,
     /^signet: .* also real coins/,

@@ -20,7 +20,7 @@ async function read(store: Keystore, ...items: Item[]): Promise<DecodedItem> {
   const quorum = ['alice', 'bob'];
   const request = { operation: 'sign' as const, nonce: new Uint8Array(16), client: null, key: keyId, quorum };
   const asked = { ...request, receivers: quorum, items };
-  return (await sign.read!(asked, { store, cluster: { tokens: [] } } as unknown as KeyHolder))[0]!;
+  return (await sign.decode!(asked, { store, cluster: { tokens: [] } } as unknown as KeyHolder))[0]!;
 }
 
 test('an approver sees the whole derived key that is to sign', async () => {

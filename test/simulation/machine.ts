@@ -370,9 +370,9 @@ export class Machine {
       fatal: (error) => isAlive() && fatal(self, error),
     });
     end.signal.addEventListener('abort', () => daemon[Symbol.dispose]());
-    const read = daemon.read.bind(daemon);
+    const read = daemon.validate.bind(daemon);
     const readsAt = world.time + (this.#options.resumeMillis ?? 0);
-    daemon.read = async (content) => {
+    daemon.validate = async (content) => {
       if (world.time < readsAt) await pause(clock, readsAt - world.time, end.signal);
       return await read(content);
     };

@@ -133,7 +133,7 @@ export class Users {
         ...context,
         failuresOf: (peer) => daemon.initiator.failuresOf(peer),
       });
-      const request = await daemon.read(content);
+      const request = await daemon.validate(content);
       asked.id = request.id;
       const caller = { emit: () => {}, signal: user.signal };
       const own = durableAfter === 0 ? daemon.durable.open(request, caller) : daemon.open(request, caller);

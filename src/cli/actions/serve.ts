@@ -8,7 +8,7 @@ import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, loadPino, partyOptions, requireSelf } from '../party-command.js';
 import { readFiles } from '../party-files.js';
 import { withStore } from '../store.js';
-import { isRead } from '../ui.js';
+import { isBeingConsumed } from '../ui.js';
 import { programVersion } from '../version.js';
 
 interface ServeOptions extends SharedOptions {
@@ -26,9 +26,9 @@ export async function serve(options: ServeOptions, context: CommandContext): Pro
     // Flush standard output on exit. Otherwise a forced exit would lose the lines that `writeTogether` has
     // buffered.
     process.once('exit', () => process.stdout.uncork());
-    const whileRead: EventSink = (event) => {
+    const emitWhileOutputIsRead: EventSink = (event) => {
       writeTogether(process.stdout);
-      if (isRead(process.stdout)) emit(event);
+      if (isBeingConsumed(process.stdout)) emit(event);
     };
     await withStore(options, { self, tellsDue: false, ...context }, async (store, cluster) => {
       nameKeys((keyId) => storedName(store, keyId));
@@ -36,7 +36,7 @@ export async function serve(options: ServeOptions, context: CommandContext): Pro
       const { serve: run } = await import('../../endpoints/serve.js');
       steerHeapGrowth();
       await run({
-        ...partyOptions({ self, cluster, emit: whileRead }, options, context),
+        ...partyOptions({ self, cluster, emit: emitWhileOutputIsRead }, options, context),
         store,
         settings,
         read,

@@ -9,7 +9,7 @@ import { OwnKeys } from './own-keys.js';
 import { transactionOf } from './transaction.js';
 import { fieldsOf, type Spending, sum, summaryOf } from './words.js';
 
-export function readPsbt(psbt: Uint8Array, context: Context): DecodedMessage {
+export function decodePsbt(psbt: Uint8Array, context: Context): DecodedMessage {
   if (context.path !== undefined && context.path.length > 0)
     throw refusal('a PSBT names the derived keys itself', 'leave out the path');
   const spending = spendingOf(psbt, context);

@@ -12,7 +12,7 @@ import { visible } from '../../core/untrusted.js';
 import { excerpt, type MessageType, one, publicKeyOf, type Signer, sha256 } from '../message-type.js';
 import { MAIN_NETWORK, networkOf } from '../networks.js';
 import { loadBtcSigner } from '../packages.js';
-import { readText } from '../text.js';
+import { decodeText } from '../text.js';
 
 const PREFIX = new TextEncoder().encode('\x18Bitcoin Signed Message:\n');
 
@@ -26,7 +26,7 @@ export const bitcoinMessage: MessageType = {
   forms: undefined,
   signed: { write: walletSignature },
   read: async (message, context) => {
-    const text = readText(message);
+    const text = decodeText(message);
     const { CompactSize, p2pkh, p2wpkh } = await loadBtcSigner();
     const { network = MAIN_NETWORK } = context.key;
     const { prefixes } = networkOf(context.key);

@@ -30,5 +30,5 @@ export const bitcoin: MessageType = {
     texts: [HEX, BASE64],
   },
   signed: { write: async (message, signer) => (await loadSigned()).signedPsbt(message, signer) },
-  read: async (message, context) => (await loadDecoder()).readPsbt(message, context),
+  read: async (message, context) => (await loadDecoder()).decodePsbt(message, context),
 };

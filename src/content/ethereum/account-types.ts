@@ -14,16 +14,16 @@ export const ACCOUNT_TYPES: readonly KnownType[] = [
   ...['baseGas', 'dataGas'].map(
     (gas): KnownType => ({
       type: `SafeTx(address to,uint256 value,bytes data,uint8 operation,uint256 safeTxGas,uint256 ${gas},uint256 gasPrice,address gasToken,address refundReceiver,uint256 nonce)`,
-      read: async (message, typed) => (await loadSignedCalls()).readSafeTx(message as SafeTx, typed),
+      read: async (message, typed) => (await loadSignedCalls()).decodeSafeTx(message as SafeTx, typed),
     }),
   ),
   {
     type: 'SafeMessage(bytes message)',
-    read: async (_message, typed) => (await loadSignedCalls()).readSafeMessage(typed),
+    read: async (_message, typed) => (await loadSignedCalls()).decodeSafeMessage(typed),
   },
   {
     type: `PackedUserOperation(${USER_OPERATION_MEMBERS})`,
     read: async (message, typed) =>
-      (await loadSignedCalls()).readUserOperation(message as UserOperation, typed),
+      (await loadSignedCalls()).decodeUserOperation(message as UserOperation, typed),
   },
 ];

@@ -5,11 +5,11 @@
 
 import { bigintToBytes, bytesToBigint, concatBytes, equalBytes, fromHex, toHex } from '../../core/bytes.js';
 import { HEX } from '../forms.js';
-import { type Json, readObject } from '../json.js';
+import { type Json, parseStrictObject } from '../json.js';
 import { type MessageType, one, publicKeyOf, refusal, type TextForm } from '../message-type.js';
 import { loadSha3 } from '../packages.js';
 import { chainName, chainText } from './assets.js';
-import { readDelegation } from './delegation.js';
+import { decodeDelegation } from './delegation.js';
 import { loadLibrary } from './library.js';
 
 /** The first byte of the signed data. No transaction type uses this byte. */
@@ -25,7 +25,7 @@ const JSON_FORM: TextForm = {
   decode: (text) => {
     if (text.length > MAX_JSON) return undefined;
     try {
-      const { chainId, nonce, ...rest } = readObject(text, 'the authorization');
+      const { chainId, nonce, ...rest } = parseStrictObject(text, 'the authorization');
       const address = rest.address ?? rest.contractAddress;
       if (Object.keys(rest).length !== 1 || typeof address !== 'string' || !/^0x[\da-f]{40}$/i.test(address))
         return undefined;
@@ -56,7 +56,10 @@ export const ethereumAuthorization: MessageType = {
     const signer = library.addr.fromPublicKey(publicKeyOf(context));
     const scene = { chain, signer, account: signer, context, library };
     const delegate = library.addr.addChecksum(toHex(address));
-    const { what, fields, facts, riskFlags } = readDelegation({ authority: signer, delegate, nonce }, scene);
+    const { what, fields, facts, riskFlags } = decodeDelegation(
+      { authority: signer, delegate, nonce },
+      scene,
+    );
     return {
       summary: `${what} on ${chainName(chain, context)}`,
       fields: [...fields, { name: 'chain', value: chainText(chain, context) }],

@@ -10,27 +10,28 @@ import { selectorOf } from './abi.js';
 import type { Action, Call, Scene } from './action.js';
 import { chainText, contractAt, contractName, tokenAt } from './assets.js';
 import { builtInsOf, type Callee } from './built-in.js';
-import { FACTORY, readFactoryCall } from './deployment.js';
+import { decodeFactoryCall, FACTORY } from './deployment.js';
 import { signatureOf } from './entry.js';
-import { readListedCall } from './listed-call.js';
-import { readCoinPayment, readTokenCall, TOKEN_FUNCTIONS } from './payment.js';
+import { decodeListedCall } from './listed-call.js';
+import { decodeCoinPayment, decodeTokenCall, TOKEN_FUNCTIONS } from './payment.js';
 import { MAX_REFERENCE, referenceIn } from './shown.js';
 
 /**
  * Decodes a payment, or a call that contains no inner calls. Throws `CONTENT` if the contract or the function
  * is not in the catalog.
  */
-export function readCall(call: Call, scene: Scene): Action {
+export function decodeSingleCall(call: Call, scene: Scene): Action {
   const { chain, context } = scene;
-  if (call.data.length === 0) return readCoinPayment(call, undefined, scene);
-  if (call.to === FACTORY) return readFactoryCall(call, scene);
+  if (call.data.length === 0) return decodeCoinPayment(call, undefined, scene);
+  if (call.to === FACTORY) return decodeFactoryCall(call, scene);
   const token = tokenAt(context.tokens, chain, call.to);
   const contract = contractAt(context.contracts, chain, call.to);
   const name = contractName(context.contracts, chain, call.to) ?? token?.symbol;
-  if (name !== undefined) return withOwner(readFunction(call, { name, token, contract }, scene), call, scene);
+  if (name !== undefined)
+    return withOwner(decodeFunctionCall(call, { name, token, contract }, scene), call, scene);
   const reference = call.value === 0n ? undefined : referenceIn(call.data);
   if (reference === undefined) throw unlistedContract(call, scene);
-  return readCoinPayment(call, reference, scene);
+  return decodeCoinPayment(call, reference, scene);
 }
 
 /**
@@ -69,7 +70,7 @@ function withOwner(action: Action, { data, value }: Call, { account, library }: 
   return { ...action, facts: { ...action.facts, account: owner } };
 }
 
-function readFunction(call: Call, callee: Callee, scene: Scene): Action {
+function decodeFunctionCall(call: Call, callee: Callee, scene: Scene): Action {
   const { name, token, contract } = callee;
   const selector = selectorOf(call.data);
   const isCalled = (entry: ListedFunction): boolean => signatureOf(entry).selector === selector;
@@ -80,16 +81,16 @@ function readFunction(call: Call, callee: Callee, scene: Scene): Action {
 
   const ofToken = TOKEN_FUNCTIONS.find(isCalled);
   if (token !== undefined && ofToken !== undefined)
-    return readTokenCall(call, token, isListedAs(ofToken) ? listed! : ofToken, scene);
+    return decodeTokenCall(call, token, isListedAs(ofToken) ? listed! : ofToken, scene);
 
   const builtIn = builtInsOf(call, callee, scene).find(({ abi }) => isCalled(abi));
   if (builtIn !== undefined && (listed === undefined || (isListedAs(builtIn.abi) && isBare(listed)))) {
     const entry = listed ?? builtIn.abi;
     const roles = builtIn.roles(signatureOf(entry).parameters.map((parameter) => parameter.name));
-    return readListedCall(call, name, { abi: entry.abi, ...roles }, scene, builtIn.meaning);
+    return decodeListedCall(call, name, { abi: entry.abi, ...roles }, scene, builtIn.meaning);
   }
   if (listed === undefined) throw unlistedFunction(call, callee, scene);
-  return readListedCall(call, name, listed, scene);
+  return decodeListedCall(call, name, listed, scene);
 }
 
 /** Whether a catalog entry assigns no roles or units to its arguments. */

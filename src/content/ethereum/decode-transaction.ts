@@ -3,10 +3,10 @@ import { keccak_256 } from '@noble/hashes/sha3.js';
 import { type Context, type DecodedFields, type DecodedMessage, one, publicKeyOf } from '../message-type.js';
 import { type Action, NO_ADDRESS, type Scene } from './action.js';
 import { chainName, coinAmount, contractAt } from './assets.js';
-import { readDelegation } from './delegation.js';
-import { readDeployment } from './deployment.js';
+import { decodeDelegation } from './delegation.js';
+import { decodeDeployment } from './deployment.js';
 import { loadLibrary } from './library.js';
-import { CallReader } from './nested.js';
+import { CallDecoder } from './nested.js';
 import { addressText, UNLISTED_ACCOUNT } from './shown.js';
 import { callsOf, headline, highFee, type Step, summaryOf } from './steps.js';
 import { frameFields, partsOf, type Transaction } from './transaction-parts.js';
@@ -14,7 +14,7 @@ import { frameFields, partsOf, type Transaction } from './transaction-parts.js';
 type Calls = Action & { readonly steps?: readonly Step[] };
 
 /** Decodes an unsigned transaction. Throws `CONTENT` unless all of `message` can be decoded. */
-export async function readTransaction(message: Uint8Array, context: Context): Promise<DecodedMessage> {
+export async function decodeTransaction(message: Uint8Array, context: Context): Promise<DecodedMessage> {
   const library = await loadLibrary();
   const transaction = partsOf(message, library);
   const { chain, to, value, gasLimit, price } = transaction;
@@ -30,7 +30,9 @@ export async function readTransaction(message: Uint8Array, context: Context): Pr
     riskFlags,
     calls,
     steps = [],
-  }: Calls = to === undefined ? readDeployment(transaction, scene) : readCalls(transaction, to, whole, scene);
+  }: Calls = to === undefined
+    ? decodeDeployment(transaction, scene)
+    : decodeCalls(transaction, to, whole, scene);
   // Rules without `allow` see only these decoded fields. They are used only for a transaction without risk
   // flags, which is either a plain payment or a call of a standard ERC-20 function.
   const basic = {
@@ -60,20 +62,22 @@ export async function readTransaction(message: Uint8Array, context: Context): Pr
  * Decodes the authorizations and the call. Each inner call inherits the decoded fields in `whole`. Throws
  * `CONTENT` if any call cannot be decoded.
  */
-function readCalls(transaction: Transaction, to: string, whole: DecodedFields, scene: Scene): Calls {
+function decodeCalls(transaction: Transaction, to: string, whole: DecodedFields, scene: Scene): Calls {
   const { value, data, authorizations } = transaction;
 
-  const reader = new CallReader(withDelegate(transaction, to, scene));
+  const decoder = new CallDecoder(withDelegate(transaction, to, scene));
   for (const each of authorizations) {
-    const action = readDelegation(each, scene);
-    reader.take({ ...action, fields: [...action.fields, { name: 'signature', value: each.signature }] });
+    const action = decodeDelegation(each, scene);
+    decoder.take({ ...action, fields: [...action.fields, { name: 'signature', value: each.signature }] });
   }
   // A type 4 transaction must have a recipient even if it only carries authorizations. An empty call to one
   // of these addresses is only such a placeholder, and is not decoded as a call.
   const idle = [scene.signer, NO_ADDRESS, ...authorizations.map(({ authority }) => authority)];
   const isIdle = authorizations.length > 0 && value === 0n && data.length === 0 && idle.includes(to);
-  const wrapper = isIdle ? undefined : reader.read({ to, value, data, account: scene.signer, way: 'entry' });
-  const { steps, fields, riskFlags } = reader;
+  const wrapper = isIdle
+    ? undefined
+    : decoder.decode({ to, value, data, account: scene.signer, way: 'entry' });
+  const { steps, fields, riskFlags } = decoder;
   const problem = steps.find((step) => step.fault !== undefined)?.fault;
   if (problem !== undefined) throw problem;
   if (wrapper === undefined && authorizations.length === 0) return { ...steps[0]!, fields, steps };

@@ -20,7 +20,7 @@ export interface Delegation {
  * Decodes a delegation. Throws `CONTENT` unless the target is the zero address or a contract that is listed
  * with `"delegate": true`.
  */
-export function readDelegation({ authority, delegate, nonce }: Delegation, scene: Scene): Action {
+export function decodeDelegation({ authority, delegate, nonce }: Delegation, scene: Scene): Action {
   const { chain, context, signer } = scene;
   const listed = contractAt(context.contracts, chain, delegate);
   const isEnd = delegate === NO_ADDRESS;

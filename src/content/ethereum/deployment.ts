@@ -15,7 +15,7 @@ export interface Deployment extends Omit<Call, 'to'> {
 }
 
 /** Decodes a transaction that has no recipient, and therefore creates a contract. */
-export function readDeployment({ value, data, nonce }: Deployment, scene: Scene): Action {
+export function decodeDeployment({ value, data, nonce }: Deployment, scene: Scene): Action {
   const origin = nonce === undefined ? undefined : accountAndNonce(scene.account, nonce);
   return deploymentOf(data, value, origin, scene);
 }
@@ -27,7 +27,7 @@ export function readDeployment({ value, data, nonce }: Deployment, scene: Scene)
 export const FACTORY = '0x4e59b44847b379578588920cA78FbF26c0B4956C';
 
 /** Decodes a call of the {@link FACTORY}. The call data is a 32-byte salt, followed by the creation code. */
-export function readFactoryCall({ to, value, data }: Call, scene: Scene): Action {
+export function decodeFactoryCall({ to, value, data }: Call, scene: Scene): Action {
   const [salt, code] = [data.subarray(0, 32), data.subarray(32)];
   const origin = concatBytes(Uint8Array.of(0xff), fromHex(to.slice(2))!, salt, keccak_256(code));
   const { what, fields, facts } = deploymentOf(code, value, origin, scene);

@@ -9,7 +9,7 @@ import { riskFlagsOf } from '../risk-flags.js';
 import { selectorOf } from './abi.js';
 import type { Action, Scene } from './action.js';
 import { contractAt, tokenAt } from './assets.js';
-import { readCall } from './call.js';
+import { decodeSingleCall } from './call.js';
 import { signatureOf } from './entry.js';
 import type { Move } from './move.js';
 import { APPROVE_HASH, SAFE_FUNCTIONS } from './safe.js';
@@ -36,13 +36,13 @@ export const isSelfCall = ({ to, account, way, data }: Move): boolean =>
  * Decodes a call that contains no inner calls. Throws `CONTENT` if it cannot be decoded. For a delegatecall,
  * the caller must have checked that the target is listed as a delegate.
  */
-export function readLeaf(move: Move, scene: Scene): Action {
-  if (move.way === 'init') return readInitCode(move, scene);
-  if (move.way === 'delegatecall') return readDelegatecall(move, scene);
+export function decodeInnermostCall(move: Move, scene: Scene): Action {
+  if (move.way === 'init') return decodeInitCode(move, scene);
+  if (move.way === 'delegatecall') return decodeDelegatecall(move, scene);
   const abi = OWN_FUNCTIONS.get(selectorOf(move.data));
   const isSelf = isSelfCall(move);
-  if (!isSelf && abi !== APPROVE_HASH) return withSafeSetup(readCall(move, scene), move, scene);
-  const action = readCall(move, abi === undefined ? scene : withFunction(scene, move.to, abi));
+  if (!isSelf && abi !== APPROVE_HASH) return withSafeSetup(decodeSingleCall(move, scene), move, scene);
+  const action = decodeSingleCall(move, abi === undefined ? scene : withFunction(scene, move.to, abi));
   const isEmpty = move.data.length === 0 && move.value === 0n;
   const what = isEmpty
     ? 'an empty self-call, which only uses up a nonce'
@@ -77,10 +77,10 @@ function withFunction(scene: Scene, address: string, abi: string): Scene {
  * does not make the payment that it would make in an ordinary call. The decoded fields for a payment are
  * therefore removed.
  */
-function readDelegatecall({ to, data }: Move, scene: Scene): Action {
+function decodeDelegatecall({ to, data }: Move, scene: Scene): Action {
   if (data.length === 0 || tokenAt(scene.context.tokens, scene.chain, to) !== undefined)
     throw refusal(`the delegatecall to ${to} names no function of a library`, 'make it an ordinary call');
-  const { fields, facts, riskFlags } = readCall({ to, value: 0n, data }, scene);
+  const { fields, facts, riskFlags } = decodeSingleCall({ to, value: 0n, data }, scene);
   return {
     isWarning: true,
     what: `a delegatecall of ${facts.function ?? 'code'} to ${addressInSummary(to, scene)}`,
@@ -102,7 +102,7 @@ const withoutPayment = (facts: DecodedFields): DecodedFields => ({
  * For an account with an EIP-7702 delegation, the signed data has the delegate's address instead of a
  * factory, and the call goes to the account itself.
  */
-function readInitCode({ to, data, account }: Move, scene: Scene): Action {
+function decodeInitCode({ to, data, account }: Move, scene: Scene): Action {
   const listed = contractAt(scene.context.contracts, scene.chain, to);
   if (account === scene.signer && listed?.delegate !== true)
     throw refusal(
@@ -121,7 +121,7 @@ function readInitCode({ to, data, account }: Move, scene: Scene): Action {
       facts,
       riskFlags: riskFlagsOf(riskFlags, ['unread-bytes']),
     };
-  const call = readCall({ to, value: 0n, data }, scene);
+  const call = decodeSingleCall({ to, value: 0n, data }, scene);
   return {
     what,
     fields: [...fields, ...call.fields],

@@ -41,7 +41,7 @@ export interface Meaning {
 }
 
 /** Decodes a call whose selector matches `entry`. `name` is the name of the contract. */
-export function readListedCall(
+export function decodeListedCall(
   { to, value, data }: Call,
   name: string,
   entry: ListedFunction,

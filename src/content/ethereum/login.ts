@@ -49,7 +49,7 @@ type Login = Pick<DecodedMessage, 'summary' | 'fields' | 'facts' | 'basicFacts'>
  * Decodes `text` as a login for the account `signer`. Returns undefined if the text does not look like a
  * login.
  */
-export function readLogin(text: string, signer: string, context: Context): Login | undefined {
+export function decodeLogin(text: string, signer: string, context: Context): Login | undefined {
   if (!/wants\s+you\s+to\s+sign\s+in\s+with/i.test(text)) return undefined;
   const parts = partsOf(text);
   if (parts === undefined) return doubtful(text, `does not have the form of EIP-4361${causeOf(text)}`);

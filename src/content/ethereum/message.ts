@@ -7,8 +7,8 @@ import { concatBytes, toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
 import { excerpt, type MessageType, one, publicKeyOf, refusal, type SignedForm } from '../message-type.js';
 import { loadEthSigner, loadSha3 } from '../packages.js';
-import { readText } from '../text.js';
-import { readLogin } from './login.js';
+import { decodeText } from '../text.js';
+import { decodeLogin } from './login.js';
 
 /** The signature format that wallets return: r, s and v in hex. */
 export const walletSignature: SignedForm = { write: (_message, { next }) => `0x${toHex(next().ethereum)}` };
@@ -29,10 +29,10 @@ export const ethereumMessage: MessageType = {
         'sign a longer or shorter text; sign orders as type ethereum-typed-data',
       );
     const [{ addr }, { keccak_256 }] = await Promise.all([loadEthSigner(), loadSha3()]);
-    const text = readText(message);
+    const text = decodeText(message);
     const prefix = new TextEncoder().encode(`\x19Ethereum Signed Message:\n${message.length}`);
     const signer = addr.fromPublicKey(publicKeyOf(context));
-    const login = readLogin(text, signer, context);
+    const login = decodeLogin(text, signer, context);
     return {
       summary: login?.summary ?? `the message ${excerpt(text)} with its Ethereum account`,
       fields: [...(login?.fields ?? []), { name: 'message', value: visible(text) }],

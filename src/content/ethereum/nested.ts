@@ -10,8 +10,8 @@ import { type RiskFlag, riskFlagsOf } from '../risk-flags.js';
 import { decodeCall, selectorOf } from './abi.js';
 import type { Action, Scene } from './action.js';
 import { chainText, coinAmount, coins, contractAt } from './assets.js';
-import { readCall } from './call.js';
-import { isSelfCall, listedSignature, readLeaf } from './leaf.js';
+import { decodeSingleCall } from './call.js';
+import { decodeInnermostCall, isSelfCall, listedSignature } from './leaf.js';
 import { type Contents, MAX_CALLS, MAX_DEPTH, type Move } from './move.js';
 import { addressText, restFields } from './shown.js';
 import type { Step } from './steps.js';
@@ -41,7 +41,7 @@ export const isRefusal = (error: unknown): error is MpcError =>
  * exceeded. Any other error is recorded in the affected item of `steps`. Display fields use the same call
  * numbers as rules and audit records.
  */
-export class CallReader {
+export class CallDecoder {
   readonly steps: Step[] = [];
   readonly fields: Field[] = [];
   #count = 0;
@@ -58,7 +58,7 @@ export class CallReader {
    * Decodes a call and its inner calls. Returns the function name if the call is a wrapper, and undefined
    * otherwise.
    */
-  read(move: Move, outer: CallNesting = TOP): string | undefined {
+  decode(move: Move, outer: CallNesting = TOP): string | undefined {
     const { chain, context } = this.scene;
     const nesting = { ...outer, riskFlags: riskFlagsOf(outer.riskFlags, move.riskFlags) };
     const isDelegated = move.way === 'delegatecall';
@@ -75,13 +75,16 @@ export class CallReader {
       return undefined;
     }
     const wrapper = this.#wrapperOf(move);
-    if (wrapper === undefined) this.#readLeaf(move, nesting);
-    else this.#readWrapper(wrapper, move, nesting);
+    if (wrapper === undefined) this.#decodeInnermostCall(move, nesting);
+    else this.#decodeWrapper(wrapper, move, nesting);
     return wrapper?.signature.name;
   }
 
   /** Decodes the inner calls of a wrapper. */
-  readContents({ fields, moves, hasRefund }: Contents, { depth, riskFlags, purse }: CallNesting = TOP): void {
+  decodeContents(
+    { fields, moves, hasRefund }: Contents,
+    { depth, riskFlags, purse }: CallNesting = TOP,
+  ): void {
     if (depth >= MAX_DEPTH)
       throw refusal(
         `the message has calls inside more than ${MAX_DEPTH} wrappers`,
@@ -101,7 +104,7 @@ export class CallReader {
       );
     const shared = purse ?? this.#count;
     for (const move of moves)
-      this.read(move, {
+      this.decode(move, {
         depth: depth + 1,
         riskFlags,
         purse: move.way === 'shared' && move.value !== 0n ? shared : undefined,
@@ -142,7 +145,7 @@ export class CallReader {
     return listed === undefined || listed.text === text ? wrapper : undefined;
   }
 
-  #readWrapper({ signature, sort, open }: Wrapper, move: Move, outer: CallNesting): void {
+  #decodeWrapper({ signature, sort, open }: Wrapper, move: Move, outer: CallNesting): void {
     const { scene } = this;
     const { to, value, account, way } = move;
     const isDelegated = way === 'delegatecall';
@@ -182,18 +185,18 @@ export class CallReader {
     // Coin attached to the wrapper is a separate payment: the wrapper contract keeps it, or spends it as its
     // own.
     if (value !== 0n && !isDelegated && to !== account && contents.moves[0]!.way !== 'shared') {
-      const payment = readCall({ to, value, data: new Uint8Array() }, { ...scene, account });
+      const payment = decodeSingleCall({ to, value, data: new Uint8Array() }, { ...scene, account });
       this.#add(payment, account, nesting, this.#nextCall);
     }
-    this.readContents({ ...contents, fields: [] }, nesting);
+    this.decodeContents({ ...contents, fields: [] }, nesting);
     const last = this.steps.length;
     const range = first === last ? `call ${first}` : `calls ${first} to ${last}`;
     if (label !== '') this.fields.splice(at, 0, { name: `${label}holds`, value: range });
   }
 
-  #readLeaf(move: Move, nesting: CallNesting): void {
+  #decodeInnermostCall(move: Move, nesting: CallNesting): void {
     try {
-      const action = readLeaf(move, { ...this.scene, account: move.account });
+      const action = decodeInnermostCall(move, { ...this.scene, account: move.account });
       // The value attached to a `multicall` is shown once, with the wrapper, and not again for each inner
       // call.
       const own = action.fields.filter(({ name }) => move.way !== 'shared' || name !== 'attached');

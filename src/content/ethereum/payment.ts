@@ -32,7 +32,7 @@ const WITH_BYTES: readonly RiskFlag[] = ['calls', 'unread-bytes'];
  * Decodes a payment in the native coin. `reference` is the text in the call data, or undefined if the call
  * data is empty.
  */
-export function readCoinPayment({ to, value }: Call, reference: string | undefined, scene: Scene): Action {
+export function decodeCoinPayment({ to, value }: Call, reference: string | undefined, scene: Scene): Action {
   const { chain, context } = scene;
   const token = tokenAt(context.tokens, chain, to);
   const contract = token === undefined ? undefined : `${to}, the contract of ${token.symbol}`;
@@ -78,7 +78,7 @@ export const TOKEN_FUNCTIONS: readonly ListedFunction[] = [
 ];
 
 /** Decodes a call of one of the {@link TOKEN_FUNCTIONS}. The argument names are taken from `entry`. */
-export function readTokenCall(call: Call, token: Token, entry: ListedFunction, scene: Scene): Action {
+export function decodeTokenCall(call: Call, token: Token, entry: ListedFunction, scene: Scene): Action {
   const { chain, context, library } = scene;
   if (call.value !== 0n)
     throw refusal(

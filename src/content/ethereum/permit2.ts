@@ -47,7 +47,7 @@ interface Permission {
 
 const allowance: KnownType['read'] = (message, scene) => {
   const { details, spender, sigDeadline } = message as Record<keyof Allowance, unknown> as Allowance;
-  return read(
+  return decodePermission(
     { grants: [details].flat(), spender, deadline: sigDeadline, unlimited: 2n ** 160n - 1n },
     scene,
   );
@@ -55,7 +55,10 @@ const allowance: KnownType['read'] = (message, scene) => {
 
 const transfer: KnownType['read'] = (message, scene) => {
   const { permitted, spender, deadline } = message as Record<keyof Transfer, unknown> as Transfer;
-  return read({ grants: [permitted].flat(), spender, deadline, unlimited: 2n ** 256n - 1n }, scene);
+  return decodePermission(
+    { grants: [permitted].flat(), spender, deadline, unlimited: 2n ** 256n - 1n },
+    scene,
+  );
 };
 
 const DETAILS = 'PermitDetails(address token,uint160 amount,uint48 expiration,uint48 nonce)';
@@ -96,7 +99,10 @@ function isPermit2({ chain, contract, domain, context }: TypedScene): boolean {
   return contract === PERMIT2 || contractAt(context.contracts, chain, contract) !== undefined;
 }
 
-function read({ grants, spender, deadline, unlimited }: Permission, scene: TypedScene): Meaning | undefined {
+function decodePermission(
+  { grants, spender, deadline, unlimited }: Permission,
+  scene: TypedScene,
+): Meaning | undefined {
   if (!isPermit2(scene))
     return warned(
       'Permit2 accepts this type as a permission to take tokens, and the domain names neither Permit2 nor a listed copy of it',

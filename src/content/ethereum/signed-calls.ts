@@ -11,7 +11,7 @@ import { riskFlagsOf } from '../risk-flags.js';
 import type { Scene } from './action.js';
 import { coinAmount, contractAt } from './assets.js';
 import type { Contents } from './move.js';
-import { CallReader, isRefusal, REFUND } from './nested.js';
+import { CallDecoder, isRefusal, REFUND } from './nested.js';
 import { safeMove } from './safe.js';
 import { UNLISTED_ACCOUNT } from './shown.js';
 import {
@@ -53,14 +53,14 @@ const entriesOf = ({ chain, contract, domain, context }: TypedScene): readonly C
  * Describes a `SafeMessage`. Its bytes are usually a hash, so this is blind signing: any data with that hash
  * counts as signed by the Safe (ERC-1271).
  */
-export const readSafeMessage = (typed: TypedScene): Meaning => ({
+export const decodeSafeMessage = (typed: TypedScene): Meaning => ({
   summary: `WARNING: a blind signature of the Safe, which can stand for any permission or order; in ${typed.plainSummary}`,
   fields: [],
   facts: {},
   riskFlags: entriesOf(typed).length === 0 ? [] : ['unread-bytes'],
 });
 
-export function readSafeTx(
+export function decodeSafeTx(
   { to, value, data, operation, gasPrice }: SafeTx,
   typed: TypedScene,
 ): Meaning | undefined {
@@ -74,11 +74,11 @@ export function readSafeTx(
   const entries = entriesOf(typed);
   if (entries.length === 0) return atUnlistedSafe(contents, safe, typed);
   const scene = sceneOf(typed, entries[0]!.chain);
-  const reader = new CallReader(scene);
-  reader.readContents(contents);
+  const decoder = new CallDecoder(scene);
+  decoder.decodeContents(contents);
   if (entries.length > 1)
     return unread(
-      reader.steps,
+      decoder.steps,
       scene,
       typed,
       refusal(
@@ -86,7 +86,7 @@ export function readSafeTx(
         'upgrade the Safe to version 1.3 or later',
       ),
     );
-  const meaning = meaningOf(reader, scene, typed, {});
+  const meaning = meaningOf(decoder, scene, typed, {});
   const everywhere = { name: 'warning', value: 'the signature holds on every chain that has this Safe' };
   return isChainless ? { ...meaning, fields: [everywhere, ...meaning.fields] } : meaning;
 }
@@ -102,14 +102,14 @@ function atUnlistedSafe(contents: Contents, safe: string, typed: TypedScene): Me
     { ...typed, context: { ...context, contracts: [...(context.contracts ?? []), entry] } },
     chain,
   );
-  const reader = new CallReader(scene);
-  const isWhole = succeeds(() => reader.readContents(contents));
-  const warnings = [...warningsOf(reader.steps), ...(isWhole ? [] : ['more calls than can be read'])];
+  const decoder = new CallDecoder(scene);
+  const isWhole = succeeds(() => decoder.decodeContents(contents));
+  const warnings = [...warningsOf(decoder.steps), ...(isWhole ? [] : ['more calls than can be read'])];
   const fields = [listingField('Safe', safe, typed)];
   if (warnings.length > 0)
-    return { ...warnedSummary(warnings, reader.steps, scene, typed), fields, facts: {} };
-  const what = chain === 0 ? '' : `; if that is a Safe, ${phraseText(headline(reader.steps, scene))}`;
-  return { ...summaryOf({ what: plainSummary + what }, reader.steps, scene), fields, facts: {} };
+    return { ...warnedSummary(warnings, decoder.steps, scene, typed), fields, facts: {} };
+  const what = chain === 0 ? '' : `; if that is a Safe, ${phraseText(headline(decoder.steps, scene))}`;
+  return { ...summaryOf({ what: plainSummary + what }, decoder.steps, scene), fields, facts: {} };
 }
 
 function succeeds(act: () => void): boolean {
@@ -130,16 +130,16 @@ function listingField(what: string, address: string, { chain, context }: TypedSc
   };
 }
 
-export function readUserOperation(operation: UserOperation, typed: TypedScene): Meaning | undefined {
+export function decodeUserOperation(operation: UserOperation, typed: TypedScene): Meaning | undefined {
   const { chain, contract, context, plainSummary } = typed;
   if (chain === undefined || contract === undefined) return undefined;
   if (contractAt(context.contracts, chain, contract) === undefined)
     return { summary: plainSummary, fields: [listingField('EntryPoint', contract, typed)], facts: {} };
   const scene = sceneOf(typed, chain);
   const { fee, fields, moves } = unpack(operation, scene);
-  const reader = new CallReader(scene);
-  reader.readContents({ fields, moves });
-  return meaningOf(reader, scene, typed, { fee: coinAmount(fee) }, highFee(fee, 0n, scene));
+  const decoder = new CallDecoder(scene);
+  decoder.decodeContents({ fields, moves });
+  return meaningOf(decoder, scene, typed, { fee: coinAmount(fee) }, highFee(fee, 0n, scene));
 }
 
 /**
@@ -147,7 +147,7 @@ export function readUserOperation(operation: UserOperation, typed: TypedScene): 
  * inherits.
  */
 function meaningOf(
-  { steps, fields, riskFlags }: CallReader,
+  { steps, fields, riskFlags }: CallDecoder,
   scene: Scene,
   typed: TypedScene,
   whole: DecodedFields,

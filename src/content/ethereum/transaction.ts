@@ -38,7 +38,7 @@ export const ethereum: MessageType = {
       return new Transaction(type, { ...raw, r, s, yParity: recovery }, { strict: false }).toHex();
     },
   },
-  read: async (message, context) => (await loadTransactionDecoder()).readTransaction(message, context),
+  read: async (message, context) => (await loadTransactionDecoder()).decodeTransaction(message, context),
 };
 
 /** Whether `message` is a single RLP list, optionally preceded by a transaction type byte (EIP-2718). */

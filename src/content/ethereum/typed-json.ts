@@ -4,7 +4,7 @@
  * rejects it otherwise.
  */
 import type { MpcError } from '../../core/errors.js';
-import { isObject, type Json, type JsonObject, readObject } from '../json.js';
+import { isObject, type Json, type JsonObject, parseStrictObject } from '../json.js';
 import { excerpt, refusal, utf8 } from '../message-type.js';
 
 export interface Member {
@@ -56,7 +56,13 @@ export function parseTypedData(bytes: Uint8Array): TypedData {
   const text = utf8(bytes);
   if (text === undefined)
     throw refusal('the typed data is not valid UTF-8', 'convert the typed data to UTF-8');
-  const { types, primaryType, domain = {}, message, ...others } = readObject(text, 'the typed data', isExact);
+  const {
+    types,
+    primaryType,
+    domain = {},
+    message,
+    ...others
+  } = parseStrictObject(text, 'the typed data', isExact);
   const given = { types: part('types', types), domain: part('domain', domain) };
   const content = part('message', message);
   if (Object.keys(given.types).length > MAX_TYPES) throw tooLarge(`${MAX_TYPES} types`);

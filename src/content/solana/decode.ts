@@ -46,7 +46,7 @@ interface Transaction extends Message {
   readonly totals: readonly Total[];
 }
 
-export async function readMessage(bytes: Uint8Array, context: Context): Promise<DecodedMessage> {
+export async function decodeSolanaMessage(bytes: Uint8Array, context: Context): Promise<DecodedMessage> {
   const message = parseMessage(bytes);
   const own = addressOf(publicKeyOf(context).subarray(1));
   if (!message.signers.includes(own))

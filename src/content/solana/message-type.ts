@@ -40,5 +40,5 @@ export const solana: MessageType = {
       return Buffer.from(transaction).toString('base64');
     },
   },
-  read: async (message, context) => (await loadDecoder()).readMessage(message, context),
+  read: async (message, context) => (await loadDecoder()).decodeSolanaMessage(message, context),
 };

@@ -93,13 +93,13 @@ function withoutClaim(message: Uint8Array): { readonly signed: Uint8Array; reado
   return { signed, claim: { hostKey, signature } };
 }
 
-export function readLogin(message: Uint8Array, context: Context): DecodedMessage {
+export function decodeSshLogin(message: Uint8Array, context: Context): DecodedMessage {
   const { signed, claim } = withoutClaim(message);
   const login = parseLogin(signed);
   const { session, user } = login;
-  const certificate = readUserKey(login, context);
+  const certificate = decodeUserKey(login, context);
   const { words, fields, facts, riskFlags } =
-    claim === undefined ? readServer(login, context) : readClaim(login, claim, context);
+    claim === undefined ? decodeServer(login, context) : decodeClaim(login, claim, context);
   return {
     summary: `a login as ${excerpt(user)} ${words}`,
     fields: [
@@ -118,7 +118,7 @@ export function readLogin(message: Uint8Array, context: Context): DecodedMessage
  * Checks that the login uses the signing key. If the login uses a certificate, returns the certificate's
  * display fields. The certificate is not verified here, because the server does that.
  */
-function readUserKey({ algorithm, key }: Login, context: Context): readonly Field[] {
+function decodeUserKey({ algorithm, key }: Login, context: Context): readonly Field[] {
   const own = algorithmOf(publicKeyOf(context));
   const certificate = algorithm === own + CERTIFIED ? parseCertificate(key) : undefined;
   if (certificate === undefined && algorithm !== own) throw unreadable();
@@ -148,13 +148,13 @@ const UNBOUND: LoginServer = {
   riskFlags: ['unbound-logins'],
 };
 
-function readServer({ hostKey }: Login, { hosts }: Context): LoginServer {
+function decodeServer({ hostKey }: Login, { hosts }: Context): LoginServer {
   if (hostKey === undefined) return UNBOUND;
   const { host, servers, words, fields } = serverOf(hostKey, 'server', hosts);
   return { words: `on ${words}`, fields, facts: { host, ...(servers && { servers }) } };
 }
 
-function readClaim(login: Login, { hostKey, signature }: Claim, { hosts }: Context): LoginServer {
+function decodeClaim(login: Login, { hostKey, signature }: Claim, { hosts }: Context): LoginServer {
   if (login.hostKey !== undefined) throw unreadable();
   if (!isSignatureOf(hostKey, login.session, signature))
     throw refusal(

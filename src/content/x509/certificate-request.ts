@@ -13,8 +13,8 @@ import {
   asText,
   asValue,
   displayOnly,
-  type Reader,
-  type Readers,
+  type ExtensionDecoder,
+  type ExtensionDecoders,
   type Statement,
 } from './extension.js';
 import { checkUnsigned, formsOf, signedAs } from './forms.js';
@@ -34,7 +34,7 @@ const EXTENSION_REQUESTS = ['1.2.840.113549.1.9.14', '1.3.6.1.4.1.311.2.1.14'];
  * Hides the challenge password, because anyone who knows it can enrol with the CA or revoke the certificate.
  * Approvers only need to know that the CSR has one.
  */
-const password: Reader = (given) =>
+const password: ExtensionDecoder = (given) =>
   displayOnly(
     given,
     `a secret of ${countOf([...textIn(given.der, given.what)].length, 'character')}, not shown`,
@@ -44,7 +44,7 @@ const password: Reader = (given) =>
  * The other known attributes. Microsoft's name-value pairs are deliberately missing, so that they get a risk
  * flag: they can request any name.
  */
-const ATTRIBUTES: Readers = {
+const ATTRIBUTES: ExtensionDecoders = {
   '1.2.840.113549.1.9.2': ['unstructured name', asName('unstructuredName')],
   '1.2.840.113549.1.9.7': ['challenge password', password],
   '1.2.840.113549.1.9.8': ['unstructured address', asName('unstructuredAddress')],
@@ -80,7 +80,7 @@ export const certificateRequest: MessageType = {
         'the CSR is for a key other than the one that signs it',
         'put the public key of the signing key into the request',
       );
-    const { extensions, statements } = readAttributes(asn1, attributes.content);
+    const { extensions, statements } = decodeAttributes(asn1, attributes.content);
     const holder = holderOf(asn1, content.subject, extensions, statements);
     const { names, ca, riskFlags } = holder;
     // Unlike in a certificate, a missing purpose does not mean `any` here, because the CA then chooses the
@@ -104,7 +104,7 @@ export const certificateRequest: MessageType = {
  * Decodes the attributes of a CSR. Returns the DER of the requested extensions, and the decoded form of all
  * other attributes.
  */
-function readAttributes(asn1: Asn1, attributes: Uint8Array) {
+function decodeAttributes(asn1: Asn1, attributes: Uint8Array) {
   const values = elementsIn(attributes, REQUEST).flatMap((attribute) => {
     const [id, set, ...others] = membersOf(attribute, REQUEST);
     if (id === undefined || set?.tag !== TAGS.set || others.length > 0) throw notDer(REQUEST);

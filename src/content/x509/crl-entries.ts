@@ -7,7 +7,7 @@ import { element } from '../../core/der.js';
 import { countOf, type Field, refusal, timeText } from '../message-type.js';
 import { type Asn1, exactly, MAX_BYTES } from './asn1.js';
 import { Cursor, secondsOf, TIMES, tagged } from './cursor.js';
-import { displayOnly, type Readers } from './extension.js';
+import { displayOnly, type ExtensionDecoders } from './extension.js';
 import { generalNameText } from './names.js';
 import {
   ENTRY_EXTENSIONS,
@@ -84,13 +84,13 @@ class Issuers {
  * Decodes the entries. `list` is the content of `revokedCertificates`, and `own` is the DER of the CRL's
  * issuer name.
  */
-export function readEntries(asn1: Asn1, list: Uint8Array, period: Period, own: Uint8Array): Entries {
+export function decodeEntries(asn1: Asn1, list: Uint8Array, period: Period, own: Uint8Array): Entries {
   const ownNames = element(TAGS.sequence, element(tagged(4), own));
   const issuers = new Issuers(asn1);
   /** The current issuer. An issuer that one entry names also applies to the following entries. */
   let issuer: string | undefined;
   let isForeign = false;
-  const readers: Readers = {
+  const decoders: ExtensionDecoders = {
     ...ENTRY_EXTENSIONS,
     [CERTIFICATE_ISSUER]: ['issued by', (given) => displayOnly(given, issuers.titleOf(given.der))],
   };
@@ -100,7 +100,7 @@ export function readEntries(asn1: Asn1, list: Uint8Array, period: Period, own: U
     const member = members.enter(TAGS.sequence, `entry ${entries.length + 1} of the revocation list`);
     const serial = member.serial();
     const at = secondsOf(member.take(...TIMES), member.what);
-    const extensions = extensionsIn(asn1, member.last(member.optional(TAGS.sequence))?.whole, readers);
+    const extensions = extensionsIn(asn1, member.last(member.optional(TAGS.sequence))?.whole, decoders);
     const code = extensions.find(({ id }) => id === REASON_CODE);
     const named = extensions.find(({ id }) => id === CERTIFICATE_ISSUER);
     if (named !== undefined)

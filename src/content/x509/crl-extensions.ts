@@ -4,7 +4,14 @@ import { element } from '../../core/der.js';
 import { visible } from '../../core/untrusted.js';
 import { exactly } from './asn1.js';
 import { Cursor, tagged } from './cursor.js';
-import { asType, asValue, displayOnly, type Given, type Reader, type Readers } from './extension.js';
+import {
+  asType,
+  asValue,
+  displayOnly,
+  type ExtensionDecoder,
+  type ExtensionDecoders,
+  type Given,
+} from './extension.js';
 import { access, distributionPoints, issuerNames, pointWords } from './name-extensions.js';
 import { asTime, NEXT_PUBLICATION } from './revocation.js';
 import { elementOf, flagsIn, isShortest, notDer, TAGS } from './values.js';
@@ -31,7 +38,7 @@ const REASON_FLAGS = [
  * Decodes the issuing distribution point, which limits the certificates and reasons that the CRL covers (RFC
  * 5280 §5.2.5).
  */
-const scope: Reader = (given) => {
+const scope: ExtensionDecoder = (given) => {
   const { asn1, der, title, what } = given;
   const members = Cursor.of(der, what);
   const point = members.optional(tagged(0));
@@ -50,7 +57,7 @@ const scope: Reader = (given) => {
   return { fields: [{ name: title, value: visible(value) }] };
 };
 
-export const LIST_EXTENSIONS: Readers = {
+export const LIST_EXTENSIONS: ExtensionDecoders = {
   '2.5.29.18': ['issuer alternative names', issuerNames],
   '2.5.29.20': ['CRL number', (given) => displayOnly(given, `${numberIn(given)}`)],
   [DELTA]: ['delta', (given) => displayOnly(given, `the changes since the CRL number ${numberIn(given)}`)],

@@ -6,7 +6,7 @@ import { toHex } from '../../core/bytes.js';
 import { lateStartText } from '../duration.js';
 import { type MessageType, one, refusal, sha256 } from '../message-type.js';
 import { type Asn1, exactly, loadAsn1 } from './asn1.js';
-import { countsText, type Entry, entryFields, readEntries } from './crl-entries.js';
+import { countsText, decodeEntries, type Entry, entryFields } from './crl-entries.js';
 import { DELTA, LIST_EXTENSIONS, SCOPE } from './crl-extensions.js';
 import { Cursor, secondsOf, TIMES, tagged } from './cursor.js';
 import { ALGORITHM, checkUnsigned, formsOf, signedAs } from './forms.js';
@@ -117,7 +117,7 @@ function partsOf(asn1: Asn1, message: Uint8Array) {
   if (toHex(algorithm.whole) !== toHex(ALGORITHM))
     throw refusal(`${WHAT} is not to be signed with ECDSA and SHA-256`, 'set ecdsa-with-SHA256');
   const period = periodOf(from, next && secondsOf(next, WHAT));
-  const read = readEntries(asn1, list, period, issuer.whole);
+  const read = decodeEntries(asn1, list, period, issuer.whole);
   // Reject extensions in a version 1 CRL, because some verifiers apply them and others ignore them.
   if (version === undefined && (extensions !== undefined || read.hasExtensions))
     throw refusal(`${WHAT} is of version 1, and has extensions`, 'create a CRL of version 2');

@@ -37,10 +37,10 @@ export interface Given {
   readonly what: string;
 }
 
-export type Reader = (given: Given) => Statement;
+export type ExtensionDecoder = (given: Given) => Statement;
 
 /** The title and the decoder of each known extension or attribute, by object identifier. */
-export type Readers = Readonly<Record<string, readonly [title: string, read: Reader]>>;
+export type ExtensionDecoders = Readonly<Record<string, readonly [title: string, read: ExtensionDecoder]>>;
 
 /** Returns a result with a single display field. `text` is untrusted, and is escaped here. */
 export const displayOnly = ({ title }: Pick<Given, 'title'>, text: string): Statement => ({
@@ -64,7 +64,7 @@ export const jsonOf = ({ asn1, what }: Given, value: unknown): string =>
  * given library type.
  */
 export const asType =
-  (typeIn: (asn1: Asn1) => new () => unknown): Reader =>
+  (typeIn: (asn1: Asn1) => new () => unknown): ExtensionDecoder =>
   (given) =>
     displayOnly(given, jsonOf(given, parsed(given, typeIn(given.asn1))));
 
@@ -73,19 +73,19 @@ export const asType =
  * given tag.
  */
 export const asValue =
-  (tag: number): Reader =>
+  (tag: number): ExtensionDecoder =>
   (given) =>
     displayOnly(given, derText(given.der, given.what, tag));
 
 /** Decodes a string that grants no permission, and is only displayed. */
-export const asText: Reader = (given) => displayOnly(given, textIn(given.der, given.what));
+export const asText: ExtensionDecoder = (given) => displayOnly(given, textIn(given.der, given.what));
 
 /**
  * Creates a decoder for a string that names the subject. The string is added to the decoded field `names`
  * with `prefix`.
  */
 export const asName =
-  (prefix: string, textOf = ({ der, what }: Given) => nameIn(der, what)): Reader =>
+  (prefix: string, textOf = ({ der, what }: Given) => nameIn(der, what)): ExtensionDecoder =>
   (given) => {
     const text = textOf(given);
     return { ...displayOnly(given, text), names: [`${prefix}=${text}`] };

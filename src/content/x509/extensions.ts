@@ -12,9 +12,9 @@ import {
   asType,
   asValue,
   displayOnly,
+  type ExtensionDecoder,
+  type ExtensionDecoders,
   parsed,
-  type Reader,
-  type Readers,
   type Statement,
 } from './extension.js';
 import { access, constraints, distributionPoints, issuerNames } from './name-extensions.js';
@@ -32,7 +32,7 @@ export const BY_CONSTRAINTS = 'the basic constraints';
 /** The tags of x400Address and ediPartyName, which the library cannot parse. */
 const UNREAD_FORMS = [0xa3, 0xa5];
 
-const alternativeNames: Reader = (given) => {
+const alternativeNames: ExtensionDecoder = (given) => {
   if (membersOf(elementOf(given.der, given.what), given.what).some(({ tag }) => UNREAD_FORMS.includes(tag)))
     throw refusal('an alternative name of X.400 or EDI cannot be read', 'leave the name out');
   const names = Array.from(parsed(given, given.asn1.SubjectAlternativeName), alternativeOf);
@@ -44,7 +44,7 @@ const alternativeNames: Reader = (given) => {
   };
 };
 
-const basicConstraints: Reader = (given) => {
+const basicConstraints: ExtensionDecoder = (given) => {
   const { cA, pathLenConstraint: below } = parsed(given, given.asn1.BasicConstraints);
   if (below !== undefined && !(cA && below >= 0))
     throw refusal(
@@ -60,7 +60,7 @@ const USAGES = [
   ...['keyCertSign', 'crlSign', 'encipherOnly', 'decipherOnly'],
 ];
 
-const keyUsage: Reader = (given) => {
+const keyUsage: ExtensionDecoder = (given) => {
   const usage = flagsIn(given.der, USAGES, 'the key usage');
   return {
     ...displayOnly(given, JSON.stringify(usage)),
@@ -69,7 +69,7 @@ const keyUsage: Reader = (given) => {
   };
 };
 
-const extendedKeyUsage: Reader = (given) => {
+const extendedKeyUsage: ExtensionDecoder = (given) => {
   const ids = membersOf(elementOf(given.der, given.what), given.what).map((id) =>
     identifierOf(id, given.what),
   );
@@ -83,7 +83,7 @@ const extendedKeyUsage: Reader = (given) => {
  * Decodes name constraints. The library cannot parse X.400 and EDI names, or an IP mask with gaps. Such a
  * value is treated as an unknown extension and shown in hex, as long as it is valid DER.
  */
-const nameConstraints: Reader = (given) => {
+const nameConstraints: ExtensionDecoder = (given) => {
   try {
     return constraints(given);
   } catch {
@@ -94,13 +94,13 @@ const nameConstraints: Reader = (given) => {
 
 /** Creates a decoder for an extension whose value is NULL. `words` describes what its presence means. */
 const asMark =
-  (words: string, usages: readonly string[] = []): Reader =>
+  (words: string, usages: readonly string[] = []): ExtensionDecoder =>
   (given) => {
     derText(given.der, given.what, TAGS.null);
     return { ...displayOnly(given, words), usages };
   };
 
-const tlsFeatures: Reader = (given) => {
+const tlsFeatures: ExtensionDecoder = (given) => {
   const text = derText(given.der, given.what, TAGS.sequence);
   return displayOnly(given, text === '(5)' ? 'status_request (OCSP must-staple)' : text);
 };
@@ -108,9 +108,9 @@ const tlsFeatures: Reader = (given) => {
 /**
  * Handles an extension that is known to let the subject issue certificates, but whose content is not decoded.
  */
-const asIssuing: Reader = (given) => ({ ...asOther(given), caBy: given.what });
+const asIssuing: ExtensionDecoder = (given) => ({ ...asOther(given), caBy: given.what });
 
-const EXTENSIONS: Readers = {
+const EXTENSIONS: ExtensionDecoders = {
   '2.5.29.1': ['old issuer key identifier', asValue(TAGS.sequence)],
   '2.5.29.10': ['old basic constraints', asIssuing],
   '2.5.29.14': ['key identifier', asType((asn1) => asn1.SubjectKeyIdentifier)],
@@ -150,7 +150,7 @@ const EXTENSIONS: Readers = {
   ...VENDOR_EXTENSIONS,
 };
 
-export interface ReadExtension extends Statement {
+export interface DecodedExtension extends Statement {
   readonly id: string;
   readonly title: string;
   readonly critical: boolean;
@@ -164,7 +164,7 @@ const MAX_EXTENSIONS = 1000;
  * object identifiers, such as those built from a UUID. Throws `CONTENT` if a known extension is malformed, or
  * if any extension appears twice.
  */
-export function readExtensions(asn1: Asn1, list: Uint8Array): readonly ReadExtension[] {
+export function decodeExtensions(asn1: Asn1, list: Uint8Array): readonly DecodedExtension[] {
   const what = 'the list of extensions';
   const extensions = membersOf(elementOf(list, what), what);
   if (extensions.length > MAX_EXTENSIONS)

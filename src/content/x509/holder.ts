@@ -9,7 +9,7 @@ import { type Field, sha256 } from '../message-type.js';
 import type { RiskFlag } from '../risk-flags.js';
 import type { Asn1 } from './asn1.js';
 import type { Statement } from './extension.js';
-import { ALTERNATIVE_NAMES, BY_CONSTRAINTS, POISON, readExtensions } from './extensions.js';
+import { ALTERNATIVE_NAMES, BY_CONSTRAINTS, decodeExtensions, POISON } from './extensions.js';
 import { nameFields, namesInSubject, namesText } from './names.js';
 
 export interface Holder {
@@ -41,7 +41,7 @@ export function holderOf(
   extensions: Uint8Array | undefined,
   others: readonly Statement[],
 ): Holder {
-  const read = extensions === undefined ? [] : readExtensions(asn1, extensions);
+  const read = extensions === undefined ? [] : decodeExtensions(asn1, extensions);
   const statements: readonly Statement[] = [
     ...read.filter(({ id }) => id === ALTERNATIVE_NAMES),
     { fields: nameFields('holder', subject), names: namesInSubject(subject) },

@@ -3,7 +3,7 @@
  * access, and issuer alternative names.
  */
 import type { DistributionPointName, GeneralName, GeneralSubtree } from '@peculiar/asn1-x509';
-import { displayOnly, type Given, jsonOf, parsed, type Reader } from './extension.js';
+import { displayOnly, type ExtensionDecoder, type Given, jsonOf, parsed } from './extension.js';
 
 const FORMS: Readonly<Record<string, string>> = {
   dNSName: 'DNS name',
@@ -33,7 +33,7 @@ function subtreeWords(given: Given, { base, minimum, maximum }: GeneralSubtree):
   return nameWords(given, base) + (isWhole ? '' : ` (levels ${minimum} to ${maximum ?? 'any'})`);
 }
 
-export const constraints: Reader = (given) => {
+export const constraints: ExtensionDecoder = (given) => {
   const { permittedSubtrees, excludedSubtrees } = parsed(given, given.asn1.NameConstraints);
   const list = (verb: string, subtrees: readonly GeneralSubtree[] | undefined): string | undefined =>
     subtrees &&
@@ -49,7 +49,7 @@ export const pointWords = (given: Given, point: DistributionPointName): string =
     ? `at the issuer's name with ${jsonOf(given, point.nameRelativeToCRLIssuer)}`
     : `at ${namesWords(given, point.fullName)}`;
 
-export const distributionPoints: Reader = (given) => {
+export const distributionPoints: ExtensionDecoder = (given) => {
   const points = Array.from(
     parsed(given, given.asn1.CRLDistributionPoints),
     ({ distributionPoint, reasons, cRLIssuer }) =>
@@ -76,7 +76,7 @@ const METHODS: Readonly<Record<string, string>> = {
  * Decodes the authority information access or the subject information access. Both extensions have the same
  * syntax.
  */
-export const access: Reader = (given) => {
+export const access: ExtensionDecoder = (given) => {
   const locations = Array.from(
     parsed(given, given.asn1.AuthorityInfoAccessSyntax),
     ({ accessMethod, accessLocation }) =>
@@ -85,5 +85,5 @@ export const access: Reader = (given) => {
   return displayOnly(given, clauses(locations, '; '));
 };
 
-export const issuerNames: Reader = (given) =>
+export const issuerNames: ExtensionDecoder = (given) =>
   displayOnly(given, namesWords(given, parsed(given, given.asn1.IssueAlternativeName)));

@@ -16,7 +16,7 @@ import {
 } from '../message-type.js';
 import { type Asn1, exactly, loadAsn1, MAX_BYTES } from './asn1.js';
 import { Cursor, GENERALIZED_TIME, secondsOf, tagged } from './cursor.js';
-import { asOther, asValue, displayOnly, type Reader, type Readers } from './extension.js';
+import { asOther, asValue, displayOnly, type ExtensionDecoder, type ExtensionDecoders } from './extension.js';
 import { checkUnsigned, formsOf, signedAnswer } from './forms.js';
 import { hashField } from './holder.js';
 import { nameFields } from './names.js';
@@ -65,7 +65,7 @@ export const ocsp: MessageType = {
     const producedAt = secondsOf(members.take(GENERALIZED_TIME), WHAT);
     const answers: Answer[] = [];
     for (const list = members.enter(TAGS.sequence); !list.isAtEnd; )
-      answers.push(readAnswer(asn1, list.enter(TAGS.sequence), isOwn));
+      answers.push(decodeSingleResponse(asn1, list.enter(TAGS.sequence), isOwn));
     if (answers.length === 0) throw refusal(`${WHAT} is about no certificate`, 'add a SingleResponse');
     const extensions = extensionsIn(asn1, members.last(members.optional(tagged(1)))?.content, OF_RESPONSE);
     const periods = answers.map(({ period }) => period);
@@ -95,10 +95,10 @@ export const ocsp: MessageType = {
  */
 const MAX_NONCE_BYTES = 131;
 
-const nonce: Reader = (given) =>
+const nonce: ExtensionDecoder = (given) =>
   given.der.length > MAX_NONCE_BYTES ? asOther(given) : displayOnly(given, toHex(given.der) || 'empty');
 
-const extendedRevoke: Reader = (given) => {
+const extendedRevoke: ExtensionDecoder = (given) => {
   derText(given.der, given.what, TAGS.null);
   return displayOnly(given, 'certificates that were never issued are called revoked');
 };
@@ -107,19 +107,19 @@ const extendedRevoke: Reader = (given) => {
  * Extensions that are accepted both in the response and in a SingleResponse, because responders differ in
  * where they put them.
  */
-const ANYWHERE: Readers = {
+const ANYWHERE: ExtensionDecoders = {
   '1.3.6.1.5.5.7.48.1.3': ['from the CRL', asValue(TAGS.sequence)],
   '1.3.6.1.5.5.7.48.1.6': ['archive cutoff', asTime],
   ...NEXT_PUBLICATION,
 };
 
-const OF_RESPONSE: Readers = {
+const OF_RESPONSE: ExtensionDecoders = {
   ...ANYWHERE,
   '1.3.6.1.5.5.7.48.1.2': ['nonce', nonce],
   '1.3.6.1.5.5.7.48.1.9': ['extended revoke', extendedRevoke],
 };
 
-const OF_ANSWER: Readers = {
+const OF_ANSWER: ExtensionDecoders = {
   ...ANYWHERE,
   ...ENTRY_EXTENSIONS,
   '1.3.6.1.4.1.11129.2.4.5': ['log timestamp (SCT)', timestamps],
@@ -183,7 +183,7 @@ interface Answer {
 
 const [GOOD, REVOKED, UNKNOWN] = [0x80, tagged(1), 0x82];
 
-function readAnswer(asn1: Asn1, members: Cursor, isOwn: IsOwn): Answer {
+function decodeSingleResponse(asn1: Asn1, members: Cursor, isOwn: IsOwn): Answer {
   const { serial, issuer } = certificateOf(members.enter(TAGS.sequence), isOwn);
   const status = members.take(GOOD, REVOKED, UNKNOWN);
   const from = secondsOf(members.take(GENERALIZED_TIME), WHAT);

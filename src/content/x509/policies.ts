@@ -3,7 +3,7 @@
  * not used, because it cannot serialise all of these values again, which the check for canonical encoding
  * requires.
  */
-import { displayOnly, type Given, type Reader } from './extension.js';
+import { displayOnly, type ExtensionDecoder, type Given } from './extension.js';
 import { elementOf, identifierOf, membersOf, notDer, TAGS, valueText } from './values.js';
 
 export interface Policy {
@@ -23,9 +23,9 @@ export const policiesOf = ({ der, what }: Given): readonly Policy[] =>
     return { policyIdentifier: identifierOf(id, what), qualifiers: readable };
   });
 
-export const policies: Reader = (given) => displayOnly(given, JSON.stringify(policiesOf(given)));
+export const policies: ExtensionDecoder = (given) => displayOnly(given, JSON.stringify(policiesOf(given)));
 
-export const policyConstraints: Reader = (given) => {
+export const policyConstraints: ExtensionDecoder = (given) => {
   const { der, what } = given;
   const titles = ['requireExplicitPolicy', 'inhibitPolicyMapping'];
   const limits = membersOf(elementOf(der, what), what).map((limit, at, all) => {

@@ -6,7 +6,14 @@ import { DAY, lifetimeDays, periodText } from '../duration.js';
 import { type DecodedFields, type Field, refusal, timeText } from '../message-type.js';
 import type { Asn1 } from './asn1.js';
 import { Cursor, ENUMERATED, secondsIn } from './cursor.js';
-import { asOther, asValue, displayOnly, type Reader, type Readers, type Statement } from './extension.js';
+import {
+  asOther,
+  asValue,
+  displayOnly,
+  type ExtensionDecoder,
+  type ExtensionDecoders,
+  type Statement,
+} from './extension.js';
 import { REMOVAL } from './statuses.js';
 import { identifierOf, TAGS } from './values.js';
 
@@ -27,10 +34,11 @@ export function reasonIn(der: Uint8Array): string {
   return reason;
 }
 
-export const asTime: Reader = (given) => displayOnly(given, timeText(secondsIn(given.der, given.what)));
+export const asTime: ExtensionDecoder = (given) =>
+  displayOnly(given, timeText(secondsIn(given.der, given.what)));
 
 /** The extensions that apply to a single certificate, in a CRL entry or in an OCSP response. */
-export const ENTRY_EXTENSIONS: Readers = {
+export const ENTRY_EXTENSIONS: ExtensionDecoders = {
   [REASON_CODE]: ['reason', (given) => displayOnly(given, reasonIn(given.der))],
   '2.5.29.23': ['hold instruction', asValue(TAGS.identifier)],
   '2.5.29.24': ['invalid since', asTime],
@@ -40,7 +48,7 @@ export const ENTRY_EXTENSIONS: Readers = {
  * The extension in which Microsoft's CAs and responders state when they will publish the next CRL or
  * response.
  */
-export const NEXT_PUBLICATION: Readers = { '1.3.6.1.4.1.311.21.4': ['next publication', asTime] };
+export const NEXT_PUBLICATION: ExtensionDecoders = { '1.3.6.1.4.1.311.21.4': ['next publication', asTime] };
 
 export interface Extension extends Statement {
   readonly id: string;
@@ -52,9 +60,13 @@ export interface Extension extends Statement {
 const MAX_EXTENSIONS = 100;
 
 /**
- * Decodes the extensions in the SEQUENCE `list`. An extension without a decoder in `readers` is shown in hex.
+ * Decodes the extensions in the SEQUENCE `list`. An extension without a decoder in `decoders` is shown in hex.
  */
-export function extensionsIn(asn1: Asn1, list: Uint8Array | undefined, readers: Readers): Extension[] {
+export function extensionsIn(
+  asn1: Asn1,
+  list: Uint8Array | undefined,
+  decoders: ExtensionDecoders,
+): Extension[] {
   const extensions: Extension[] = [];
   const members = list && Cursor.of(list, 'a list of extensions');
   while (members?.isAtEnd === false) {
@@ -66,7 +78,7 @@ export function extensionsIn(asn1: Asn1, list: Uint8Array | undefined, readers: 
     const der = member.last(member.take(TAGS.octets).content);
     if (extensions.some((other) => other.id === id))
       throw refusal(`the extension ${id.slice(0, 100)} appears twice`, 'give each extension once');
-    const [name, read] = readers[id] ?? [`extension ${id}`, asOther];
+    const [name, read] = decoders[id] ?? [`extension ${id}`, asOther];
     const title = isCritical ? `${name} (critical)` : name;
     const { fields, isOther = false } = read({ asn1, der, title, what: `the extension "${name}"` });
     extensions.push({ id, der, isCritical, fields, isOther });

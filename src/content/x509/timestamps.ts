@@ -4,7 +4,7 @@
  */
 import { toHex } from '../../core/bytes.js';
 import { type Field, refusal, timeText } from '../message-type.js';
-import { asOther, type Reader } from './extension.js';
+import { asOther, type ExtensionDecoder } from './extension.js';
 import { elementOf, TAGS } from './values.js';
 
 /** The end of the year 9999. */
@@ -35,7 +35,7 @@ function timestampText(bytes: Buffer): string | undefined {
   ].join(', ');
 }
 
-export const timestamps: Reader = (given) => {
+export const timestamps: ExtensionDecoder = (given) => {
   const { der, title, what } = given;
   const damaged = () =>
     refusal(`${what} is not a list of timestamps`, 'encode the list as RFC 6962 describes it');

@@ -7,10 +7,10 @@ import {
   asText,
   asValue,
   displayOnly,
+  type ExtensionDecoder,
+  type ExtensionDecoders,
   type Given,
   parsed,
-  type Reader,
-  type Readers,
 } from './extension.js';
 import { nameIn } from './names.js';
 import { policiesOf } from './policies.js';
@@ -24,7 +24,7 @@ import { derText, elementOf, flagsIn, identifierOf, membersOf, notDer, TAGS, val
 const TYPES = ['client', 'server', 'email', 'objsign', 'reserved', 'sslCA', 'emailCA', 'objCA'];
 const TYPE_PURPOSES = ['clientAuth', 'serverAuth', 'emailProtection', 'codeSigning'];
 
-const netscapeType: Reader = (given) => {
+const netscapeType: ExtensionDecoder = (given) => {
   const types = flagsIn(given.der, TYPES, given.what);
   return {
     ...displayOnly(given, JSON.stringify(types)),
@@ -37,7 +37,7 @@ const netscapeType: Reader = (given) => {
  * Decodes Microsoft's application policies. They count as purposes, because Windows uses them instead of the
  * extended key usage.
  */
-const applicationPolicies: Reader = (given) => {
+const applicationPolicies: ExtensionDecoder = (given) => {
   const policies = policiesOf(given);
   const shown = policies.map((policy) =>
     policy.qualifiers === undefined ? purposeWords(policy.policyIdentifier) : policy,
@@ -46,13 +46,13 @@ const applicationPolicies: Reader = (given) => {
   return { ...displayOnly(given, JSON.stringify(shown)), usages: usages.length > 0 ? usages : [ANY_PURPOSE] };
 };
 
-const templateName: Reader = (given) => {
+const templateName: ExtensionDecoder = (given) => {
   const template = nameIn(given.der, given.what);
   return { ...displayOnly(given, template), template };
 };
 
 /** Decodes the extension that has a template's object identifier and version numbers. */
-const templateId: Reader = (given) => {
+const templateId: ExtensionDecoder = (given) => {
   const { der, what } = given;
   const [id] = membersOf(elementOf(der, what), what);
   if (id === undefined) throw notDer(what);
@@ -76,7 +76,7 @@ function securityIdentifier(given: Given): string {
  * Decodes the type, name and credential of the step-ca provisioner that authorised the certificate, and any
  * further members.
  */
-const provisioner: Reader = (given) => {
+const provisioner: ExtensionDecoder = (given) => {
   const { der, what } = given;
   const members = membersOf(elementOf(der, what), what);
   const titles = ['type ', 'name ', 'credential '];
@@ -88,7 +88,7 @@ const provisioner: Reader = (given) => {
   return displayOnly(given, texts.join(', '));
 };
 
-export const VENDOR_EXTENSIONS: Readers = {
+export const VENDOR_EXTENSIONS: ExtensionDecoders = {
   '2.16.840.1.113730.1.1': ['Netscape type', netscapeType],
   '2.16.840.1.113730.1.2': ['Netscape base URL', asText],
   '2.16.840.1.113730.1.3': ['Netscape revocation URL', asText],

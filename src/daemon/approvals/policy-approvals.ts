@@ -193,7 +193,7 @@ export class PolicyApprovals {
   }
 
   /** Describes in words how the policy `text` differs from the policy in force at this party. */
-  readChange(text: string): ReturnType<typeof describeChange> {
+  describeChange(text: string): ReturnType<typeof describeChange> {
     const [before, after] = [this.#policy(), this.file.next(text)];
     const { unnamed } = this.#context.statements().prohibitions;
     return describeChange(changesOf(before, after), newWarnings(before, after, unnamed));

@@ -112,7 +112,7 @@ export async function planBatchOperation(planning: Planning): Promise<Plan> {
         continue;
       }
       const content = requestFor(planning, stored, removal);
-      const entry = entryOf(await daemon.initiator.read(content), context.store);
+      const entry = entryOf(await daemon.initiator.validate(content), context.store);
       checkReady(planning, entry);
       remainingBytes -= entryBytes(entry).length + 4;
       if (planned.length === MAX_BATCH_OPERATION_KEYS || remainingBytes < 0) throw full();

@@ -28,7 +28,7 @@ export async function runBatchOperation(batchOperation: OwnRequest, run: BatchOp
   for (const [position, { key, content }] of planned.entries())
     try {
       const request = inBatchOperation(
-        await daemon.read(content),
+        await daemon.validate(content),
         batchOperation.request.id,
         tree.proofOf(position),
       );

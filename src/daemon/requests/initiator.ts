@@ -128,7 +128,7 @@ export class Initiator {
    * Validates and decodes a request of this party in the same way as its peers will. Throws `USAGE` if the
    * request is too long, and otherwise throws like {@link validateRequest}.
    */
-  async read(content: Request): Promise<ValidRequest> {
+  async validate(content: Request): Promise<ValidRequest> {
     if (this.#stopping) throw this.#stopping;
     const { self, audit, policyApprovals } = this.#context;
     const asked = describeRequest(self, content);
@@ -138,7 +138,7 @@ export class Initiator {
     const request = await validateRequest(party, asked, policyApprovals.decides(content.operation));
     // The approval policy may have changed during the decoding, and its lists affect the decoded fields.
     // Decode again in that case.
-    return isOutdated(this.#context, request) ? await this.read(content) : request;
+    return isOutdated(this.#context, request) ? await this.validate(content) : request;
   }
 
   /** Records the request, and asks the participants for approval. The caller must pass the result to {@link run}. */

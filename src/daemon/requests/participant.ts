@@ -393,7 +393,7 @@ export class Participant implements Disposable {
     const { signal } = open;
     let decision: Decision | undefined;
     try {
-      const valid = decoded ?? (await this.#readCurrent(open));
+      const valid = decoded ?? (await this.#decodeUnderCurrentPolicy(open));
       signal.throwIfAborted();
       open.decoded(valid);
       recordFacts(this.#context, valid);
@@ -451,13 +451,13 @@ export class Participant implements Disposable {
    * Decodes the request under the current approval policy. If decoding fails while this party may have missed
    * a policy change, waits for that change and tries again.
    */
-  async #readCurrent(open: PeerRequest): Promise<ValidRequest> {
+  async #decodeUnderCurrentPolicy(open: PeerRequest): Promise<ValidRequest> {
     const { policyApprovals } = this.#context;
     const isBehind = (): boolean => policyApprovals.isBehind(open.request.from);
     for (;;) {
       const { policy } = policyApprovals.file;
       try {
-        const valid = await this.#read(open);
+        const valid = await this.#recordAndDecode(open);
         if (!isOutdated(this.#context, valid)) return valid;
       } catch (error) {
         if (policy === policyApprovals.file.policy && !isBehind()) throw error;
@@ -467,7 +467,7 @@ export class Participant implements Disposable {
   }
 
   /** Waits for the request's turn among the requests of the same peer, and then records and decodes it. */
-  async #read(open: PeerRequest): Promise<ValidRequest> {
+  async #recordAndDecode(open: PeerRequest): Promise<ValidRequest> {
     const { request, signal } = open;
     using _turn = await this.#requests.pacing.turnOf(request, signal);
     // The request may have ended since it was given its turn.

@@ -164,7 +164,7 @@ class Pace {
       const hasAllowance = requester.used < this.#free;
       const at = hasAllowance ? requester.notBefore : this.#forgivenAt + FORGIVE_MILLIS;
       if (hasAllowance && at <= now) {
-        this.#read(requester, now);
+        this.#startTurn(requester, now);
         return;
       }
       soonest = Math.min(soonest, at);
@@ -173,7 +173,7 @@ class Pace {
     if (this.#waiting.size > 0) this.#timer = this.#clock.after(soonest - now, () => this.#giveTurn());
   }
 
-  #read(requester: RequesterPace, now: number): void {
+  #startTurn(requester: RequesterPace, now: number): void {
     const waiter = requester.next();
     this.#waiting.delete(requester);
     if (requester.isWaiting) this.#waiting.add(requester);

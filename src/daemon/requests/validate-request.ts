@@ -123,7 +123,7 @@ export async function validateRequest(
   if (!parties.includes(from)) throw new NotHolderError(takesNoPart(from, parties));
   if (!shownAt.includes(party.store.party)) throw refused(takesNoPart(party.store.party, parties));
   const decodedUnder = party.policyApprovals?.hashFor(operation.name);
-  const messages = (await operation.read?.(content, party)) ?? [];
+  const messages = (await operation.decode?.(content, party)) ?? [];
   return { id, from, made, content, operation, facts, bytes, participants, shownAt, messages, decodedUnder };
 }
 
@@ -155,7 +155,7 @@ export async function decodeAgain(party: KeyHolder, request: ValidRequest): Prom
       : operation.participants(content, party);
   }
   const decodedUnder = party.policyApprovals?.hashFor(operation.name);
-  const messages = (await operation.read?.(content, party)) ?? [];
+  const messages = (await operation.decode?.(content, party)) ?? [];
   return {
     ...request,
     participants,

@@ -4,7 +4,7 @@ import type { Field } from '../../content/message-type.js';
 import { memoized } from '../../core/memoized.js';
 import { asciiOnly, isPrintable, withLetters } from '../../core/untrusted.js';
 
-interface Read {
+interface DecodedContent {
   readonly message: Uint8Array;
   readonly fields: readonly Field[];
 }
@@ -15,7 +15,7 @@ interface Read {
  * typed.
  */
 export const hasOwnEscapes = memoized(
-  ({ message, fields }: Read): boolean =>
+  ({ message, fields }: DecodedContent): boolean =>
     Buffer.from(message.buffer, message.byteOffset, message.length).includes('\\u{') ||
     fields.some(({ name, value }) => `${name} ${value}`.includes('\\u{5c}')),
 );

@@ -80,7 +80,7 @@ export class EthereumEndpoint {
     const { session, incoming } = posted;
     const { socket } = incoming;
     const arrived = session.clock.millis();
-    const { chain, choice, signed, millis } = readUrl(posted);
+    const { chain, choice, signed, millis } = parseUrl(posted);
     const { isBatch, calls } = callsIn(posted.body);
 
     const place = this.#answers.take(session.client.accessKeyId, 0);
@@ -176,7 +176,7 @@ const invalidUrl = (what: string, hint: string): MpcError => new MpcError('USAGE
  * Parses the chain id and the query parameters. In the result, `millis` is how long a call may be held open.
  * If it is undefined, the call is held until the client disconnects.
  */
-function readUrl({ chain, query, incoming: { headers } }: Posted): {
+function parseUrl({ chain, query, incoming: { headers } }: Posted): {
   readonly chain: number;
   readonly choice: Choice;
   readonly signed: Scene['signed'];

@@ -116,7 +116,7 @@ const keyRow = ({ key, name, epoch }: BatchEntry): Field => ({
  * Describes the entries for approvers. The summary puts all changes before the key names, because listings
  * truncate it.
  */
-export function readEntries(
+export function describeEntries(
   entries: readonly BatchEntry[],
   store: Keystore,
 ): { readonly title: string; readonly summary: string; readonly fields: readonly Field[] } {

@@ -78,8 +78,8 @@ export const approvals: CallableOperation<
     items: [`approvals ${digestOf(text)} ${text.length}`],
   }),
 
-  async read({ text }, party) {
-    const { summary, fields, marks } = policyOf(party).readChange(text);
+  async decode({ text }, party) {
+    const { summary, fields, marks } = policyOf(party).describeChange(text);
     const message = new TextEncoder().encode(text);
     return [{ kind: 'approvals', path: [], message, summary, fields, marks, facts: {}, digests: [] }];
   },

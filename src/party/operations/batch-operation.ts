@@ -14,9 +14,9 @@ import { BatchMerkleTree } from '../../storage/audit/batch-merkle-tree.js';
 import { backupField } from '../backups/backup-field.js';
 import {
   type BatchEntry,
+  describeEntries,
   entryField,
   MAX_BATCH_OPERATION_KEYS,
-  readEntries,
 } from '../batch-operations/entry.js';
 import { askedFields, keyField, refused } from './fields.js';
 import { gated } from './gate.js';
@@ -85,8 +85,8 @@ const shared = {
     return { parties, curve: curveByName('P-256'), policy: allOf(parties), hasSetup: false };
   },
 
-  async read({ entries }: BatchOperationRequest, { store }: KeyHolder): Promise<readonly DecodedItem[]> {
-    const reading = readEntries(entries, store);
+  async decode({ entries }: BatchOperationRequest, { store }: KeyHolder): Promise<readonly DecodedItem[]> {
+    const reading = describeEntries(entries, store);
     return [{ kind: 'lot', path: [], message: new Uint8Array(), ...reading, facts: {}, digests: [] }];
   },
 

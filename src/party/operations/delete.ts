@@ -67,7 +67,7 @@ export const deletion: CallableOperation<z.output<typeof params>, DeleteRequest,
     return { summary: `delete the key ${key} after ${days} days`, key };
   },
 
-  async read({ key: keyId, days }, { store }) {
+  async decode({ key: keyId, days }, { store }) {
     const key = store.key(keyId)!;
     const name = nameOf(key);
     const { publicKey, parties, shid, history } = inForce(key).sharing;

@@ -172,7 +172,7 @@ export const importKey: CallableOperation<
     return { summary: `import the private key of ${key} from ${asked.importer}, ${attributes}`, key };
   },
 
-  async read(asked) {
+  async decode(asked) {
     const { publicKey } = asked;
     const summary = `a private key from ${asked.importer}, which has existed in one piece`;
     return [

@@ -94,7 +94,7 @@ export interface Operation<
    * Decodes the messages of the request for the approver. Throws `CONTENT` unless every part of them can be
    * decoded.
    */
-  read?(request: Request, party: KeyHolder): Promise<readonly DecodedItem[]>;
+  decode?(request: Request, party: KeyHolder): Promise<readonly DecodedItem[]>;
   /** Returns the key and quorum whose presignatures the request can use, or undefined if it uses none. */
   presignatures?(request: Request, participants: KeyKind): PresignatureKind | undefined;
   /**
@@ -183,7 +183,7 @@ export interface ChangeablePolicy {
   /**
    * Describes the changes that an approval policy with this text would make, with any warnings about them.
    */
-  readChange(text: string): Pick<DecodedMessage, 'summary' | 'fields' | 'marks'>;
+  describeChange(text: string): Pick<DecodedMessage, 'summary' | 'fields' | 'marks'>;
 }
 
 /**

@@ -198,7 +198,7 @@ export const reshare: CallableOperation<
     key: printId(sharing.keyId),
   }),
 
-  async read(asked, party?: KeyHolder) {
+  async decode(asked, party?: KeyHolder) {
     const fields = explain(asked, party?.store.key(asked.sharing.keyId));
     const summary = `other holders: ${formatPolicy(asked.policy)}`;
     return [

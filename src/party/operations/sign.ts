@@ -27,7 +27,7 @@ import { checkUnfrozen, frozenLast } from '../freezes/check.js';
 import { chooseQuorum, resolveQuorum } from '../quorum.js';
 import { factsOf } from '../sharing-facts.js';
 import { inForce, newestOf } from '../sharings.js';
-import { type Item, readItem, readItems } from '../signing/messages.js';
+import { decodeItem, decodeItems, type Item } from '../signing/messages.js';
 import type { SignOutcome } from '../signing/scheme.js';
 import { schemeFor } from '../signing/schemes.js';
 import { signStored } from '../signing/stored.js';
@@ -154,7 +154,8 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
     return { summary, key, quorum, receivers, receiver, items: items.map(describeItem), predecessors };
   },
 
-  read: ({ key, items }, { cluster, store }) => readItems(items, inForce(store.key(key)!).sharing, cluster),
+  decode: ({ key, items }, { cluster, store }) =>
+    decodeItems(items, inForce(store.key(key)!).sharing, cluster),
 
   presignatures: ({ key, quorum }, { curve }) =>
     schemeFor(curve).hasPresignatures ? { keyId: key, quorum } : undefined,
@@ -229,5 +230,5 @@ export async function decodeCallItem(
   key: StoredKey,
   cluster: ClusterConfig,
 ): Promise<DecodedItem> {
-  return await readItem(requestItemOf(item, item.kind ?? 'bytes'), inForce(key).sharing, cluster);
+  return await decodeItem(requestItemOf(item, item.kind ?? 'bytes'), inForce(key).sharing, cluster);
 }

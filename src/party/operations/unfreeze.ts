@@ -97,7 +97,7 @@ export const unfreeze: CallableOperation<
     return { summary, key: freeze.key, items: [unfreezeItem(freeze)] };
   },
 
-  async read(asked, { store }) {
+  async decode(asked, { store }) {
     const freeze = freezeOf(asked);
     const [listed] = store.list([asked.key]);
     const standing = freezesOf(store).byApprovers(freeze.key);

@@ -17,7 +17,7 @@ import {
 import type { KeyContext, SignInputs } from '../operations/operation.js';
 import { presignBatch } from '../operations/presign.js';
 import { listOf, openSession } from '../session.js';
-import { readItems } from './messages.js';
+import { decodeItems } from './messages.js';
 import {
   type Asked,
   descriptorOf,
@@ -63,7 +63,7 @@ async function signAtOnce(context: KeyContext & SignInputs, asked: Asked): Promi
   const use = { operation: 'sign', parties: quorum, terms: descriptorOf(asked), shared };
   using state = await keys.open(context, key, use);
   const { sharing } = state.share;
-  const messages = context.messages ?? (await readItems(items, sharing, session.cluster));
+  const messages = context.messages ?? (await decodeItems(items, sharing, session.cluster));
   const count = messages.flatMap(({ digests }) => digests).length;
   const presignatures = await presignBatch(session, `${name} presign`, state, quorum, count);
   context.presigned?.();
@@ -112,7 +112,7 @@ export async function signWith(
       invariant(equalBytes(binding.shid, shid), 'a presignature was used with another sharing');
       invariant(listOf(binding.quorum) === listOf(quorum), 'a presignature was used with another quorum');
     }
-    const decodings = messages ?? (await readItems(asked.items, sharing, session.cluster));
+    const decodings = messages ?? (await decodeItems(asked.items, sharing, session.cluster));
     const digests = decodings.flatMap((decoded) => decoded.digests);
     const items = digests.map(({ digest, path }, b) => ({
       presignature: presignatures[b]!,

@@ -2,7 +2,7 @@
 
 import type { ClusterConfig } from '../../config/cluster.js';
 import { catalogOf } from '../../content/catalog.js';
-import { type MessageTypeName, readContent } from '../../content/content.js';
+import { decodeMessage, type MessageTypeName } from '../../content/content.js';
 import { refusal } from '../../content/message-type.js';
 import { signingKeyOf } from '../../content/signing-key.js';
 import { bytesToBigint, toHex } from '../../core/bytes.js';
@@ -32,7 +32,7 @@ const MAX_CALLS = 1000;
  * or if anyone could sign its digest without the key. Throws `USAGE` if a derived key does not exist, or if
  * the messages have too many inner calls or need too many signatures.
  */
-export async function readItems(
+export async function decodeItems(
   items: readonly Item[],
   sharing: Sharing,
   cluster: ClusterConfig,
@@ -43,7 +43,7 @@ export async function readItems(
     // Some messages take a second to decode, so yield to the event loop between them, to let other requests
     // proceed.
     if (decodings.length > 0) await new Promise((resolve) => setImmediate(resolve));
-    decodings.push(await readItem(item, sharing, cluster).catch((error) => countRefusal(error, item.kind)));
+    decodings.push(await decodeItem(item, sharing, cluster).catch((error) => countRefusal(error, item.kind)));
     calls += decodings.at(-1)!.calls?.length ?? 0;
     if (calls > MAX_CALLS)
       throw new MpcError('USAGE', `the messages have more than ${MAX_CALLS} calls inside`, {
@@ -57,13 +57,13 @@ export async function readItems(
   });
 }
 
-export async function readItem(item: Item, sharing: Sharing, cluster: ClusterConfig): Promise<DecodedItem> {
+export async function decodeItem(item: Item, sharing: Sharing, cluster: ClusterConfig): Promise<DecodedItem> {
   const { kind, path, message } = item;
   const { publicKey, history, curve } = sharing;
   const derived = path.length === 0 ? undefined : deriveKey(rootKeyOf(sharing), path).publicKey;
   const key = signingKeyOf(publicKey, history?.chainCode, history?.network);
   const { hosts, names, payees } = cluster;
-  const decoded = await readContent(kind, message, {
+  const decoded = await decodeMessage(kind, message, {
     ...catalogOf(cluster),
     key,
     path,

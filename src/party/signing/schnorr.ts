@@ -17,7 +17,7 @@ import {
 import type { DecodedItem, KeyContext } from '../operations/operation.js';
 import { openSession } from '../session.js';
 import { usableOf } from '../sharings.js';
-import { readItems } from './messages.js';
+import { decodeItems } from './messages.js';
 import { type Asked, descriptorOf, keyAt, type Scheme, signingDescriptor } from './scheme.js';
 
 export const schnorr: Scheme = {
@@ -31,7 +31,7 @@ export const schnorr: Scheme = {
     const [newest] = sharings as readonly [Sharing];
     const items = itemsOf(
       newest,
-      context.messages ?? (await readItems(asked.items, newest, session.cluster)),
+      context.messages ?? (await decodeItems(asked.items, newest, session.cluster)),
     );
     const digests = items.map(({ digest }) => digest);
     const plan = {

@@ -16,7 +16,7 @@ import { messageDigest } from '../../crypto/curve/digest.js';
  * Decodes the message as the type `kind`, and returns its digests in hex. Throws `CONTENT` if the decoder
  * rejects the message.
  */
-type Read = (kind: MessageTypeName) => Promise<readonly string[]>;
+type DecodeDigests = (kind: MessageTypeName) => Promise<readonly string[]>;
 
 /**
  * Returns the message type among `kinds` whose decoder accepts `message` and yields its SHA-256 hash as the
@@ -28,7 +28,7 @@ type Read = (kind: MessageTypeName) => Promise<readonly string[]>;
 export async function identifyKind(
   message: Uint8Array,
   kinds: readonly string[],
-  read: Read,
+  read: DecodeDigests,
 ): Promise<MessageTypeName> {
   const sha256 = toHex(messageDigest(message));
   const refusals = new Map<MessageTypeName, MpcError>();

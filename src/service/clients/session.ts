@@ -234,7 +234,7 @@ export class ClientSession {
   async announce({ key: wanted, ...message }: CallParams): Promise<string[]> {
     const params = parse(paramsSchema, { key: wanted, items: [message] });
     const { key = '', items: [item = message] = [] } = permitted(this.#view, 'sign', params);
-    const read = await this.#read(this.#store.key(fromHex(key)!)!, item).catch(countRefusal);
+    const read = await this.#decode(this.#store.key(fromHex(key)!)!, item).catch(countRefusal);
     checkPaths(this.client, [read]);
     const digests = digestsOf(read);
     for (const [index, digest] of digests.entries())
@@ -275,7 +275,7 @@ export class ClientSession {
     // permission check can name the type that the client may not sign.
     const all = new Set([...kindsOf(this.client, key), ...kinds]);
     const kind = await identifyKind(message, [...all], (each) =>
-      this.#read(key, { kind: each, message: text }).then(digestsOf),
+      this.#decode(key, { kind: each, message: text }).then(digestsOf),
     ).catch(countRefusal);
     return { item: { kind, message: text }, index: 0 };
   }
@@ -359,7 +359,7 @@ export class ClientSession {
     return this.#context.service.context.store;
   }
 
-  #read(key: StoredKey, item: object): Promise<DecodedItem> {
+  #decode(key: StoredKey, item: object): Promise<DecodedItem> {
     return decodeCallItem(parse(itemParams, item), key, this.#context.service.context.cluster);
   }
 

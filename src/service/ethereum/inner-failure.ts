@@ -17,10 +17,10 @@ import type { Log } from './chain-queries.js';
 type Outcome = 'success' | 'failure';
 
 /** Returns the outcome of the execution that an event reports, or undefined for an unrelated event. */
-type EventReader = (log: Log) => Outcome | undefined;
+type EventDecoder = (log: Log) => Outcome | undefined;
 
 const byTopic =
-  (outcomes: Readonly<Record<string, Outcome>>): EventReader =>
+  (outcomes: Readonly<Record<string, Outcome>>): EventDecoder =>
   ({ topics: [topic = ''] }) =>
     new Map(Object.entries(outcomes)).get(topic);
 
@@ -41,11 +41,11 @@ const moduleEvent = byTopic({
 /** The data of `UserOperationEvent` begins with the words `nonce` and `success`. */
 const USER_OPERATION_EVENT = '0x49628fd1471006c1482da88028e9ce4dbb080b815c9b0344d39e5a8e6ec1419f';
 
-const operationEvent: EventReader = ({ topics, data }) =>
+const operationEvent: EventDecoder = ({ topics, data }) =>
   topics[0] === USER_OPERATION_EVENT && /^0x.{64}0{64}/.test(data) ? 'failure' : undefined;
 
 /** The event decoder for each wrapper function that catches failures, by function name. */
-const EVENTS: ReadonlyMap<string, EventReader> = new Map([
+const EVENTS: ReadonlyMap<string, EventDecoder> = new Map([
   ['execTransaction', safeEvent],
   ['execTransactionFromModule', moduleEvent],
   ['execTransactionFromModuleReturnData', moduleEvent],
@@ -55,13 +55,13 @@ const EVENTS: ReadonlyMap<string, EventReader> = new Map([
 interface Execution {
   /** The address of the executing contract, in lower case. */
   readonly contract: string;
-  readonly outcomeOf: EventReader;
+  readonly outcomeOf: EventDecoder;
 }
 
 /** Whether `logs`, the events of the transaction `signed`, show that one of its inner calls has failed. */
 export async function hasInnerFailure(signed: string, logs: readonly Log[], chain: number): Promise<boolean> {
-  const readers = [...EVENTS.values()];
-  if (!logs.some((log) => readers.some((outcomeOf) => outcomeOf(log) === 'failure'))) return false;
+  const decoders = [...EVENTS.values()];
+  if (!logs.some((log) => decoders.some((outcomeOf) => outcomeOf(log) === 'failure'))) return false;
   const library = await loadLibrary();
   const { to, value, data } = library.Transaction.fromHex(signed).raw;
   // An empty context is enough. Wrappers use it only to look up names for the fields that approvers see.

@@ -12,7 +12,7 @@ import { type AuditRecord, type Head, MAX_RECORD_BYTES, NEWER, readRecord, start
  * The result of reading a line: a valid record, a record that breaks the chain (both fields are set), or no
  * record (only `problem` is set).
  */
-export interface ReadLine {
+export interface CheckedLine {
   readonly record?: AuditRecord | undefined;
   readonly fault?: string | undefined;
 }
@@ -45,7 +45,7 @@ export class Chain {
     return this.#head;
   }
 
-  read({ bytes }: Pick<Line, 'bytes'>): ReadLine {
+  read({ bytes }: Pick<Line, 'bytes'>): CheckedLine {
     const record = bytes === undefined ? `is longer than ${MAX_RECORD_BYTES} bytes` : readRecord(bytes);
     const isFirst = this.#isFirst;
     this.#isFirst = false;
@@ -82,7 +82,7 @@ export class Chain {
   }
 }
 
-export interface LogLine extends ReadLine {
+export interface LogLine extends CheckedLine {
   /** The line number, starting at 1. */
   readonly number: number;
   /**

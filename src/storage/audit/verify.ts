@@ -110,17 +110,17 @@ export async function verifyLogs(
   const agreement = paths.length > 1 ? new Agreement() : undefined;
   const policies = new PolicyHistory();
   const unseen = new Set(heads);
-  const logs: FileReader[] = [];
+  const logs: LogFileVerifier[] = [];
   const checkers = new Map<PartyName, ApproverChecker | undefined>();
   const checkerOf = (party: PartyName): ApproverChecker | undefined => {
     if (!checkers.has(party)) checkers.set(party, approverChecker?.());
     return checkers.get(party);
   };
   const plan = await planReading(paths, signal, smallBytes);
-  const ends = new Map<string | undefined, FileReader>();
-  const unchecked = new Set<FileReader>();
+  const ends = new Map<string | undefined, LogFileVerifier>();
+  const unchecked = new Set<LogFileVerifier>();
   for (const [step, { index, lines }] of plan.files.entries()) {
-    const log = new FileReader(paths[index]!, unseen, agreement, policies, checkerOf);
+    const log = new LogFileVerifier(paths[index]!, unseen, agreement, policies, checkerOf);
     for await (const line of readLog(paths[index]!, log.chain, signal)) {
       if ((line.number > lines && line.unfinishedBytes === undefined) || !log.read(line)) break;
       if (line.record && log.chain.party) visit?.(line.record, log.chain.party, paths[index]!);
@@ -164,7 +164,7 @@ const goesBack = (before: number, format: number): boolean => before >= FORMAT_W
 const GOES_BACK = 'goes back to an earlier format, which no daemon does';
 
 /** Verifies one file, and collects its report. */
-class FileReader {
+class LogFileVerifier {
   readonly faults: LogProblem[] = [];
   readonly chain = new Chain();
   /** The last record of the previous file, if this file continues one. */
@@ -301,7 +301,7 @@ class FileReader {
    * Checks the state that this file carried over against `earlier`, the file that it continues. Returns false
    * if that file is missing.
    */
-  follows(earlier: FileReader | undefined): boolean {
+  follows(earlier: LogFileVerifier | undefined): boolean {
     if (this.before !== undefined && earlier === undefined) return false;
     if (earlier && goesBack(earlier.#format, this.#firstFormat ?? earlier.#format)) this.#add(1, GOES_BACK);
     const requests = earlier === undefined ? undefined : earlier.#atEnd;

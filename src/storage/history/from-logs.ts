@@ -168,12 +168,12 @@ export class LogFollower {
     using file = new BlockFile(join(this.#folder, AUDIT_FILE));
     const current = logFile(file);
     if (current === undefined) return;
-    if (current.first.hash !== this.#current) yield* this.#readKept(file.path);
+    if (current.first.hash !== this.#current) yield* this.#readArchived(file.path);
     this.#current = current.first.hash;
     yield* this.#readFile(current, last);
   }
 
-  *#readKept(current: string): Generator<readonly NewLine[]> {
+  *#readArchived(current: string): Generator<readonly NewLine[]> {
     for (const path of auditFiles(this.#folder)) {
       if (path === current || this.#finished.has(path) || !exists(path)) continue;
       using file = new BlockFile(path);

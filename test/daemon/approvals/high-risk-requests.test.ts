@@ -92,9 +92,9 @@ test('a party evaluates its own request by the lists that are in force when deco
   const rules = [{ name: 'dollars', operation: 'sign', chain: 1, asset: 'USDC', amount: '8', approvals: 0 }];
   await restart(pair, { tokens: TOKENS, rules });
   const { daemon, context } = pair.alice;
-  const read = daemon.initiator.read.bind(daemon.initiator);
+  const read = daemon.initiator.validate.bind(daemon.initiator);
   const tokens = [{ ...TOKENS[0], decimals: 2 }];
-  t.mock.method(daemon.initiator, 'read').mock.mockImplementationOnce((content) => {
+  t.mock.method(daemon.initiator, 'validate').mock.mockImplementationOnce((content) => {
     const decoded = read(content);
     context.policyApprovals.install(JSON.stringify({ ...policyFile(), tokens, rules }));
     return decoded;

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { encodeFunctionData, erc20Abi, hexToBytes, parseEther, serializeTransaction } from 'viem';
 import { Spending } from '#src/approvals/spending.js';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import { signingKeyOf } from '#src/content/signing-key.js';
 import { systemClock } from '#src/core/clock.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
@@ -208,7 +208,7 @@ test('a payment that needs approvers only at a peer is shown at every console', 
 test('coin that is attached to a token call cannot bypass the spend totals', async () => {
   const { tokens } = policyFile();
   const read = (fields: object) =>
-    readContent(
+    decodeMessage(
       'ethereum',
       hexToBytes(
         serializeTransaction({
@@ -240,7 +240,7 @@ test('transactions with the same nonce count once at every signer, even after a 
 test('Ethereum transactions replace each other only if chain, signer and nonce are the same', async () => {
   const consumed = async (fields: object, path: number[] = []) => {
     const message = hexToBytes(serializeTransaction({ ...TRANSACTION, ...fields }));
-    return (await readContent('ethereum', message, { key, path })).consumes?.join();
+    return (await decodeMessage('ethereum', message, { key, path })).consumes?.join();
   };
   const { publicKey, history } = await generated;
   const key = signingKeyOf(publicKey, history?.chainCode, undefined);
@@ -269,7 +269,7 @@ test('an amount that has expired only by an unconfirmed clock delays a payment, 
   };
   const { context } = await daemons.restart('bob', { policy: policyWith(SMALL), clock });
   const message = hexToBytes(serializeTransaction({ ...TRANSACTION, value: parseEther('0.6') }));
-  const read = await readContent('ethereum', message, { key: keyOn('secp256k1') });
+  const read = await decodeMessage('ethereum', message, { key: keyOn('secp256k1') });
   const messages = [{ kind: 'ethereum' as const, path: [], message, ...read }];
   assert.equal(
     context.policyApprovals.verdictOn({ id: '00', from: 'alice', operation: 'sign', summary: '', messages })

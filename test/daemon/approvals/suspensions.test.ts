@@ -157,7 +157,7 @@ test('a proposal that adds a removed approver again warns that the approver is s
   const { policyApprovals } = bob.context;
   const warnings = (): string[] =>
     policyApprovals
-      .readChange(nextAt(bob, {}))
+      .describeChange(nextAt(bob, {}))
       .fields.flatMap(({ name, value }) => (name === 'warning' ? value : []));
   setAt(bob, true);
   assert.doesNotMatch(warnings().join(), /suspended/);

@@ -207,7 +207,7 @@ test('a batch that the hook has not seen cannot reserve a key, or cover a reques
   const program = { program: 'false', args: [], folder: '/', timeoutMillis: 60_000 };
   const holders = await start({ approval: approvalOf({ by: 'command', ...program }, { manualApprovals }) });
   const [alice, bob] = [holders.at('alice'), holders.at('bob')];
-  const other = await bob.daemon.read(holders.request('bob', 'terms', { key: 'one', state: 'disabled' }));
+  const other = await bob.daemon.validate(holders.request('bob', 'terms', { key: 'one', state: 'disabled' }));
   const named = holders.request('bob', 'refresh', { key: 'one' });
   const batchOperation = await openBatchOperation(bob, 'refresh-all', [named], (entry) => ({
     ...entry,
@@ -229,12 +229,12 @@ test('a batch operation from a party without a share does not postpone the sched
   const holders = await start({ approval: operator().approval });
   const [alice, bob, dave] = [holders.at('alice'), holders.at('bob'), holders.at('dave')];
   const entry = entryOf(
-    await bob.daemon.read(holders.request('bob', 'refresh', { key: 'one' })),
+    await bob.daemon.validate(holders.request('bob', 'refresh', { key: 'one' })),
     bob.keystore,
   );
   const entries = [{ ...entry, parties: ALL }];
   const content = { operation: 'refresh-all' as const, ...askedBy(dave.context), entries };
-  const batchOperation = dave.daemon.open(await dave.daemon.read(content), {
+  const batchOperation = dave.daemon.open(await dave.daemon.validate(content), {
     ...nobody(),
     runBatchOperation: () => new Promise(() => {}),
   });
@@ -336,7 +336,7 @@ test('the gate stops a request whose batch operation was rejected, even if nothi
   await approveAt(alice, bob);
   const { own, end } = await opening;
   const { id } = own.request;
-  const request = await alice.daemon.read(content);
+  const request = await alice.daemon.validate(content);
   const part = { ...request, facts: { ...request.facts, lot: id } };
   const gate = (): AttemptGate =>
     new AttemptGate(alice.context, [part], {

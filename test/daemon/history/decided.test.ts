@@ -85,7 +85,7 @@ test('each party stores what approvers saw, encrypted and across a restart, and 
 
 test('keepMessages limits how long requests are stored, including those that are already stored', async () => {
   const { sharing, alice } = await started();
-  const request = await alice.daemon.read(signContent(sharing));
+  const request = await alice.daemon.validate(signContent(sharing));
   const clock = new TestClock();
   const keeper = (millis?: number) => new KeptRequests(alice.context.journal, clock, () => millis);
   keeper(0).keep(request);

@@ -301,7 +301,7 @@ test('shows approvers that a leaving party erases its share, even if that party 
   const holders = await key.start();
   const honest = holders.request('bob', 'reshare', { policy: { and: ['alice', 'bob'] } }) as Reshare;
   const asked = { ...honest, holders: ['alice', 'bob'] };
-  const [read] = await operationOf('reshare').read!(asked, holders.at('charlie').context);
+  const [read] = await operationOf('reshare').decode!(asked, holders.at('charlie').context);
   const names = read!.fields.filter(({ value }) => value === 'charlie').map(({ name }) => name);
   assert.deepEqual(names, ['leaves, and erases its share']);
 });

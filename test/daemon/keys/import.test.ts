@@ -108,7 +108,7 @@ test('shows approvers in plain words what an import means', async () => {
   using privateKey = Secret.fromBigint(x, 32);
   const asked = { privateKey, curve: 'P-256' } as const;
   const content = operationOf('import').requestOf(asked, { ...context, client: undefined });
-  const [message] = (await operationOf('import').read!(content, daemons.at('bob').context))!;
+  const [message] = (await operationOf('import').decode!(content, daemons.at('bob').context))!;
   const fields = Object.fromEntries(message!.fields.map(({ name, value }) => [name, value]));
   assert.equal(fields.from, 'alice');
   assert.equal(fields['public key'], `${toHex(curve.multiplyBase(x).toUncompressed())} on P-256`);

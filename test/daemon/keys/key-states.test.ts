@@ -183,8 +183,8 @@ test('shows approvers what a deletion destroys, and when', async () => {
   const { daemons, sharing } = await shared.make();
   const { context } = await daemons.start('alice');
   const request = deletion.requestOf({ days: 60 }, context);
-  const [{ summary, fields }] = (await deletion.read!(request, context)) as [
-    Awaited<ReturnType<NonNullable<typeof deletion.read>>>[0],
+  const [{ summary, fields }] = (await deletion.decode!(request, context)) as [
+    Awaited<ReturnType<NonNullable<typeof deletion.decode>>>[0],
   ];
   const name = printId(sharing.keyId);
   assert.equal(summary, `the deletion of the key ${name}, 60 days after all parties have approved`);

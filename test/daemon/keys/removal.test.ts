@@ -148,7 +148,7 @@ test('the parties keep track of a new holder that may have a share from a reshar
     /dave may have a share from an interrupted resharing/,
   );
   const honest = holders.request('alice', 'reshare', WITHOUT_BOB);
-  const [read] = await operationOf('reshare').read!({ ...honest, parties: HONEST } as Request, context);
+  const [read] = await operationOf('reshare').decode!({ ...honest, parties: HONEST } as Request, context);
   assert.match(read!.fields.find(({ value }) => value === 'dave')!.name, /may have a share of an attempt/);
   await removeBob(holders);
   assert.equal(holders.epochs('dave'), '');

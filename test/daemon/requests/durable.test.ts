@@ -199,7 +199,7 @@ test('a request that has ended in the audit log is not resumed from an old journ
   pair.decide(APPROVED);
   await pair.endOf(signed);
   await pair.restart(setBack, { resumes: false });
-  const { mock } = context.mock.method(pair.alice.daemon, 'read');
+  const { mock } = context.mock.method(pair.alice.daemon, 'validate');
   await pair.alice.daemon.durable.resume();
   assert.deepEqual(
     [(await pair.stateOf(withdrawn)).state, (await pair.stateOf(signed)).state],
@@ -267,9 +267,9 @@ test('while requests are being resumed, repeated calls, cancellations and new re
   const { daemon } = pair.alice;
   let release = (): void => {};
   const held = new Promise<void>((resolve) => (release = resolve));
-  const read = daemon.read.bind(daemon);
+  const read = daemon.validate.bind(daemon);
   context.mock
-    .method(daemon, 'read')
+    .method(daemon, 'validate')
     .mock.mockImplementationOnce((content) => held.then(() => read(content)));
   const resumed = daemon.durable.resume();
   const repeated = await pair.ask(orders[2]!);

@@ -60,7 +60,7 @@ for (const name of NAMES) {
     const { daemons, alice, bob } = await start();
     const before = stateOf(alice);
     atSessionStart(alice, () => alice.context.statements.prohibitions.suspend('ann', true));
-    const own = alice.daemon.open(await alice.daemon.read(contentOf(name, alice)), nobody());
+    const own = alice.daemon.open(await alice.daemon.validate(contentOf(name, alice)), nobody());
     const failed = failure(alice.daemon.run(own));
     await approveAt(alice, bob);
     await until(() => own.attempts > 0 && alice.waiting.isWaiting(own.request.id), 'the request waits again');
@@ -75,7 +75,7 @@ for (const name of NAMES) {
 
   test(`${name}: it is too late to cancel or reject after the gate, whose record names the rule and approvers`, async () => {
     const { daemons, alice, bob } = await start();
-    const own = alice.daemon.open(await alice.daemon.read(contentOf(name, alice)), nobody());
+    const own = alice.daemon.open(await alice.daemon.validate(contentOf(name, alice)), nobody());
     const { id } = own.request;
     const { initiator } = alice.daemon;
     afterGate(alice, () => {

@@ -56,7 +56,7 @@ test("ignores a peer's claim to have released a partial signature for a refresh"
   const { daemons, sharing } = await shared.make();
   const alice = await daemons.start('alice');
   const content = refreshContent(sharing);
-  const own = alice.daemon.open(await alice.daemon.read(content), { ...nobody(), isResumed: true });
+  const own = alice.daemon.open(await alice.daemon.validate(content), { ...nobody(), isResumed: true });
   void failure(alice.daemon.run(own));
   await send('bob', alice, 'given', { id: own.id, presignature: randomBytes(32) });
   await settled();
@@ -79,7 +79,7 @@ for (const [end, state] of [
     const clock = new TestClock();
     await daemons.start('charlie', { approval: undecided });
     const { daemon } = await daemons.start('alice', { clock });
-    const own = daemon.open(await daemon.read(content), { ...nobody(), isResumed: true });
+    const own = daemon.open(await daemon.validate(content), { ...nobody(), isResumed: true });
     void failure(daemon.run(own));
     clock.pass(15_000);
     await daemons.start('bob');
@@ -140,7 +140,7 @@ test('an approval does not count after its party has received another proposal',
   await daemons.start('charlie', { approval: undecided });
   const { daemon } = await daemons.start('alice', { clock });
   const content = signContent(sharing, { ...ANY, quorum: ['alice', 'bob', 'charlie'] });
-  const own = daemon.open(await daemon.read(content), nobody());
+  const own = daemon.open(await daemon.validate(content), nobody());
   daemon.run(own).catch(() => {});
   await until(() => own.quorumTracker.approvals.has('bob'), 'the approval of bob');
   daemons.kill('charlie');
@@ -163,7 +163,7 @@ test('an approval does not count after its party has received another proposal',
 test('a durable request that needs exclusive use of its key survives the shutdown of a peer', async () => {
   const { daemons, sharing } = await shared.make();
   const [{ daemon }, bob] = [await daemons.start('alice'), await daemons.start('bob')];
-  const own = daemon.open(await daemon.read(refreshContent(sharing)), { ...nobody(), isDurable: true });
+  const own = daemon.open(await daemon.validate(refreshContent(sharing)), { ...nobody(), isDurable: true });
   const outcome = daemon.run(own);
   outcome.catch(() => {});
   await until(() => own.quorumTracker.approvals.has('bob'), 'the approval of bob');
@@ -181,7 +181,7 @@ test('no attempt begins for a request that is cancelled just after its last appr
   await daemons.start('bob', { approval: undecided });
   await settled();
   for (let turns = 0; turns < 6; turns += 1) {
-    const own = alice.daemon.open(await alice.daemon.read(signContent(sharing)), nobody());
+    const own = alice.daemon.open(await alice.daemon.validate(signContent(sharing)), nobody());
     const ended = failure(alice.daemon.run(own));
     void send('bob', alice, 'answer', { id: own.id, approved: true, reason: '' });
     for (let turn = 0; turn < turns; turn += 1) await undefined;

@@ -14,7 +14,7 @@ import { TestClock } from '../../support/daemons/clock.js';
 const GONE = new MpcError('INTERRUPTED', 'the request is over');
 
 /** A fake party that decodes each request as soon as the pacing allows it. */
-class Reader {
+class PacedParty {
   readonly clock = new TestClock();
   readonly pacing = new PeerPacing(this.clock);
   readonly read: PacedRequest[] = [];
@@ -51,7 +51,7 @@ class Reader {
 }
 
 test('10,000 waiting requests that fail at once block no client', async () => {
-  const reader = new Reader();
+  const reader = new PacedParty();
   const waiting = reader.ask(10_000, () => undefined);
   await turn();
   assert.equal(reader.read.length, 10_000);
@@ -62,7 +62,7 @@ test('10,000 waiting requests that fail at once block no client', async () => {
 });
 
 test('a client that keeps failing delays only itself, until one of its requests succeeds', async () => {
-  const reader = new Reader();
+  const reader = new PacedParty();
   for (let i = 1; i <= 600; i += 1) {
     const [request] = reader.ask(1, () => 'broken');
     await reader.pass(10_000);
@@ -80,7 +80,7 @@ test('a client that keeps failing delays only itself, until one of its requests 
 });
 
 test('a new request does not wait behind a backlog, not even that of its own client', async () => {
-  const reader = new Reader();
+  const reader = new PacedParty();
   const backlog = reader.ask(1000, () => 'shop');
   const [own, other] = reader.ask(2, (i) => ['shop', 'bank'][i]);
   await turn();
@@ -93,7 +93,7 @@ test('a new request does not wait behind a backlog, not even that of its own cli
 });
 
 test('the daemon yields to other work while it decodes a backlog', async () => {
-  const reader = new Reader();
+  const reader = new PacedParty();
   reader.millis = 1;
   reader.ask(20, () => 'shop');
   await turn();
@@ -103,7 +103,7 @@ test('the daemon yields to other work while it decodes a backlog', async () => {
 });
 
 test('a request that ends before its turn is not decoded', async () => {
-  const reader = new Reader();
+  const reader = new PacedParty();
   const over = new AbortController();
   const first = reader.ask(2, () => 'shop');
   const taken = reader.take({ ...first[1]! }, over.signal);
@@ -115,7 +115,7 @@ test('a request that ends before its turn is not decoded', async () => {
 });
 
 test('one client gets half of the allowance, and a successful request earns it more', async () => {
-  const reader = new Reader();
+  const reader = new PacedParty();
   reader.ask(ALLOWANCE / 2 + 10, () => 'broken');
   await turn();
   assert.equal(reader.read.length, ALLOWANCE / 2);
@@ -126,7 +126,7 @@ test('one client gets half of the allowance, and a successful request earns it m
 });
 
 test('a peer cannot exceed its allowance by inventing clients', async () => {
-  const reader = new Reader();
+  const reader = new PacedParty();
   reader.ask(ALLOWANCE + 100, (i) => `client${i}`);
   await turn();
   assert.equal(reader.read.length, ALLOWANCE);

@@ -44,7 +44,7 @@ async function propose({ daemon, context }: TestDaemon, fields: object) {
     { text: JSON.stringify({ ...JSON.parse(text), previous, ...fields }) },
     context,
   );
-  const own = daemon.open(await daemon.read(content), nobody());
+  const own = daemon.open(await daemon.validate(content), nobody());
   return { id: own.request.id, ended: daemon.run(own) };
 }
 
@@ -105,7 +105,7 @@ test('a policy change that took effect just before a crash is resumed as done', 
   alice.context.policyApprovals.watchers.add(() => queueMicrotask(() => daemons.kill('alice')));
   await Promise.all([failure(ended), approve(id, alice, bob)]);
   const { daemon } = await daemons.start('alice');
-  const own = daemon.open(await daemon.read(content), { ...nobody(), isResumed: true });
+  const own = daemon.open(await daemon.validate(content), { ...nobody(), isResumed: true });
   await daemon.run(own);
   assert.equal(own.state, 'done');
   await hasRequests(bob, 0);

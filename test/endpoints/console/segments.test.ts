@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { hexToBytes, serializeTransaction, toHex } from 'viem';
 import { plainAddress } from '#src/content/addresses.js';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import { summaryMarks } from '#src/content/marks.js';
 import { visible } from '#src/core/untrusted.js';
 import { hasOwnEscapes } from '#src/endpoints/console/escapes.js';
@@ -66,7 +66,7 @@ test('a text with a literal escape sequence gets a different summary from the te
   for (const [kind, form] of Object.entries(forms)) {
     const summaryOf = async (name: string): Promise<string> => {
       const message = Buffer.from(form(name));
-      const { summary, fields } = await readContent(kind as 'text', message, { key: keyFor(kind) });
+      const { summary, fields } = await decodeMessage(kind as 'text', message, { key: keyFor(kind) });
       return plainOf(textSegments(summary, hasOwnEscapes({ message, fields })));
     };
     assert.match(await summaryOf('Müller'), /Müller/, kind);
@@ -86,7 +86,7 @@ async function highlights(
     serializeTransaction({ ...payment, to: to as `0x${string}`, data: toHex(reference) }),
   );
   const context = { key: keyFor('ethereum'), names: new Map([[plainAddress(PAYEE)!, name]]) };
-  const { summary, fields, marks = [] } = await readContent('ethereum', message, context);
+  const { summary, fields, marks = [] } = await decodeMessage('ethereum', message, context);
   const drawn = [
     ['summary', moneySegments(summary, summaryMarks(summary, marks))] as const,
     ...fields.map(
@@ -137,7 +137,7 @@ test('only the decoder can mark an address as being on an allowlist', async () =
     domain: { name: '\x02 (Acme)\x06' },
     message: { to: `${PAYEE}\x02 (Acme)\x06` },
   });
-  const { marks } = await readContent('ethereum-typed-data', Buffer.from(forged), {
+  const { marks } = await decodeMessage('ethereum-typed-data', Buffer.from(forged), {
     key: keyFor('ethereum'),
   });
   assert.equal(marks, undefined);

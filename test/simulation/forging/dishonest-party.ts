@@ -235,7 +235,7 @@ export class DishonestParty implements Distortion {
     const { content } = request;
     const id = fromHex(request.id)!;
     const participants = participantsOf(content) ?? operation.participants(honest, context);
-    const messages = (await operation.read?.(content, context)) ?? [];
+    const messages = (await operation.decode?.(content, context)) ?? [];
     await pause(clock, ANSWER_MILLIS, signal);
     tellAll('reserve', { id, turn: 1, on: true });
     await pause(clock, RESERVE_MILLIS, signal);

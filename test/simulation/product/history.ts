@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { addressesOf } from '#src/content/addresses.js';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import { signingKeyOf } from '#src/content/signing-key.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { displayPath } from '#src/storage/files/files.js';
@@ -23,7 +23,7 @@ import { Disconnected } from './site.js';
 // Decoders load their libraries on first use, which takes real time. That must not happen within a history.
 const { G } = replaceGroup(curveByName('secp256k1'));
 await addressesOf(G);
-await readContent('ethereum', bytesOf({ number: 0, kind: 'ethereum', amount: 1, payee: PAYEES[0] }), {
+await decodeMessage('ethereum', bytesOf({ number: 0, kind: 'ethereum', amount: 1, payee: PAYEES[0] }), {
   tokens: [],
   key: signingKeyOf(G, undefined),
   path: [],

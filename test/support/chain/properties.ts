@@ -8,7 +8,7 @@ import { inspect } from 'node:util';
 import { formatUnits, parseUnits } from 'viem';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { evaluatePolicy } from '#src/approvals/rules.js';
-import { type MessageTypeName, readContent } from '#src/content/content.js';
+import { decodeMessage, type MessageTypeName } from '#src/content/content.js';
 import type { DecodedMessage, SigningKey } from '#src/content/message-type.js';
 import { policyFile } from '../approvals/approvals.js';
 import { cutInList } from '../input/cut-summary.js';
@@ -101,7 +101,7 @@ async function runDay(world: World, chance: Chance): Promise<Trial[]> {
   const [executed, today]: [Trial[], Allowed[]] = [[], []];
   for (const trial of Array.from({ length: REQUESTS_PER_DAY }, next)) {
     const { kind, message, shapes } = trial;
-    const decoded = await readContent(kind, message, { ...policy, key: world.key }).catch((error) => {
+    const decoded = await decodeMessage(kind, message, { ...policy, key: world.key }).catch((error) => {
       if (error.code !== 'CONTENT') throw error;
     });
     if (decoded === undefined) continue;

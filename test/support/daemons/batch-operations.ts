@@ -38,12 +38,12 @@ export async function openBatchOperation(
   forge: (entry: BatchEntry) => BatchEntry = (entry) => entry,
 ): Promise<{ readonly own: OwnRequest; readonly end: () => Promise<unknown> }> {
   const entries: BatchEntry[] = [];
-  for (const content of requests) entries.push(forge(entryOf(await daemon.read(content), context.store)));
+  for (const content of requests) entries.push(forge(entryOf(await daemon.validate(content), context.store)));
   let finish = (): void => {};
   const finished = new Promise<void>((resolve) => {
     finish = resolve;
   });
-  const request = await daemon.read({ operation, ...askedBy(context), entries });
+  const request = await daemon.validate({ operation, ...askedBy(context), entries });
   const own = daemon.open(request, { ...nobody(), runBatchOperation: () => finished });
   const ran = daemon.run(own).catch((error: unknown) => error);
   const end = (): Promise<unknown> => {

@@ -213,7 +213,7 @@ export class Payments implements Disposable {
 
   async #ask({ content, ends }: Payment, how: { lasts?: boolean; isResumed?: boolean }): Promise<void> {
     const { daemon, end } = this.daemons.at('alice');
-    const request = await daemon.read(content);
+    const request = await daemon.validate(content);
     const caller = {
       ...nobody(),
       ...how,

@@ -14,7 +14,7 @@ import {
 } from 'viem';
 import { z } from 'zod';
 import { catalogProblems, catalogShape } from '#src/config/catalog.js';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import type { Context, DecodedMessage } from '#src/content/message-type.js';
 import { keyOn } from './content.js';
 
@@ -64,7 +64,7 @@ export const transactionOf = ({
   hexToBytes(serializeTransaction({ type: 'eip1559', chainId, nonce, to, data, value, gas: 90_000n }));
 
 export const readSent = (sent: Sent, context: Context): Promise<DecodedMessage> =>
-  readContent('ethereum', transactionOf(sent), context);
+  decodeMessage('ethereum', transactionOf(sent), context);
 
 /** The fields of the call alone, as lines. */
 export const callLines = ({ fields }: DecodedMessage): readonly string[] =>

@@ -1,7 +1,7 @@
 /** What tests of readers have in common: keys, messages, refusals. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { type MessageTypeName, readContent } from '#src/content/content.js';
+import { decodeMessage, type MessageTypeName } from '#src/content/content.js';
 import type { Context, SigningKey } from '#src/content/message-type.js';
 import { MpcError } from '#src/core/errors.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
@@ -22,7 +22,7 @@ export async function refused(
   why: RegExp,
 ): Promise<void> {
   await assert.rejects(
-    readContent(kind, message, context),
+    decodeMessage(kind, message, context),
     (error: unknown) => {
       assert.ok(error instanceof MpcError && error.code === 'CONTENT', String(error));
       assert.match(error.message, why);

@@ -3,7 +3,7 @@ import { schnorr, secp256k1 } from '@noble/curves/secp256k1.js';
 import { HDKey } from '@scure/bip32';
 import { taprootTweakPrivKey } from '@scure/btc-signer/utils.js';
 import { initEccLib, type Payment, Psbt, payments, Transaction } from 'bitcoinjs-lib';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import type { Context, SigningKey } from '#src/content/message-type.js';
 import { finisherOf } from '#src/content/signed.js';
 import { signingKeyOf } from '#src/content/signing-key.js';
@@ -131,7 +131,7 @@ export function psbtOf(coins: readonly Coin[], outputs: readonly Output[]): Psbt
 
 /** Reads `psbt`, signs its digests with the keys below `root`, and gives the signed form. */
 export async function signedBy(root: HDKey, psbt: Uint8Array, context: Context): Promise<string> {
-  const { digests } = await readContent('bitcoin', psbt, context);
+  const { digests } = await decodeMessage('bitcoin', psbt, context);
   const signatures = digests.map(({ digest, path }) => {
     const { privateKey } = root.derive(['m', ...path].join('/'));
     if (context.key.curve === 'BIP-340')

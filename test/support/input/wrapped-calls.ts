@@ -15,7 +15,7 @@ import {
 } from 'viem';
 import { getUserOperationTypedData, type UserOperation } from 'viem/account-abstraction';
 import { privateKeyToAccount } from 'viem/accounts';
-import { readContent } from '#src/content/content.js';
+import { decodeMessage } from '#src/content/content.js';
 import type { Context, DecodedMessage } from '#src/content/message-type.js';
 import { keyOn, utf8 } from './content.js';
 
@@ -134,7 +134,7 @@ export const readSent = (
   sent: Partial<Sent>,
   context: Context = CONTEXT,
   more: object = {},
-): Promise<DecodedMessage> => readContent('ethereum', transaction(sent, more), context);
+): Promise<DecodedMessage> => decodeMessage('ethereum', transaction(sent, more), context);
 
 const SAFE_TX =
   'address to,uint256 value,bytes data,uint8 operation,uint256 safeTxGas,uint256 baseGas,uint256 gasPrice,address gasToken,address refundReceiver,uint256 nonce';
@@ -175,7 +175,7 @@ export const json = (data: unknown): Uint8Array =>
   utf8(JSON.stringify(data, (_, value) => (typeof value === 'bigint' ? String(value) : value)));
 
 export const readTyped = (data: unknown, context: Context = CONTEXT): Promise<DecodedMessage> =>
-  readContent('ethereum-typed-data', json(data), context);
+  decodeMessage('ethereum-typed-data', json(data), context);
 
 export const fieldOf = ({ fields }: DecodedMessage, name: string): string | undefined =>
   fields.find((field) => field.name === name)?.value;

@@ -26,7 +26,7 @@ import { contentOf, type DurableStore } from './store.js';
 /** The part of the daemon that opens and runs this party's requests. */
 export interface Asking {
   readonly initiator: Initiator;
-  read(content: Request): Promise<ValidRequest>;
+  validate(content: Request): Promise<ValidRequest>;
   open(request: ValidRequest, caller: Caller): OwnRequest;
   run(own: OwnRequest): Promise<Outcome>;
 }
@@ -112,7 +112,7 @@ export class Resuming {
         await pause(context.clock, DOUBT_MILLIS, this.#stop.signal);
       }
       await this.#linked(entry.id, content, next, deadline);
-      const request = await daemon.read(content);
+      const request = await daemon.validate(content);
       if (!isOpen()) return;
       invariant(request.id === entry.id, 'a stored request has another id');
       // Check the audit log again. If it does not have this request as open, a rejection may have arrived and

@@ -22,7 +22,7 @@ const HISTORY_MILLIS = 1_000;
  * A cache of the messages of open requests, by request id. The id is a hash that covers the messages, so they
  * cannot change.
  */
-const read = new Map<string, Messages>();
+const messageCache = new Map<string, Messages>();
 /**
  * The policy hash and summaries that were current when each cache entry was fetched. If they change, the
  * entry is fetched again, because the daemon decodes a request again when the policy's lists change.
@@ -34,7 +34,7 @@ export const REQUESTS: Page<Story | null> = {
   title: 'Requests',
   icon: 'M3 13h5l2 3h4l2-3h5M3 13l3-8h12l3 8v6H3z',
   async load({ state, rest }, signal) {
-    await readMessages(state);
+    await fetchMessages(state);
     if (rest === '' || state.requests.some(({ id }) => id === rest)) return null;
     const ended = (): Promise<Story> => ask(`/history-story/${encodeURIComponent(rest)}`, undefined, signal);
     // Retry once, because a request appears in the history only a moment after it has ended.
@@ -135,7 +135,7 @@ const item = (request: Request, state: ConsoleState): HTMLElement =>
       element(
         'div',
         { class: 'content', tabindex: '0', role: 'group', 'aria-label': 'Request details' },
-        content(request, read.get(request.id)),
+        content(request, messageCache.get(request.id)),
       ),
     ),
     element('div', { class: 'stand' }, standing(request)),
@@ -156,7 +156,7 @@ function decisions(
   return buttons(
     // Offer approval only once the messages are loaded, so that nobody approves a request that they cannot
     // read.
-    state !== 'waiting' || !read.has(id) || (hasApproved && !isWanted)
+    state !== 'waiting' || !messageCache.has(id) || (hasApproved && !isWanted)
       ? undefined
       : button('Approve…', 'approved', id, { class: isWanted && !isLastElsewhere ? 'first' : undefined }),
     isCommitted ? undefined : button('Reject…', 'rejected', id, { class: 'danger' }),
@@ -177,7 +177,7 @@ function askToDecide(
     title: `${verb} this request?`,
     content: [
       heading(request),
-      element('div', { class: 'content' }, content(request, read.get(id))),
+      element('div', { class: 'content' }, content(request, messageCache.get(id))),
       isApproval ? undefined : field('Reason (optional; the requester and all parties see it)', reason),
       notice(
         'plain',
@@ -197,14 +197,15 @@ function askToDecide(
 }
 
 /** Fetches the messages of new requests, and drops the messages of requests that are no longer listed. */
-async function readMessages({ requests, approvals }: ConsoleState): Promise<void> {
-  for (const id of read.keys()) if (!requests.some((request) => request.id === id)) read.delete(id);
+async function fetchMessages({ requests, approvals }: ConsoleState): Promise<void> {
+  for (const id of messageCache.keys())
+    if (!requests.some((request) => request.id === id)) messageCache.delete(id);
   for (const { id, contents } of requests) {
     const version = JSON.stringify([approvals.hash, contents]);
-    if (fetchedWith.get(read.get(id) ?? []) === version) continue;
+    if (fetchedWith.get(messageCache.get(id) ?? []) === version) continue;
     try {
       const { messages } = await ask<CommandResult<'request'>>(`/requests/${id}`);
-      read.set(id, messages);
+      messageCache.set(id, messages);
       fetchedWith.set(messages, version);
     } catch {
       // Ignore the error. Either the request has ended in the meantime, or the next poll of the state will

@@ -171,7 +171,7 @@ export function preview(asked: Asked): Preview {
   const remarks: string[] = [];
   const next = edited(proposerOf(asked).policy, parse(editSchema, asked.input), context, remarks);
   context.policyApprovals.checkNext(next);
-  const { fields, marks } = context.policyApprovals.readChange(next);
+  const { fields, marks } = context.policyApprovals.describeChange(next);
   return { hash: hashOfContent(next), fields, marks, remarks };
 }
 

@@ -17,7 +17,7 @@ import { hexOf, numberFrom } from '../../../service/ethereum/chain-node.js';
 import { signCallParams, signedBy } from '../../../service/ethereum/signing.js';
 import type { Caller, Transactions } from '../../../service/ethereum/transactions.js';
 import { CallError, NUMBERS } from './calls.js';
-import type { HttpNode, Reader } from './node.js';
+import type { ForwardingClient, HttpNode } from './node.js';
 import {
   checkSwitch,
   type Message,
@@ -42,7 +42,7 @@ export interface Scene {
   readonly signed: 'hex' | 'object';
   readonly node: HttpNode | undefined;
   readonly caller: Caller;
-  readonly reader: Reader;
+  readonly reader: ForwardingClient;
 }
 
 /**

@@ -52,7 +52,7 @@ const PAUSED = 'limits its calls, and has asked for a pause';
 const MIN_SECRET = 8;
 
 /** A client whose call is forwarded to the node. */
-export interface Reader {
+export interface ForwardingClient {
   readonly signal: AbortSignal;
   /** The quota slot that the size of the node's response is counted against. */
   readonly place: QuotaSlot;
@@ -96,10 +96,10 @@ export class HttpNode implements SharedNode {
   }
 
   /**
-   * Like {@link call}, but the parameters and the result are JSON text. `reader` is given if the call is
+   * Like {@link call}, but the parameters and the result are JSON text. `client` is given if the call is
    * forwarded for a client.
    */
-  async pass(method: string, params: string, reader?: Reader): Promise<string> {
+  async pass(method: string, params: string, client?: ForwardingClient): Promise<string> {
     this.#checkSendable(method);
     if (this.#checked === undefined || this.#clock.millis() >= this.#checked.until) {
       const done = this.#checkChain();
@@ -110,7 +110,7 @@ export class HttpNode implements SharedNode {
     }
     await this.#checked.done;
     this.#checkSendable(method);
-    return await this.#exchange(method, params, reader);
+    return await this.#exchange(method, params, client);
   }
 
   /**
@@ -134,8 +134,8 @@ export class HttpNode implements SharedNode {
       });
   }
 
-  async #exchange(method: string, params: string, reader?: Reader): Promise<string> {
-    using ending = anyOf(this.#signal, reader?.signal);
+  async #exchange(method: string, params: string, client?: ForwardingClient): Promise<string> {
+    using ending = anyOf(this.#signal, client?.signal);
     using _timer = this.#clock.after(NODE_MILLIS, () =>
       ending.abort(
         this.#nodeError(
@@ -145,7 +145,7 @@ export class HttpNode implements SharedNode {
     );
     if (this.#limit.isPaused) await this.#limit.resumed(ending.signal);
     const call = `{"jsonrpc":"2.0","id":1,"method":${JSON.stringify(method)},"params":${params}}`;
-    const { status, text, retryAfter } = await this.#post(call, ending, reader, method !== SEND);
+    const { status, text, retryAfter } = await this.#post(call, ending, client, method !== SEND);
     const fields = isJson(text) ? fieldsIn(text) : undefined;
     const [result, error] = [fields?.get('result'), fieldsIn(fields?.get('error') ?? 'null')];
     const [number, message] = ['code', 'message'].map((name) => valueIn(error?.get(name) ?? 'null'));
@@ -153,7 +153,7 @@ export class HttpNode implements SharedNode {
       const data = error?.get('data');
       const isClean = data !== undefined && this.#cleaned(data) === data;
       const words = printable(this.#cleaned(message), 1_000);
-      const isOwnQuery = reader === undefined && method !== SEND;
+      const isOwnQuery = client === undefined && method !== SEND;
       if (
         TOO_MANY_CALLS.includes(number) ||
         (number === LIMIT_EXCEEDED && (isOwnQuery || retryAfter !== undefined))
@@ -172,7 +172,7 @@ export class HttpNode implements SharedNode {
   #post(
     call: string,
     { signal, abort }: CombinedSignal,
-    reader: Reader | undefined,
+    client: ForwardingClient | undefined,
     mayRepeat: boolean,
   ): Promise<{ readonly status: number; readonly text: string; readonly retryAfter: string | undefined }> {
     return new Promise((resolve, reject) => {
@@ -181,7 +181,7 @@ export class HttpNode implements SharedNode {
         const request = (this.#url.protocol === 'https:' ? requestHttps : requestHttp)(this.#url, {
           method: 'POST',
           headers: { 'content-type': 'application/json', 'user-agent': 'ecdsa-mpc' },
-          agent: reader === undefined ? this.#agents.own : this.#agents.clients,
+          agent: client === undefined ? this.#agents.own : this.#agents.clients,
           signal,
           // Always verify the certificate, even if `NODE_TLS_REJECT_UNAUTHORIZED` is set to 0.
           rejectUnauthorized: true,
@@ -219,7 +219,7 @@ export class HttpNode implements SharedNode {
                   `answers with more than ${MAX_ANSWER_BYTES} bytes`,
                   'ask for less at a time',
                 );
-              if (!signal.aborted) reader?.place.grow(chunk.length);
+              if (!signal.aborted) client?.place.grow(chunk.length);
               body.add(chunk);
             } catch (error) {
               abort(error as MpcError);

@@ -14,7 +14,7 @@ import type { TransactionParams } from '../../../service/ethereum/fill.js';
 const invalidParams = (what: string, hint = 'see docs/integrations/json-rpc.md'): MpcError =>
   new MpcError('USAGE', what, { hint });
 
-type Read<T> = (value: unknown, name: string) => T;
+type ValueParser<T> = (value: unknown, name: string) => T;
 
 const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
@@ -22,7 +22,7 @@ const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
 const isAddress = (value: unknown): value is string =>
   typeof value === 'string' && /^0x[0-9a-fA-F]{40}$/.test(value);
 
-const address: Read<string> = (value, name) => {
+const address: ValueParser<string> = (value, name) => {
   if (!isAddress(value)) throw invalidParams(`${name} is not an address`, 'write 0x and 40 hex digits');
   if (hasWrongChecksum(value))
     throw invalidParams(
@@ -36,7 +36,7 @@ const address: Read<string> = (value, name) => {
  * Parses a JSON-RPC quantity. A string must start with `0x`, because tools disagree on whether "10" is
  * decimal or hex.
  */
-const quantity: Read<bigint> = (value, name) => {
+const quantity: ValueParser<bigint> = (value, name) => {
   if (typeof value === 'string' && /^0x[0-9a-fA-F]{1,64}$/.test(value)) return BigInt(value);
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return BigInt(value);
   throw invalidParams(
@@ -45,20 +45,20 @@ const quantity: Read<bigint> = (value, name) => {
   );
 };
 
-const bytes: Read<string> = (value, name) => {
+const bytes: ValueParser<string> = (value, name) => {
   if (typeof value === 'string' && /^0x[0-9a-fA-F]*$/.test(value) && value.length % 2 === 0)
     return value.toLowerCase();
   throw invalidParams(`${name} is not bytes in hex`, 'write 0x and two hex digits for each byte');
 };
 
-const word: Read<string> = (value, name) => {
+const word: ValueParser<string> = (value, name) => {
   const hex = bytes(value, name);
   if (hex.length !== 66) throw invalidParams(`${name} does not have 32 bytes`);
   return hex;
 };
 
 const listOf =
-  <T>(read: Read<T>): Read<T[]> =>
+  <T>(read: ValueParser<T>): ValueParser<T[]> =>
   (value, name) => {
     if (!Array.isArray(value)) throw invalidParams(`${name} is not a list`);
     return value.map((each, at) => read(each, `${name}[${at}]`));
@@ -84,7 +84,7 @@ class Fields {
    * Parses an optional field. `other` is an alternative name for it. If both names are present, their values
    * must be equal.
    */
-  optional<T>(field: string, read: Read<T>, other?: string): T | undefined {
+  optional<T>(field: string, read: ValueParser<T>, other?: string): T | undefined {
     const value = this.#unread.delete(field)
       ? read(this.#object[field], `${this.#name}.${field}`)
       : undefined;
@@ -94,7 +94,7 @@ class Fields {
     return value ?? second;
   }
 
-  required<T>(field: string, read: Read<T>, other?: string): T {
+  required<T>(field: string, read: ValueParser<T>, other?: string): T {
     const value = this.optional(field, read, other);
     if (value === undefined) throw invalidParams(`${this.#name} lacks ${field}`);
     return value;
@@ -111,7 +111,7 @@ class Fields {
   }
 }
 
-const access: Read<Access> = (value, name) => {
+const access: ValueParser<Access> = (value, name) => {
   const fields = new Fields(value, name);
   const read = {
     address: fields.required('address', address),
@@ -121,13 +121,13 @@ const access: Read<Access> = (value, name) => {
   return read;
 };
 
-const parity: Read<number> = (value, name) => {
+const parity: ValueParser<number> = (value, name) => {
   const number = Number(quantity(value, name));
   if (![0, 1, 27, 28].includes(number)) throw invalidParams(`${name} is neither 0 nor 1`);
   return number % 27;
 };
 
-const authorization: Read<Authorization> = (value, name) => {
+const authorization: ValueParser<Authorization> = (value, name) => {
   const fields = new Fields(value, name);
   const read = {
     chainId: fields.required('chainId', quantity),
@@ -163,7 +163,7 @@ const NOT_IN_TYPE = {
   4: ['gasPrice'],
 } as const;
 
-const transactionType: Read<0 | 1 | 2 | 4> = (value, name) => {
+const transactionType: ValueParser<0 | 1 | 2 | 4> = (value, name) => {
   const type = Number(quantity(value, name));
   if (type === 0 || type === 1 || type === 2 || type === 4) return type;
   throw invalidParams(`the transaction is of type ${type}`, 'use type 0, 1, 2 or 4: blobs are not signed');

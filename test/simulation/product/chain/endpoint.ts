@@ -67,8 +67,8 @@ export class Endpoint {
   started(party: string, running: Running): void {
     if (party !== this.party) return;
     const { daemon, end } = running;
-    const [read, resume] = [daemon.read.bind(daemon), daemon.durable.resume.bind(daemon.durable)];
-    daemon.read = (content) => {
+    const [read, resume] = [daemon.validate.bind(daemon), daemon.durable.resume.bind(daemon.durable)];
+    daemon.validate = (content) => {
       for (const { kind, message } of content.operation === 'sign' ? content.items : [])
         if (kind === 'ethereum') this.orders.register(message);
       return read(content);
