@@ -9,7 +9,7 @@ import { readApprovalPolicy } from './flaws.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
 
 /** A newly enrolled passkey, as a daemon lists it. */
-export interface Enrolled {
+export interface EnrolledPasskey {
   readonly person: string;
   readonly passkey: Passkey;
   readonly fingerprint: string;
@@ -18,16 +18,16 @@ export interface Enrolled {
   readonly invited?: boolean | undefined;
 }
 
-const isConfirmed = ({ confirmedAt }: Enrolled): boolean => confirmedAt.length > 0;
+const isConfirmed = ({ confirmedAt }: EnrolledPasskey): boolean => confirmedAt.length > 0;
 
-const confirmedOf = (name: string, enrolments: readonly Enrolled[]): readonly Enrolled[] =>
+const confirmedOf = (name: string, enrolments: readonly EnrolledPasskey[]): readonly EnrolledPasskey[] =>
   enrolments.filter((each) => each.person === name && isConfirmed(each));
 
 /**
  * Whether the approver's name alone identifies the passkey: the name has at most one new passkey, and
  * operators have invited that passkey.
  */
-const isBeyondDoubt = (ofOneName: readonly Enrolled[]): boolean =>
+const isUnambiguous = (ofOneName: readonly EnrolledPasskey[]): boolean =>
   ofOneName.length < 2 && ofOneName.every(({ invited }) => invited);
 
 /**
@@ -38,13 +38,13 @@ const isBeyondDoubt = (ofOneName: readonly Enrolled[]): boolean =>
  */
 export function passkeysOf(
   name: string,
-  enrolments: readonly Enrolled[],
+  enrolments: readonly EnrolledPasskey[],
   chosen: readonly string[],
-): readonly Enrolled[] {
+): readonly EnrolledPasskey[] {
   const all = confirmedOf(name, enrolments);
   const named = all.filter(({ fingerprint }) => chosen.some((digits) => fingerprint.startsWith(digits)));
   if (named.length > 0) return named;
-  if (isBeyondDoubt(all)) return all;
+  if (isUnambiguous(all)) return all;
   const doubt =
     all.length > 1
       ? `${all.length} new passkeys have the name ${name}: ${all.map(({ fingerprint }) => fingerprint).join(', ')}`
@@ -60,16 +60,16 @@ export function passkeysOf(
  */
 export function firstApprovers(
   approvers: readonly unknown[],
-  enrolments: readonly Enrolled[],
-): readonly Enrolled[] {
+  enrolments: readonly EnrolledPasskey[],
+): readonly EnrolledPasskey[] {
   if (approvers.length > 0) return [];
   return enrolments.filter(
-    (each) => isConfirmed(each) && isBeyondDoubt(confirmedOf(each.person, enrolments)),
+    (each) => isConfirmed(each) && isUnambiguous(confirmedOf(each.person, enrolments)),
   );
 }
 
 /** Throws `USAGE` unless each fingerprint prefix that the operator has given matches a passkey in `taken`. */
-export function checkChosen(chosen: readonly string[], taken: readonly Enrolled[]): void {
+export function checkChosen(chosen: readonly string[], taken: readonly EnrolledPasskey[]): void {
   const missing = chosen.find((digits) => !taken.some(({ fingerprint }) => fingerprint.startsWith(digits)));
   if (missing !== undefined)
     throw new MpcError('USAGE', `no new passkey of these approvers has the fingerprint ${missing}`, {
@@ -86,7 +86,7 @@ export const fingerprintsIn = ({ people }: ApprovalPolicy): ReadonlyMap<string, 
   );
 
 /** A peer's report about its approval policy. */
-export interface Offer {
+export interface PolicyOffer {
   readonly peer: PartyName;
   /** The text of the policy that the peer offers. */
   readonly text?: string | undefined;
@@ -98,9 +98,9 @@ export interface Offer {
  * Splits the offers into the policies that the operator may adopt (`fit`, without duplicates) and the reasons
  * why the other offers were rejected (`doubts`).
  */
-export function sortOffers(
-  offers: readonly Offer[],
-  enrolments: readonly Enrolled[],
+export function classifyOffers(
+  offers: readonly PolicyOffer[],
+  enrolments: readonly EnrolledPasskey[],
 ): { readonly fit: readonly ApprovalPolicy[]; readonly doubts: readonly string[] } {
   const seen = new Set(enrolments.filter(isConfirmed).map(({ fingerprint }) => fingerprint));
   const fit = new Map<string, ApprovalPolicy>();

@@ -109,7 +109,7 @@ export function checkPasskeyApproval(
 }
 
 /** A WebAuthn assertion: the response of a passkey and a browser to a challenge. */
-export type Assertion = Pick<PasskeyApproval, 'person' | 'credential' | Encoded>;
+export type Assertion = Pick<PasskeyApproval, 'person' | 'credential' | EncodedField>;
 
 function passkeyOf({ people }: ApprovalPolicy, { person, credential }: Assertion): Passkey {
   const passkey = people.get(person)?.passkeys.find((each) => each.id === credential);
@@ -163,10 +163,10 @@ export class InvalidAssertion extends MpcError {
 
 const refused = (person: string, problem: string): MpcError => new InvalidAssertion(person, problem);
 
-type Encoded = 'clientData' | 'authenticatorData' | 'signature';
+type EncodedField = 'clientData' | 'authenticatorData' | 'signature';
 
 /** Decodes a base64url field. Throws `FORBIDDEN` if the encoding is not canonical. */
-function bytesOf(approval: Assertion, field: Encoded): Uint8Array {
+function bytesOf(approval: Assertion, field: EncodedField): Uint8Array {
   const bytes = Buffer.from(approval[field], 'base64url');
   if (bytes.toString('base64url') === approval[field]) return new Uint8Array(bytes);
   throw refused(approval.person, `has sent a ${field} that is not encoded as base64url`);

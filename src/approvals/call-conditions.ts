@@ -10,7 +10,7 @@ import { memoized } from '../core/memoized.js';
 import { asAddress, asValue, isSubset, mustAllBe, mustBeOne, shown } from './comparisons.js';
 import { type ConditionContext, condition, coversTexts, ofEach } from './condition.js';
 import { oneOf, text, textField } from './fields.js';
-import type { Part } from './parts.js';
+import type { RequestPart } from './parts.js';
 
 export const riskFlagList = z.preprocess(
   (value) => (typeof value === 'string' ? [value] : value),
@@ -152,7 +152,7 @@ const values = z.preprocess(
 );
 
 /** The allowed values of an argument: a list or a range. */
-type Wanted = string[] | z.output<typeof rangeSchema>;
+type AllowedArgumentValues = string[] | z.output<typeof rangeSchema>;
 
 const range = rangeSchema
   .refine(({ min, max }) => (min ?? max) !== undefined, rule('is empty', 'give min, max or both'))
@@ -165,7 +165,7 @@ const range = rangeSchema
  * The schema for the allowed values of one argument. It is not a zod union, because the error of a union
  * would not say what is wrong.
  */
-const wanted = z.unknown().transform((value, context): Wanted => {
+const wanted = z.unknown().transform((value, context): AllowedArgumentValues => {
   const isRange = typeof value === 'object' && value !== null && !Array.isArray(value);
   const { data, error } = (isRange ? range : values).safeParse(value, { reportInput: true });
   if (error !== undefined) context.issues.push(...(error.issues as z.core.$ZodRawIssue[]));
@@ -226,8 +226,8 @@ const extremesOf = memoized((all: readonly string[]): readonly string[] => {
 
 function* mustMeet(
   name: string,
-  allowed: Wanted,
-  { facts, own }: Part,
+  allowed: AllowedArgumentValues,
+  { facts, own }: RequestPart,
   { lists }: ConditionContext,
 ): Generator<string> {
   const title = `argument ${name}`;
@@ -244,7 +244,7 @@ function* mustMeet(
   }
 }
 
-function coversArgument(wide: Wanted, narrow: Wanted | undefined): boolean {
+function coversArgument(wide: AllowedArgumentValues, narrow: AllowedArgumentValues | undefined): boolean {
   if (Array.isArray(wide)) return Array.isArray(narrow) && isSubset(narrow, wide);
   if (narrow === undefined || Array.isArray(narrow)) return false;
   return (

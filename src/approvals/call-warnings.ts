@@ -60,7 +60,7 @@ const argumentsOf = memoized((entry: ListedFunction): readonly string[] =>
 );
 
 /** A function that the policy lists, together with its contract. */
-export interface Entry {
+export interface ListedContractFunction {
   readonly name: string;
   readonly listed: ListedFunction;
   readonly contract: Contract;
@@ -79,7 +79,7 @@ function namedBy<T extends { readonly chain: ChainId; readonly address: string }
 }
 
 /** Returns the listed functions that match the rule's `allow`, `chain`, `contract` and `function`. */
-export function entriesOf(rule: Rule, policy: ApprovalPolicy): readonly Entry[] {
+export function entriesOf(rule: Rule, policy: ApprovalPolicy): readonly ListedContractFunction[] {
   if (!rule.allow?.includes('calls') || rule.codeHash !== undefined) return [];
   const wanted = rule.function && new Set(rule.function);
   return namedBy(rule, policy.contracts, policy)
@@ -101,7 +101,7 @@ const addressesOf = memoized((entry: ListedFunction): readonly (readonly string[
  * Warns if the rule leaves address arguments of these functions unrestricted. All `entries` declare a fixed
  * asset, but such an argument could select a different token.
  */
-export function* openAddresses(rule: Rule, entries: readonly Entry[]): Generator<string> {
+export function* openAddresses(rule: Rule, entries: readonly ListedContractFunction[]): Generator<string> {
   const restricted = new Set(Object.keys(rule.arguments ?? {}).map(plainName));
   const open = entries.flatMap(({ name, listed }) =>
     addressesOf(listed).flatMap((names) =>

@@ -9,7 +9,13 @@ import { chainText } from '../content/ethereum/assets.js';
 import type { DecodedMessage } from '../content/message-type.js';
 import { shownName } from '../content/names.js';
 import { consolesOf, listedOf } from './checks.js';
-import { type Difference, type Item, itemDifferences, type Sets, setDifferences } from './differences.js';
+import {
+  type ItemDifference,
+  itemDifferences,
+  type NamedSets,
+  type PolicyItem,
+  setDifferences,
+} from './differences.js';
 import { enrolmentId } from './enrolments.js';
 import type { ListItem } from './lists.js';
 import type { ApprovalPolicy, approvalPolicySchema, Rule } from './policy.js';
@@ -18,11 +24,11 @@ import { rulesOf } from './summary.js';
 import { warningsOf } from './warnings.js';
 import { capital, counted, inQuotes, joined, some, titled, word } from './wording.js';
 
-type Section = Exclude<keyof typeof approvalPolicySchema.shape, 'version' | 'previous'>;
-type Comparison = (before: ApprovalPolicy, after: ApprovalPolicy) => Iterable<Difference>;
+type PolicySection = Exclude<keyof typeof approvalPolicySchema.shape, 'version' | 'previous'>;
+type SectionComparison = (before: ApprovalPolicy, after: ApprovalPolicy) => Iterable<ItemDifference>;
 
 const ofItems =
-  (plural: string, itemsOf: (policy: ApprovalPolicy) => readonly Item[]): Comparison =>
+  (plural: string, itemsOf: (policy: ApprovalPolicy) => readonly PolicyItem[]): SectionComparison =>
   (before, after) =>
     itemDifferences(plural, itemsOf(before), itemsOf(after));
 
@@ -54,7 +60,7 @@ const itemWords = (item: ListItem): string =>
     ? word(item)
     : item.address + (item.name === undefined ? '' : ` (${shownName(item.name)})`);
 
-const listsIn = (policy: ApprovalPolicy): Sets =>
+const listsIn = (policy: ApprovalPolicy): NamedSets =>
   new Map(Array.from(namedLists(policy), ([name, items]) => [name, items.map(itemWords)]));
 
 const functionWords = ({ abi, asset, amount, to, units = {} }: ListedFunction): string =>
@@ -186,17 +192,20 @@ const SECTIONS = {
       };
     }),
   ),
-} satisfies Record<Section, Comparison>;
+} satisfies Record<PolicySection, SectionComparison>;
 
 /** A difference, together with the section of the policy in which it occurs. */
-export interface Change extends Difference {
-  readonly section: Section | 'file';
+export interface PolicySectionChange extends ItemDifference {
+  readonly section: PolicySection | 'file';
 }
 
 /** Returns all differences between two policies. The result is empty only if their texts are identical. */
-export function changesOf(before: ApprovalPolicy, after: ApprovalPolicy): readonly Change[] {
-  const changes = Object.entries<Comparison>(SECTIONS).flatMap(([section, compare]) =>
-    Array.from(compare(before, after), (difference) => ({ section: section as Section, ...difference })),
+export function changesOf(before: ApprovalPolicy, after: ApprovalPolicy): readonly PolicySectionChange[] {
+  const changes = Object.entries<SectionComparison>(SECTIONS).flatMap(([section, compare]) =>
+    Array.from(compare(before, after), (difference) => ({
+      section: section as PolicySection,
+      ...difference,
+    })),
   );
   if (changes.length > 0 || before.text === after.text) return changes;
   const details = ['all approvers, rules and lists stay as they are'];
@@ -260,7 +269,7 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
  * all details. The warnings come first.
  */
 export function describeChange(
-  changes: readonly Change[],
+  changes: readonly PolicySectionChange[],
   warnings: readonly string[],
 ): Pick<DecodedMessage, 'summary' | 'fields' | 'marks'> {
   const headlines = changes.slice(0, 5).map(({ headline }) => headline);

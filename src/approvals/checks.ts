@@ -14,7 +14,7 @@ import { memoized } from '../core/memoized.js';
 import { ANY, BASIC_FUNCTIONS } from './call-conditions.js';
 import { expand, itemsOf, meansOwn } from './comparisons.js';
 import { CONTENT_ROWS, type ConditionName } from './conditions.js';
-import type { ApprovalPolicy, Passkey, Rule, Site } from './policy.js';
+import type { ApprovalPolicy, Passkey, PasskeySite, Rule } from './policy.js';
 
 /** Returns the approvers whose approvals count for a rule, without duplicates. */
 export const approversOf = ({ of }: Pick<Rule, 'of'>, policy: ApprovalPolicy): readonly string[] =>
@@ -84,7 +84,7 @@ function* sizeProblems({ rules, lists, groups }: ApprovalPolicy): Generator<Conf
     };
 }
 
-function* consoleProblems({ rpId, consoles }: Site, prefix = ''): Generator<ConfigProblem> {
+function* consoleProblems({ rpId, consoles }: PasskeySite, prefix = ''): Generator<ConfigProblem> {
   if (rpId !== 'localhost' && !/^([a-z0-9]([a-z0-9-]*[a-z0-9])?\.)+[a-z]([a-z0-9-]*[a-z0-9])?$/.test(rpId))
     yield {
       what: `${prefix}rpId ${show(rpId)} is not a domain`,
@@ -246,10 +246,10 @@ const ADDRESSES = CONTENT_ROWS.filter(({ lists }) => lists === 'addresses').map(
 /** The conditions in which `@own` can be used. */
 const WITH_OWN: readonly ConditionName[] = [...ADDRESSES, 'arguments'];
 
-type Fields = { readonly [K in ConditionName]?: unknown };
+type ConditionFields = { readonly [K in ConditionName]?: unknown };
 
 /** Returns all strings in one field of a rule or of a test's request. */
-const textsOf = (fields: Fields, name: ConditionName): readonly string[] =>
+const textsOf = (fields: ConditionFields, name: ConditionName): readonly string[] =>
   (name === 'arguments' ? Object.values(fields[name] ?? {}) : [fields[name]])
     .flat()
     .filter((value) => typeof value === 'string');
@@ -376,7 +376,7 @@ export function* checksumProblems({ lists, tokens, rules, tests }: ApprovalPolic
     yield* addressProblems(request, `tests[${index}].request`);
 }
 
-function* addressProblems(fields: Fields, field: string): Generator<ConfigProblem> {
+function* addressProblems(fields: ConditionFields, field: string): Generator<ConfigProblem> {
   // A number in an argument may look like a Bitcoin address, so only `0x` values are checked in `arguments`.
   for (const name of WITH_OWN)
     for (const address of textsOf(fields, name))

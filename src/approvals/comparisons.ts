@@ -12,17 +12,17 @@ import type { Hours } from './fields.js';
 import { NamePatterns } from './name-patterns.js';
 
 /** The lists of a policy, or its groups, by name. */
-export type Lists = ReadonlyMap<string, readonly string[]>;
+export type NamedLists = ReadonlyMap<string, readonly string[]>;
 
 /** Returns the items of the list if `text` has the form `@name`, and otherwise `text` itself. */
-export const expand = (text: string, named: Lists): readonly string[] =>
+export const expand = (text: string, named: NamedLists): readonly string[] =>
   text.startsWith('@') ? (named.get(text.slice(1)) ?? []) : [text];
 
 /**
  * Returns the values of a condition, with each `@name` replaced by the items of that list or the members of
  * that group.
  */
-export const itemsOf = (texts: readonly string[], named: Lists): readonly string[] =>
+export const itemsOf = (texts: readonly string[], named: NamedLists): readonly string[] =>
   texts.flatMap((text) => expand(text, named));
 
 /** Whether `all` allows every value that `some` allows. An undefined condition allows every value. */
@@ -36,18 +36,18 @@ export function isSubset(some: readonly string[] | undefined, all: readonly stri
  * A way to compare a condition with a decoded field. `allowed` normalises a value of the condition, and
  * `forms` normalises the value of the field. The two match if the results have a string in common.
  */
-export interface Comparison {
-  readonly allowed: (text: string, lists: Lists) => readonly string[];
+export interface ValueComparison {
+  readonly allowed: (text: string, lists: NamedLists) => readonly string[];
   readonly forms: (value: string) => readonly string[];
   /** True if the allowed values may be name patterns, such as `*.example.com`. */
   readonly hasPatterns?: true;
 }
-export const exactly: Comparison = { allowed: (text) => [text], forms: (value) => [value] };
+export const exactly: ValueComparison = { allowed: (text) => [text], forms: (value) => [value] };
 /**
  * Compares addresses. An address with a wrong checksum matches nothing, because it is probably mistyped. A
  * policy that is already in force may contain such an address.
  */
-export const asAddress: Comparison = {
+export const asAddress: ValueComparison = {
   allowed: (text, lists) => (isMistyped(lists, text) ? [] : [plainAddress(text) ?? text]),
   forms: (value) => [plainAddress(value) ?? value],
 };
@@ -55,12 +55,12 @@ export const asAddress: Comparison = {
  * Whether an address has a wrong checksum. The result is cached per policy, because a hundred rules can refer
  * to the same long list.
  */
-const isMistyped = memoized((_file: Lists, text: string) => hasWrongChecksum(text));
+const isMistyped = memoized((_file: NamedLists, text: string) => hasWrongChecksum(text));
 /**
  * Returns a comparison for names and name patterns. Names that match `caseless` are compared
  * case-insensitively.
  */
-function asNames(caseless?: RegExp): Comparison {
+function asNames(caseless?: RegExp): ValueComparison {
   const forms = (text: string): readonly string[] => [caseless?.test(text) ? text.toLowerCase() : text];
   return { allowed: forms, forms, hasPatterns: true };
 }
@@ -74,15 +74,15 @@ const asHolderName = asNames(/^[\w*-]+\.[\w*.-]+$/);
 /**
  * Compares the names or fingerprints of SSH servers. Only fingerprints and hashed names are case-sensitive.
  */
-export const asHost: Comparison = asNames(/^(?!SHA256:|\|)/);
+export const asHost: ValueComparison = asNames(/^(?!SHA256:|\|)/);
 /** Compares the domains of sign-in messages, case-insensitively. */
-export const asSite: Comparison = asNames(/^/);
+export const asSite: ValueComparison = asNames(/^/);
 
 /**
  * Returns the comparison for the `names` of a message. DNS names are case-insensitive (RFC 4343), while user
  * names and file names are case-sensitive.
  */
-export function comparisonOfNames(kind: string, { type, purposes }: DecodedFields): Comparison {
+export function comparisonOfNames(kind: string, { type, purposes }: DecodedFields): ValueComparison {
   if (kind === 'ssh-certificate') return type === 'host' ? asServerName : asName;
   if (kind !== 'certificate' && kind !== 'certificate-request') return asName;
   return purposes?.join() === 'serverAuth' ? asServerName : asHolderName;
@@ -91,7 +91,7 @@ export function comparisonOfNames(kind: string, { type, purposes }: DecodedField
  * Compares the values of call arguments. Hex values are case-insensitive, and an address with a wrong
  * checksum matches nothing.
  */
-export const asValue: Comparison = {
+export const asValue: ValueComparison = {
   allowed: (text, lists) => (isHex(text) && isMistyped(lists, text) ? [] : asValue.forms(text)),
   forms: (value) => [isHex(value) ? value.toLowerCase() : value],
 };
@@ -101,7 +101,7 @@ const isHex = (text: string): boolean => /^0x[0-9a-fA-F]*$/.test(text);
  * a certificate works for TLS. Other purposes must be listed explicitly: for example, such a certificate
  * cannot sign OCSP responses.
  */
-export const asPurpose: Comparison = {
+export const asPurpose: ValueComparison = {
   allowed: (text) =>
     purposeName(text) === ANY_PURPOSE ? [ANY_PURPOSE, ...TLS_PURPOSES] : [purposeName(text)],
   forms: (purpose) => [purposeName(purpose)],
@@ -112,10 +112,16 @@ export const asPurpose: Comparison = {
  * a list can be long, and a request that nobody has approved yet can have many recipients to check against
  * it.
  */
-const knownBy = memoized((_: Comparison) => new WeakMap<readonly string[], ReadonlySet<string>>());
+const allowedValuesCache = memoized(
+  (_: ValueComparison) => new WeakMap<readonly string[], ReadonlySet<string>>(),
+);
 
-function allowedBy(condition: readonly string[], lists: Lists, comparison: Comparison): ReadonlySet<string> {
-  const known = knownBy(comparison);
+function allowedBy(
+  condition: readonly string[],
+  lists: NamedLists,
+  comparison: ValueComparison,
+): ReadonlySet<string> {
+  const known = allowedValuesCache(comparison);
   const before = known.get(condition);
   if (before !== undefined) return before;
   const texts = new Set(itemsOf(condition, lists).flatMap((text) => comparison.allowed(text, lists)));
@@ -129,8 +135,8 @@ const patternsOf = memoized((texts: ReadonlySet<string>) => new NamePatterns(tex
 export function allows(
   condition: readonly string[],
   value: string,
-  lists: Lists,
-  comparison: Comparison,
+  lists: NamedLists,
+  comparison: ValueComparison,
 ): boolean {
   const texts = allowedBy(condition, lists, comparison);
   return comparison
@@ -150,14 +156,20 @@ export function distinct(values: readonly string[]): ReadonlySet<string> {
   return once;
 }
 
-export const NO_LISTS: Lists = new Map();
+export const NO_LISTS: NamedLists = new Map();
 
 /** The placeholder for the paying account. A list named `own` in the policy overrides it. */
 export const OWN = '@own';
 
-export const meansOwn = (text: string, lists: Lists): boolean => text === OWN && !lists.has(OWN.slice(1));
+export const meansOwn = (text: string, lists: NamedLists): boolean =>
+  text === OWN && !lists.has(OWN.slice(1));
 
-const isOwn = (value: string, own: string | undefined, allowed: readonly string[], lists: Lists): boolean =>
+const isOwn = (
+  value: string,
+  own: string | undefined,
+  allowed: readonly string[],
+  lists: NamedLists,
+): boolean =>
   own !== undefined &&
   (plainAddress(value) ?? value) === (plainAddress(own) ?? own) &&
   allowed.some((text) => meansOwn(text, lists));
@@ -181,7 +193,7 @@ export function* mustBeOne(
 }
 
 /** Describes the values that a condition allows, in words that can follow "is not". */
-export function allowedText(allowed: readonly string[], lists: Lists): string {
+export function allowedText(allowed: readonly string[], lists: NamedLists): string {
   if (lists === NO_LISTS || allowed.length > 5 || !allowed.some((text) => text.startsWith('@')))
     return shownAll(allowed);
   const wordsOf = (text: string): string =>
@@ -199,7 +211,7 @@ export function* mustAllBe(
   title: string,
   values: readonly string[] | undefined,
   allowed: readonly string[] | undefined,
-  lists: Lists,
+  lists: NamedLists,
   comparison = exactly,
   own: string | undefined = undefined,
 ): Generator<string> {
@@ -220,13 +232,13 @@ export const shownAll = (texts: readonly string[]): string =>
     : texts.map(shown).join(', ');
 
 /** A cache of formatters by time zone. Creating a formatter takes longer than evaluating a request. */
-const clocks = new Map<string, Intl.DateTimeFormat>();
+const formatters = new Map<string, Intl.DateTimeFormat>();
 
-function clockOf(zone: string): Intl.DateTimeFormat {
+function formatterOf(zone: string): Intl.DateTimeFormat {
   // Normalise the case. Otherwise a peer could fill the cache by proposing one zone in millions of spellings.
   const timeZone = zone.toLowerCase();
   const clock =
-    clocks.get(timeZone) ??
+    formatters.get(timeZone) ??
     new Intl.DateTimeFormat('en-GB', {
       timeZone,
       weekday: 'short',
@@ -234,14 +246,14 @@ function clockOf(zone: string): Intl.DateTimeFormat {
       minute: '2-digit',
       hourCycle: 'h23',
     });
-  clocks.set(timeZone, clock);
+  formatters.set(timeZone, clock);
   return clock;
 }
 
 /** Whether `now` is within the given days and hours, in their time zone. */
 export function isWithin({ days, from, to, zone }: Hours, now: Date): boolean {
   const parts = new Map(
-    clockOf(zone)
+    formatterOf(zone)
       .formatToParts(now)
       .map(({ type, value }) => [type, value]),
   );

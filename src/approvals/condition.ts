@@ -8,15 +8,22 @@ import type { DecodedFields } from '../content/message-type.js';
 import type { PartyName } from '../core/errors.js';
 import {
   asAddress,
-  type Comparison,
   exactly,
   isSubset,
-  type Lists,
   mustAllBe,
   mustBeOne,
+  type NamedLists,
+  type ValueComparison,
 } from './comparisons.js';
 import { oneOf, text } from './fields.js';
-import type { Message, Part, Replaced, SumName, Totals, Viewer } from './parts.js';
+import type {
+  PartTotals,
+  ReplacedTotals,
+  RequestPart,
+  RuleMessage,
+  RuleViewFields,
+  TotalName,
+} from './parts.js';
 
 /** The parts of a request that conditions evaluate. */
 export interface ConditionRequest {
@@ -27,11 +34,11 @@ export interface ConditionRequest {
   readonly key?: string | undefined;
   /** The key name against which this party matches rules. See `namesOf`. */
   readonly keyName?: string | undefined;
-  readonly messages: readonly Message[];
+  readonly messages: readonly RuleMessage[];
 }
 
 /** The fields of a rule that change the meaning of another field. */
-export interface Neighbours extends Viewer {
+export interface RelatedRuleFields extends RuleViewFields {
   readonly name: string;
   readonly approvals?: number;
   readonly kind?: readonly string[] | undefined;
@@ -46,31 +53,31 @@ export interface Neighbours extends Viewer {
   readonly extensions?: readonly string[] | undefined;
 }
 
-export type { SumName };
+export type { TotalName };
 
 /** All the input that is needed to evaluate the conditions of one rule for one request. */
 export interface ConditionContext {
-  readonly rule: Neighbours;
+  readonly rule: RelatedRuleFields;
   readonly request: ConditionRequest;
   /** The parts of the request (messages or inner calls) that the rule must allow. */
-  readonly parts: readonly Part[];
+  readonly parts: readonly RequestPart[];
   /** Returns the total amount, fee and attached coin of all parts that count for the rule. */
-  readonly totals: () => Totals;
-  readonly lists: Lists;
+  readonly totals: () => PartTotals;
+  readonly lists: NamedLists;
   readonly chains: Catalog['chains'];
   /** The current time. If it is undefined, rules with `hours` do not match. */
   readonly now: Date | undefined;
   /** Returns the spend total of a rule over the last 24 hours, as a decimal number. */
-  readonly spent: (rule: string, sum: SumName) => string;
+  readonly spent: (rule: string, sum: TotalName) => string;
   /** For each message, the amounts that are already counted for the transactions that it replaces. */
-  readonly replaced?: readonly (Replaced | undefined)[] | undefined;
+  readonly replaced?: readonly (ReplacedTotals | undefined)[] | undefined;
 }
 
 /**
  * A condition, which is one field of a rule. The field's value has the type `V`, and is undefined in a rule
  * that omits the field.
  */
-export interface Condition<V, S extends z.ZodType = z.ZodType> {
+export interface RuleCondition<V, S extends z.ZodType = z.ZodType> {
   /** The schema of the field. Its description appears in docs/approvals/rules.md. */
   readonly schema: S;
   /**
@@ -79,7 +86,11 @@ export interface Condition<V, S extends z.ZodType = z.ZodType> {
    */
   refusals(wanted: V, judged: ConditionContext): Iterable<string>;
   /** Whether the value `wide` allows everything that the value `narrow` allows. */
-  covers(wide: V, narrow: V, rules: { readonly wide: Neighbours; readonly narrow: Neighbours }): boolean;
+  covers(
+    wide: V,
+    narrow: V,
+    rules: { readonly wide: RelatedRuleFields; readonly narrow: RelatedRuleFields },
+  ): boolean;
   /** Set if the value may refer to lists. It says whether those lists hold addresses or other strings. */
   readonly lists?: 'texts' | 'addresses';
   /**
@@ -93,13 +104,14 @@ export interface Condition<V, S extends z.ZodType = z.ZodType> {
  * Defines a condition. This helper only lets TypeScript infer the types of the condition's functions from its
  * schema.
  */
-export const condition = <S extends z.ZodType>(row: Condition<z.output<S>, S>): Condition<z.output<S>, S> =>
-  row;
+export const condition = <S extends z.ZodType>(
+  row: RuleCondition<z.output<S>, S>,
+): RuleCondition<z.output<S>, S> => row;
 
 /** Runs a check on each part of the request, and yields all reasons. */
 export function* ofEach(
   { parts }: ConditionContext,
-  refusals: (part: Part) => Iterable<string>,
+  refusals: (part: RequestPart) => Iterable<string>,
 ): Generator<string> {
   for (const part of parts) yield* refusals(part);
 }
@@ -121,7 +133,7 @@ type FactOf<T> = {
 const onTexts =
   <T>(
     example: z.ZodType<T | undefined>,
-    mustBe: (title: string, value: T | undefined, ...rest: Against) => Iterable<string>,
+    mustBe: (title: string, value: T | undefined, ...rest: ComparisonArguments) => Iterable<string>,
   ) =>
   <K extends FactOf<T>>(fact: K, title: string, description: string, comparison = exactly) => ({
     fact,
@@ -139,7 +151,12 @@ const onTexts =
     }),
   });
 
-type Against = [allowed: readonly string[], lists: Lists, comparison: Comparison, own: string | undefined];
+type ComparisonArguments = [
+  allowed: readonly string[],
+  lists: NamedLists,
+  comparison: ValueComparison,
+  own: string | undefined,
+];
 
 /** Defines a condition on a decoded field with one string, which must be among the rule's values. */
 export const oneText = onTexts<string>(text.optional(), mustBeOne);

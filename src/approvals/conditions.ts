@@ -25,23 +25,23 @@ import {
 } from './comparisons.js';
 import {
   allTexts,
-  type Condition,
   type ConditionContext,
   condition,
   coversTexts,
   ofEach,
   oneText,
+  type RuleCondition,
 } from './condition.js';
 import { approverName, hoursSchema, keyName, oneOf, partyName, purpose, text } from './fields.js';
 import { claimedHost, host } from './host-conditions.js';
 import { messageKind } from './kind-condition.js';
 import { days, minutes } from './lifetimes.js';
+import { attachedCoin, dailySum, limitedSum } from './limit-conditions.js';
 import { isWildcard } from './name-patterns.js';
 import { isAtPath, pathPattern, pathText } from './paths.js';
 import { statuses } from './revocation-conditions.js';
 import { isCancellation } from './solana-chain.js';
-import { messageType, SSH_CONDITIONS } from './ssh-conditions.js';
-import { attachedCoin, dailySum, limitedSum } from './sum-conditions.js';
+import { SSH_CONDITIONS, typeCondition } from './ssh-conditions.js';
 
 /** The conditions on the requester, the key and the time of a request. */
 export const REQUEST_CONDITIONS = {
@@ -82,11 +82,17 @@ export const REQUEST_CONDITIONS = {
  * single decoded field.
  */
 export type ContentConditions = {
-  readonly [K in Exclude<keyof DecodedFields, 'expires' | 'revokedFrom' | 'servers'>]: Condition<unknown> & {
+  readonly [K in Exclude<
+    keyof DecodedFields,
+    'expires' | 'revokedFrom' | 'servers'
+  >]: RuleCondition<unknown> & {
     readonly fact: K;
     readonly example: z.ZodType<DecodedFields[K]>;
   };
-} & Record<'kind' | 'path' | 'allow' | 'perDay' | 'feesPerDay' | 'wildcards' | 'minutes', Condition<unknown>>;
+} & Record<
+  'kind' | 'path' | 'allow' | 'perDay' | 'feesPerDay' | 'wildcards' | 'minutes',
+  RuleCondition<unknown>
+>;
 
 const recipients = allTexts(
   'to',
@@ -187,7 +193,7 @@ export const CONTENT_CONDITIONS = {
     ),
     narrowsUse: true,
   },
-  type: messageType,
+  type: typeCondition,
   names: {
     ...allTexts(
       'names',
@@ -291,16 +297,18 @@ export const CONTENT_CONDITIONS = {
   },
 } satisfies ContentConditions;
 
-type Table = Readonly<Record<string, Condition<unknown>>>;
-type Content = typeof CONTENT_CONDITIONS;
-export type ConditionName = keyof typeof REQUEST_CONDITIONS | keyof Content;
+type ConditionTable = Readonly<Record<string, RuleCondition<unknown>>>;
+type ContentConditionTable = typeof CONTENT_CONDITIONS;
+export type ConditionName = keyof typeof REQUEST_CONDITIONS | keyof ContentConditionTable;
 
 /** Returns the rows of a table, each with the name of its field. */
-const rowsOf = (table: Table): readonly (Condition<unknown> & { readonly field: ConditionName })[] =>
+const rowsOf = (
+  table: ConditionTable,
+): readonly (RuleCondition<unknown> & { readonly field: ConditionName })[] =>
   Object.entries(table).map(([field, row]) => ({ ...row, field: field as ConditionName }));
 
 /** Converts a table of conditions into fields for the schema of a rule. */
-export const ruleShapeOf = <T extends Table>(table: T) =>
+export const ruleShapeOf = <T extends ConditionTable>(table: T) =>
   Object.fromEntries(rowsOf(table).map(({ field, schema }) => [field, schema])) as {
     [K in keyof T]: T[K]['schema'];
   };
@@ -308,7 +316,7 @@ export const ruleShapeOf = <T extends Table>(table: T) =>
 /** The schemas of the decoded fields, as they are written in the request of a policy test. */
 export const EXAMPLE_FACTS = Object.fromEntries(
   Object.values(CONTENT_CONDITIONS).flatMap((row) => ('fact' in row ? [[row.fact, row.example]] : [])),
-) as { [K in keyof Content & keyof DecodedFields]: Content[K]['example'] };
+) as { [K in keyof ContentConditionTable & keyof DecodedFields]: ContentConditionTable[K]['example'] };
 
 export const REQUEST_ROWS = rowsOf(REQUEST_CONDITIONS);
 export const CONTENT_ROWS = rowsOf(CONTENT_CONDITIONS);

@@ -5,7 +5,7 @@
 import { counted, inQuotes } from './wording.js';
 
 /** One difference between two policies. */
-export interface Difference {
+export interface ItemDifference {
   /** A short description, such as `adds the person dan`. */
   readonly headline: string;
   readonly is?: 'adds' | 'removes';
@@ -13,7 +13,7 @@ export interface Difference {
 }
 
 /** An item of a section, such as an approver or a rule. */
-export interface Item {
+export interface PolicyItem {
   /** The key that identifies the same item in the other policy. */
   readonly key: string;
   /** The name of the item in headlines, such as `the person dan`. */
@@ -45,7 +45,7 @@ export function without(all: readonly string[], others: readonly string[]): stri
 }
 
 /** Indexes items by their keys. Items with the same key are distinguished by their order. */
-function byKey(items: readonly Item[]): ReadonlyMap<string, Item> {
+function byKey(items: readonly PolicyItem[]): ReadonlyMap<string, PolicyItem> {
   const counts = new Map<string, number>();
   return new Map(
     items.map((item) => {
@@ -56,7 +56,7 @@ function byKey(items: readonly Item[]): ReadonlyMap<string, Item> {
   );
 }
 
-const descriptionOf = ({ whole, phrases }: Item): readonly string[] =>
+const descriptionOf = ({ whole, phrases }: PolicyItem): readonly string[] =>
   whole === undefined ? phrases() : [whole()];
 
 /**
@@ -65,9 +65,9 @@ const descriptionOf = ({ whole, phrases }: Item): readonly string[] =>
  */
 export function* itemDifferences(
   plural: string,
-  before: readonly Item[],
-  after: readonly Item[],
-): Generator<Difference> {
+  before: readonly PolicyItem[],
+  after: readonly PolicyItem[],
+): Generator<ItemDifference> {
   const [old, next] = [byKey(before), byKey(after)];
   for (const [key, item] of next) {
     const was = old.get(key);
@@ -89,7 +89,7 @@ export function* itemDifferences(
     yield { headline: `changes the order of the ${plural}`, details: after.map(({ title }) => title) };
 }
 
-function detailsOf(was: Item, item: Item): string[] {
+function detailsOf(was: PolicyItem, item: PolicyItem): string[] {
   const [old, next] = [was.phrases(), item.phrases()];
   const lines = [
     ...without(old, next).map((phrase) => `no longer: ${phrase}`),
@@ -103,7 +103,7 @@ function detailsOf(was: Item, item: Item): string[] {
 }
 
 /** Maps the name of each group or list to its members or items, formatted for display. */
-export type Sets = ReadonlyMap<string, readonly string[]>;
+export type NamedSets = ReadonlyMap<string, readonly string[]>;
 
 /**
  * Yields the differences between groups or between lists, including added and removed members. `effects`
@@ -111,11 +111,11 @@ export type Sets = ReadonlyMap<string, readonly string[]>;
  */
 export function* setDifferences(
   noun: 'group' | 'list',
-  before: Sets,
-  after: Sets,
+  before: NamedSets,
+  after: NamedSets,
   effects: (name: string) => readonly string[],
-): Generator<Difference> {
-  const items = (sets: Sets): Item[] =>
+): Generator<ItemDifference> {
+  const items = (sets: NamedSets): PolicyItem[] =>
     Array.from(sets, ([key, members]) => ({
       key,
       title: `the ${noun} ${key}`,

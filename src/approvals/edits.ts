@@ -16,7 +16,7 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { approversOf, consolesOf, listedOf } from './checks.js';
 import { itemsOf } from './comparisons.js';
 import { readApprovalPolicy } from './flaws.js';
-import { appendAt, type Path, removeAt, setAt } from './json-edits.js';
+import { appendAt, type JsonEditPath, removeAt, setAt } from './json-edits.js';
 import { parseAcceptedPolicy } from './parse.js';
 import type { ApprovalPolicy, Passkey, Rule } from './policy.js';
 import { titled } from './wording.js';
@@ -25,9 +25,9 @@ import { titled } from './wording.js';
  * Whether the text to edit is the policy in force or a draft. Editing a draft leaves its `previous` field
  * unchanged. When you apply several changes in a row, pass `'draft'` for all but the first.
  */
-export type Base = 'in force' | 'draft';
+export type EditBase = 'in force' | 'draft';
 
-export type Edit<Change> = (text: string, change: Change, base?: Base) => string;
+export type PolicyTextEdit<Change> = (text: string, change: Change, base?: EditBase) => string;
 
 export const refusal = (message: string, hint: string): MpcError => new MpcError('USAGE', message, { hint });
 
@@ -37,11 +37,11 @@ function listing(what: string, names: Iterable<string>): string {
 }
 
 /**
- * Turns a function that changes a policy's text into an {@link Edit}, which also sets `previous` and
+ * Turns a function that changes a policy's text into an {@link PolicyTextEdit}, which also sets `previous` and
  * validates the result.
  */
 export const edit =
-  <Change>(apply: (policy: ApprovalPolicy, change: Change) => string): Edit<Change> =>
+  <Change>(apply: (policy: ApprovalPolicy, change: Change) => string): PolicyTextEdit<Change> =>
   (text, change, base = 'in force') => {
     const before = parseAcceptedPolicy(text, 'the approval policy');
     const changed = apply(before, change);
@@ -56,7 +56,7 @@ const NEXT = 'the next approval policy';
  * Returns the reason why no request can ever satisfy a rule (too few approvers or consoles), or undefined if
  * the rule can be satisfied.
  */
-export function shortageOf(rule: Rule, policy: ApprovalPolicy): string | undefined {
+export function unsatisfiableReason(rule: Rule, policy: ApprovalPolicy): string | undefined {
   const approvers = approversOf(rule, policy);
   const forParty = (party: PartyName): number =>
     approvers.filter((name) => !policy.people.get(name)?.asks.includes(party)).length;
@@ -68,21 +68,26 @@ export function shortageOf(rule: Rule, policy: ApprovalPolicy): string | undefin
 
 function checkPossible(before: ApprovalPolicy, after: ApprovalPolicy): void {
   const broken = after.rules.filter(
-    (rule, index) => shortageOf(rule, after) && !shortageOf(before.rules[index]!, before),
+    (rule, index) => unsatisfiableReason(rule, after) && !unsatisfiableReason(before.rules[index]!, before),
   );
   const rule = broken.find(({ operation }) => operation === 'approvals') ?? broken[0];
   if (rule === undefined) return;
   const isLocked =
     rule.operation === 'approvals' &&
-    after.rules.every((each) => each.operation !== 'approvals' || shortageOf(each, after));
+    after.rules.every((each) => each.operation !== 'approvals' || unsatisfiableReason(each, after));
   throw refusal(
-    `${isLocked ? 'nobody could change the approval policy again' : 'a rule could never be met'}: ${titled(rule.name)} ${shortageOf(rule, after)}`,
+    `${isLocked ? 'nobody could change the approval policy again' : 'a rule could never be met'}: ${titled(rule.name)} ${unsatisfiableReason(rule, after)}`,
     'add a replacement first, or change the rule. `ecdsa-mpc approvals suspend` blocks an approver immediately',
   );
 }
 
 /** Removes from the array at `path` the items for which `isGone` returns true. */
-const without = <T>(text: string, path: Path, items: readonly T[], isGone: (item: T) => boolean): string =>
+const without = <T>(
+  text: string,
+  path: JsonEditPath,
+  items: readonly T[],
+  isGone: (item: T) => boolean,
+): string =>
   items.reduceRight((rest, item, index) => (isGone(item) ? removeAt(rest, [...path, index]) : rest), text);
 
 // Approvers
@@ -100,33 +105,35 @@ export interface NewApprover {
  * Adds an approver. If the approver already exists, the new passkeys, groups and parties are added to the
  * existing ones.
  */
-export const addApprover: Edit<NewApprover> = edit((policy, { name, passkeys, groups = [], asks = [] }) => {
-  const known = policy.people.get(name);
-  const keys = passkeys
-    .filter(({ id }) => !known?.passkeys.some((old) => old.id === id))
-    .map(({ id, algorithm, key }) => ({ id, algorithm, key }));
-  if (known === undefined && keys.length === 0)
-    throw refusal(`${show(name)} has no passkey`, 'have the approver enrol at the consoles of two parties');
-  let { text } = policy;
-  for (const passkey of keys) text = appendAt(text, ['people', name, 'passkeys'], passkey);
-  for (const party of asks) checkParty(policy, party);
-  const parties = new Set([...(known?.asks ?? []), ...asks]);
-  if (parties.size > (known?.asks.length ?? 0)) text = setAt(text, ['people', name, 'asks'], [...parties]);
-  for (const group of new Set(groups.map((each) => each.replace(/^@/, '')))) {
-    const members = policy.groups.get(group);
-    if (members === undefined)
-      throw refusal(`there is no group ${show(group)}`, listing('groups', policy.groups.keys()));
-    if (!members.includes(name)) text = appendAt(text, ['groups', group], name);
-  }
-  if (text !== policy.text) return text;
-  throw refusal(`${name} is in the approval policy already`, 'name another group, or enrol a new passkey');
-});
+export const addApprover: PolicyTextEdit<NewApprover> = edit(
+  (policy, { name, passkeys, groups = [], asks = [] }) => {
+    const known = policy.people.get(name);
+    const keys = passkeys
+      .filter(({ id }) => !known?.passkeys.some((old) => old.id === id))
+      .map(({ id, algorithm, key }) => ({ id, algorithm, key }));
+    if (known === undefined && keys.length === 0)
+      throw refusal(`${show(name)} has no passkey`, 'have the approver enrol at the consoles of two parties');
+    let { text } = policy;
+    for (const passkey of keys) text = appendAt(text, ['people', name, 'passkeys'], passkey);
+    for (const party of asks) checkParty(policy, party);
+    const parties = new Set([...(known?.asks ?? []), ...asks]);
+    if (parties.size > (known?.asks.length ?? 0)) text = setAt(text, ['people', name, 'asks'], [...parties]);
+    for (const group of new Set(groups.map((each) => each.replace(/^@/, '')))) {
+      const members = policy.groups.get(group);
+      if (members === undefined)
+        throw refusal(`there is no group ${show(group)}`, listing('groups', policy.groups.keys()));
+      if (!members.includes(name)) text = appendAt(text, ['groups', group], name);
+    }
+    if (text !== policy.text) return text;
+    throw refusal(`${name} is in the approval policy already`, 'name another group, or enrol a new passkey');
+  },
+);
 
 /**
  * Removes an approver, also from groups and rules. In each test that names the approver, another approver
  * with the same permissions is substituted. If there is no such approver, the test is removed.
  */
-export const removeApprover: Edit<{ readonly name: string }> = edit((policy, { name }) => {
+export const removeApprover: PolicyTextEdit<{ readonly name: string }> = edit((policy, { name }) => {
   if (!policy.people.has(name))
     throw refusal(`there is no approver ${show(name)}`, listing('approvers', policy.people.keys()));
   let text = removeAt(policy.text, ['people', name]);
@@ -201,7 +208,7 @@ function checkAddress(address: string): void {
 const isSameAddress = (one: string, other: string): boolean =>
   (plainAddress(one) ?? one) === (plainAddress(other) ?? other);
 
-export const addPayee: Edit<NewPayee> = edit((policy, { address, name, list: named }) => {
+export const addPayee: PolicyTextEdit<NewPayee> = edit((policy, { address, name, list: named }) => {
   checkAddress(address);
   const lists = named === undefined ? payeeLists(policy) : [listNamed(policy, named)];
   if (lists.length > 1)
@@ -232,8 +239,8 @@ const isSameName = (one?: string, other?: string): boolean =>
   one !== undefined && other !== undefined && normalName(one) === normalName(other);
 
 /** Removes a recipient, given by address or name, from `list` or by default from all {@link payeeLists}. */
-export const removePayee: Edit<{ readonly payee: string; readonly list?: string | undefined }> = edit(
-  (policy, { payee, list: named }) => {
+export const removePayee: PolicyTextEdit<{ readonly payee: string; readonly list?: string | undefined }> =
+  edit((policy, { payee, list: named }) => {
     const isGone = (item: string): boolean =>
       isSameAddress(item, payee) || isSameName(policy.names.get(plainAddress(item) ?? ''), payee);
     const lists = named === undefined ? payeeLists(policy) : [listNamed(policy, named)];
@@ -244,8 +251,7 @@ export const removePayee: Edit<{ readonly payee: string; readonly list?: string 
       `${show(payee)} is ${named === undefined ? 'in no allowlist' : `not in the list ${lists[0]}`}`,
       'write the address or the name as `ecdsa-mpc approvals show` prints it',
     );
-  },
-);
+  });
 
 // Tokens and contracts
 
@@ -253,7 +259,7 @@ export const removePayee: Edit<{ readonly payee: string; readonly list?: string 
  * Identifies a token or contract by its address, symbol or name. The chain may be omitted if only one chain
  * has such an entry.
  */
-export interface EntryName {
+export interface CatalogEntryName {
   readonly name: string;
   readonly chain?: ChainId | undefined;
 }
@@ -269,15 +275,15 @@ export interface NewContract {
   readonly functions?: readonly (string | object)[] | undefined;
 }
 
-type Entry = Pick<Token, 'chain' | 'address'> & { readonly name: string };
+type CatalogEntry = Pick<Token, 'chain' | 'address'> & { readonly name: string };
 
-const tokensOf = ({ tokens }: ApprovalPolicy): readonly Entry[] =>
+const tokensOf = ({ tokens }: ApprovalPolicy): readonly CatalogEntry[] =>
   tokens.map(({ chain, address, symbol }) => ({ chain, address, name: symbol }));
 
-const isCalled = ({ name, address }: Entry, text: string): boolean =>
+const isCalled = ({ name, address }: CatalogEntry, text: string): boolean =>
   [name, address].some((each) => each.toLowerCase() === text.toLowerCase());
 
-function checkNew(entries: readonly Entry[], chain: ChainId, address: string, symbol = address): void {
+function checkNew(entries: readonly CatalogEntry[], chain: ChainId, address: string, symbol = address): void {
   checkAddress(address);
   const old = entries.find(
     (each) => each.chain === chain && (isCalled(each, address) || isCalled(each, symbol)),
@@ -289,28 +295,28 @@ function checkNew(entries: readonly Entry[], chain: ChainId, address: string, sy
     );
 }
 
-function indexIn(entries: readonly Entry[], what: string, { name, chain }: EntryName): number {
+function indexIn(entries: readonly CatalogEntry[], what: string, { name, chain }: CatalogEntryName): number {
   const found = entries.filter((each) => isCalled(each, name) && each.chain === (chain ?? each.chain));
   if (found.length === 1) return entries.indexOf(found[0]!);
-  const titles = (some: readonly Entry[]): string[] =>
+  const titles = (some: readonly CatalogEntry[]): string[] =>
     some.map((each) => `${each.name} on chain ${each.chain}`);
   throw found.length === 0
     ? refusal(`there is no ${what} ${show(name)}`, listing(`${what}s`, titles(entries)))
     : refusal(`${show(name)} can mean ${titles(found).join(' or ')}`, 'name the chain and the address');
 }
 
-function checkUnused(rules: readonly Rule[], { name }: Entry, uses: (rule: Rule) => boolean): void {
+function checkUnused(rules: readonly Rule[], { name }: CatalogEntry, uses: (rule: Rule) => boolean): void {
   const rule = rules.find(uses);
   if (rule !== undefined)
     throw refusal(`a rule could never be met: ${titled(rule.name)} names ${name}`, 'change the rule first');
 }
 
-export const addToken: Edit<Token> = edit((policy, { chain, address, symbol, decimals }) => {
+export const addToken: PolicyTextEdit<Token> = edit((policy, { chain, address, symbol, decimals }) => {
   checkNew(tokensOf(policy), chain, address, symbol);
   return appendAt(policy.text, ['tokens'], { chain, address, symbol, decimals });
 });
 
-export const removeToken: Edit<EntryName> = edit((policy, named) => {
+export const removeToken: PolicyTextEdit<CatalogEntryName> = edit((policy, named) => {
   const tokens = tokensOf(policy);
   const index = indexIn(tokens, 'token', named);
   const token = tokens[index]!;
@@ -318,14 +324,14 @@ export const removeToken: Edit<EntryName> = edit((policy, named) => {
   return removeAt(policy.text, ['tokens', index]);
 });
 
-export const addContract: Edit<NewContract> = edit(
+export const addContract: PolicyTextEdit<NewContract> = edit(
   (policy, { chain, address, name, delegate, functions }) => {
     checkNew(policy.contracts, chain, address);
     return appendAt(policy.text, ['contracts'], { chain, address, name, delegate, functions });
   },
 );
 
-export const removeContract: Edit<EntryName> = edit((policy, named) => {
+export const removeContract: PolicyTextEdit<CatalogEntryName> = edit((policy, named) => {
   const index = indexIn(policy.contracts, 'contract', named);
   const gone = policy.contracts[index]!;
   checkUnused(policy.rules, gone, ({ allow, chain = gone.chain, contract = [] }) => {
@@ -347,7 +353,7 @@ export function checkParty({ consoles }: ApprovalPolicy, party: PartyName): void
  * Adds the console of a party, so that approvals given there count. If the party already exists, its address
  * is replaced.
  */
-export const addParty: Edit<{ readonly name: PartyName; readonly console: string }> = edit(
+export const addParty: PolicyTextEdit<{ readonly name: PartyName; readonly console: string }> = edit(
   ({ text, consoles }, { name, console: address }) => {
     const origin = address.replace(/\/$/, '');
     if (consoles.get(name) !== origin) return setAt(text, ['consoles', name], origin);
@@ -356,7 +362,7 @@ export const addParty: Edit<{ readonly name: PartyName; readonly console: string
 );
 
 /** Removes the console of a party. */
-export const removeParty: Edit<{ readonly name: PartyName }> = edit((policy, { name }) => {
+export const removeParty: PolicyTextEdit<{ readonly name: PartyName }> = edit((policy, { name }) => {
   checkParty(policy, name);
   return removeAt(policy.text, ['consoles', name]);
 });

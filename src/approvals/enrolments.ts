@@ -220,7 +220,7 @@ export class Enrolments {
    * Call this when a policy takes effect. It removes the enrolments of the passkeys that the policy contains,
    * because they are not new any more.
    */
-  begin({ people, hash }: ApprovalPolicy): void {
+  applyPolicy({ people, hash }: ApprovalPolicy): void {
     const count = (): number => [...this.#uses.values()].flat().length;
     const before = count();
     const isNew = ({ person, passkey }: FirstUse): boolean =>

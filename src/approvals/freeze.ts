@@ -17,7 +17,7 @@ import {
   passkeyApprovalSchema,
 } from './assertion.js';
 import type { ApprovalPolicy } from './policy.js';
-import type { Given } from './rules.js';
+import type { VerifiedApproval } from './rules.js';
 
 const { person, ...assertion } = passkeyAssertion;
 
@@ -45,7 +45,7 @@ export const liftingSchema = freezeNameSchema.extend({
   /** Liftings from version 0.3 have no gate records. */
   gateRecords: gateRecords.exactOptional(),
 });
-export type Lifting = z.output<typeof liftingSchema>;
+export type FreezeLifting = z.output<typeof liftingSchema>;
 
 export const textOfName = ({ key, person, id }: FreezeName): string => `${key} ${person} ${id}`;
 
@@ -81,7 +81,7 @@ export function unfreezeItem(name: FreezeName): string {
 }
 
 /** Computes the id of the request that lifted the freeze. */
-export const requestIdOf = (lifting: Lifting): string =>
+export const requestIdOf = (lifting: FreezeLifting): string =>
   requestId({
     from: lifting.from,
     operation: 'unfreeze',
@@ -93,7 +93,7 @@ export const requestIdOf = (lifting: Lifting): string =>
   });
 
 /** A verified approval of a lifting. */
-export interface CheckedGiven extends Given {
+export interface VerifiedLiftingApproval extends VerifiedApproval {
   readonly until: number;
   readonly policy: string;
 }
@@ -102,7 +102,10 @@ export interface CheckedGiven extends Given {
  * Returns those approvals of a lifting that were signed with passkeys in `policy`, whichever policy hash they
  * contain.
  */
-export function approvalsOf(policy: ApprovalPolicy, lifting: Lifting): readonly CheckedGiven[] {
+export function approvalsOf(
+  policy: ApprovalPolicy,
+  lifting: FreezeLifting,
+): readonly VerifiedLiftingApproval[] {
   const id = requestIdOf(lifting);
   return lifting.approvals.flatMap((approval) => {
     if (approval.decision !== 'approved') return [];
@@ -143,7 +146,10 @@ export const freezeRecord = (
  * Builds the audit record of a lifting. If this party took no part in the `unfreeze` request, `parties` lists
  * the peers that reported it.
  */
-export function liftingRecord(lifting: Lifting, parties?: readonly PartyName[]): AuditEventOf<'unfreeze'> {
+export function liftingRecord(
+  lifting: FreezeLifting,
+  parties?: readonly PartyName[],
+): AuditEventOf<'unfreeze'> {
   const { id, client, noteHash, ...rest } = lifting;
   return {
     event: 'unfreeze',

@@ -3,14 +3,22 @@
  * name all of them, and may use any one name of each server.
  */
 import { isHashed, isHashOf, isHostPattern } from '../content/ssh/host-names.js';
-import { allowedText, allows, asHost, type Comparison, itemsOf, type Lists, shown } from './comparisons.js';
+import {
+  allowedText,
+  allows,
+  asHost,
+  itemsOf,
+  type NamedLists,
+  shown,
+  type ValueComparison,
+} from './comparisons.js';
 import { type ConditionContext, ofEach, oneText } from './condition.js';
 import { some } from './wording.js';
 
-const literally: Comparison = { allowed: asHost.allowed, forms: asHost.forms };
+const literally: ValueComparison = { allowed: asHost.allowed, forms: asHost.forms };
 
 /** Whether a rule names a server. `server` is a comma-separated list of the server's names. */
-function isNamed(server: string, wanted: readonly string[], lists: Lists): boolean {
+function isNamed(server: string, wanted: readonly string[], lists: NamedLists): boolean {
   const isWanted = (name: string): boolean => {
     if (isHashed(name)) return itemsOf(wanted, lists).some((text) => isHashOf(name, text));
     // A pattern in known_hosts matches names of any depth, so it can cover more hosts than a pattern of the

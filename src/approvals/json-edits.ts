@@ -8,7 +8,7 @@ import { jsonOf } from '../core/json.js';
 import { asciiOnly } from '../core/untrusted.js';
 
 /** The path from the root to a value, as member names and array indices. */
-export type Path = readonly (string | number)[];
+export type JsonEditPath = readonly (string | number)[];
 
 /**
  * The position of a value in the text. `start` and `end` delimit the value. `from` is the start of the
@@ -47,7 +47,7 @@ function childrenOf(text: string, start: number): JsonSpan[] {
   return children;
 }
 
-function spanOf(text: string, path: Path): JsonSpan | undefined {
+function spanOf(text: string, path: JsonEditPath): JsonSpan | undefined {
   const start = text.search(/\S/);
   let place: JsonSpan | undefined = { key: '', from: start, start, end: text.trimEnd().length };
   for (const step of path) place = place && childrenOf(text, place.start).find(({ key }) => key === step);
@@ -107,7 +107,7 @@ function withLast(text: string, { start, end }: JsonSpan, label: string, value: 
 }
 
 /** Sets the value at `path`. Missing parent objects are created. */
-export function setAt(text: string, path: Path, value: unknown): string {
+export function setAt(text: string, path: JsonEditPath, value: unknown): string {
   const place = spanOf(text, path);
   if (place !== undefined) return spliced(text, place.start, place.end, textOf(value));
   const [above, name] = [path.slice(0, -1), String(path.at(-1))];
@@ -117,13 +117,13 @@ export function setAt(text: string, path: Path, value: unknown): string {
 }
 
 /** Appends `value` to the array at `path`. The array is created if it is missing. */
-export function appendAt(text: string, path: Path, value: unknown): string {
+export function appendAt(text: string, path: JsonEditPath, value: unknown): string {
   const place = spanOf(text, path);
   return place === undefined ? setAt(text, path, [value]) : withLast(text, place, '', value);
 }
 
 /** Removes the member or item at `path`, which must exist. */
-export function removeAt(text: string, path: Path): string {
+export function removeAt(text: string, path: JsonEditPath): string {
   const parent = spanOf(text, path.slice(0, -1));
   const children = parent === undefined ? [] : childrenOf(text, parent.start);
   const index = children.findIndex(({ key }) => key === path.at(-1));

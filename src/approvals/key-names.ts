@@ -8,7 +8,7 @@ import { OPERATION_ROWS, type OperationName } from '../config/operations.js';
 import type { KeyAttributes } from '../storage/keystore/attributes.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 
-type Name = KeyAttributes['name'];
+type StoredKeyName = KeyAttributes['name'];
 
 export interface KeyNames {
   /** The key name against which rules are matched. */
@@ -29,7 +29,7 @@ export interface KeyNames {
 export function namesOf(
   stored: Pick<KeyAttributes, 'name'> | undefined,
   operation: OperationName,
-  after: Name | undefined,
+  after: StoredKeyName | undefined,
 ): KeyNames {
   if (
     stored === undefined ||

@@ -3,14 +3,14 @@
  * them explicitly.
  */
 import { isSubset, mustBeOne } from './comparisons.js';
-import { condition, type Neighbours, ofEach } from './condition.js';
+import { condition, ofEach, type RelatedRuleFields } from './condition.js';
 import { kindName, oneOf } from './fields.js';
 
 /**
  * Whether a rule without `kind` has `names` or `type`. Its authors probably meant certificates or typed data,
  * so the rule must not match attestations (`dsse`).
  */
-const isForOthers = ({ names, type }: Neighbours): boolean => (names ?? type) !== undefined;
+const isForOtherMessageTypes = ({ names, type }: RelatedRuleFields): boolean => (names ?? type) !== undefined;
 
 export const messageKind = condition({
   schema: oneOf(kindName)
@@ -23,11 +23,11 @@ export const messageKind = condition({
       if (wanted !== undefined) yield* mustBeOne('message type', kind, wanted);
       else if (kind === 'digest')
         yield 'raw (blind) signing requires a rule that lists the message type digest';
-      else if (kind === 'dsse' && isForOthers(judged.rule))
+      else if (kind === 'dsse' && isForOtherMessageTypes(judged.rule))
         yield 'the rule does not list the message type dsse';
     }),
   covers: (wide, narrow, rules) =>
     wide === undefined
-      ? !narrow?.includes('digest') && !(narrow?.includes('dsse') && isForOthers(rules.wide))
+      ? !narrow?.includes('digest') && !(narrow?.includes('dsse') && isForOtherMessageTypes(rules.wide))
       : isSubset(narrow, wide),
 });

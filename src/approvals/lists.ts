@@ -16,7 +16,7 @@ const MAX_NAME = 60;
 const ADDRESS_START = /0x[0-9a-f]{2}|\b(bc|tb|bcrt)1[0-9a-z]{2}/;
 const LONG_WORD = /[0-9a-z]{26}/i;
 /** Matches the labels that the decoders themselves put next to an address. */
-const OWN_WORDS = /\b(in (any|the|a|no) list|(this|derived) key|not listed)\b|^change$|^warning\b/i;
+const RESERVED_LABELS = /\b(in (any|the|a|no) list|(this|derived) key|not listed)\b|^change$|^warning\b/i;
 
 const itemName = textField(
   (name) => isDisplayName(name, MAX_NAME),
@@ -28,7 +28,7 @@ const itemName = textField(
     rule('looks like an address', 'write who owns the address, in words'),
   )
   .refine(
-    (name) => !OWN_WORDS.test(skeleton(name)),
+    (name) => !RESERVED_LABELS.test(skeleton(name)),
     rule('contains words that are reserved for address labels', 'choose other words'),
   )
   .refine(keepsBrackets, rule('has a bracket without its partner', 'use brackets in pairs, or none'));
@@ -55,19 +55,19 @@ export const listItem = z.unknown().transform((input, context): ListItem => {
   return data ?? z.NEVER;
 });
 
-type Lists = Readonly<Record<string, readonly ListItem[]>>;
+type ListsWithNames = Readonly<Record<string, readonly ListItem[]>>;
 
 const textOf = (item: ListItem): string => (typeof item === 'string' ? item : item.address);
 
 /** Returns the lists without their display names, which is the form that rules use. */
-export const textsIn = (lists: Lists): ReadonlyMap<string, readonly string[]> =>
+export const textsIn = (lists: ListsWithNames): ReadonlyMap<string, readonly string[]> =>
   new Map(Object.entries(lists).map(([list, items]) => [list, items.map(textOf)]));
 
 /**
  * Yields the list items that are addresses, each normalised by `plainAddress` and with its position in the
  * file.
  */
-function* addressesIn(lists: Lists) {
+function* addressesIn(lists: ListsWithNames) {
   for (const [list, items] of Object.entries(lists))
     for (const [index, item] of items.entries()) {
       const address = plainAddress(textOf(item));
@@ -80,7 +80,7 @@ function* addressesIn(lists: Lists) {
  * Returns the label that approvers see next to each address: the name that any list gives it, or otherwise
  * the name of the first list that contains it.
  */
-export function namesIn(lists: Lists): ReadonlyMap<string, string> {
+export function namesIn(lists: ListsWithNames): ReadonlyMap<string, string> {
   const names = new Map<string, string>();
   for (const { address, name, list } of addressesIn(lists))
     if (name !== undefined || !names.has(address)) names.set(address, name ?? `in the list ${list}`);
@@ -88,7 +88,7 @@ export function namesIn(lists: Lists): ReadonlyMap<string, string> {
 }
 
 /** Finds addresses that have two different names, and names that occur in two Unicode spellings. */
-export function* listProblems(lists: Lists): Generator<ConfigProblem> {
+export function* listProblems(lists: ListsWithNames): Generator<ConfigProblem> {
   yield* spellingProblems('lists', addressesIn(lists));
   const named = new Map<string, { readonly name: string; readonly field: string }>();
   for (const { address, name, field } of addressesIn(lists)) {

@@ -8,9 +8,9 @@ import type { PartyName } from '../core/errors.js';
 import { isOriginOf } from './checks.js';
 import { consoleOrigin, passkeyDomain } from './console-addresses.js';
 import type { NewPasskey } from './draft.js';
-import { checkParty, type Edit, edit, refusal } from './edits.js';
+import { checkParty, edit, type PolicyTextEdit, refusal } from './edits.js';
 import { removeAt, setAt } from './json-edits.js';
-import type { ApprovalPolicy, Site } from './policy.js';
+import type { ApprovalPolicy, PasskeySite } from './policy.js';
 
 const START = 'ecdsa-mpc approvals move-consoles PARTY=URL…';
 
@@ -18,7 +18,7 @@ const START = 'ecdsa-mpc approvals move-consoles PARTY=URL…';
  * Starts a move, or updates its addresses. A party that is not in `urls` keeps its planned address if it has
  * one, and otherwise its current address.
  */
-export const startMove: Edit<ReadonlyMap<PartyName, string>> = edit((policy, urls) => {
+export const startMove: PolicyTextEdit<ReadonlyMap<PartyName, string>> = edit((policy, urls) => {
   const consoles = new Map(
     Array.from(policy.consoles, ([party, origin]) => [party, policy.next?.consoles.get(party) ?? origin]),
   );
@@ -32,17 +32,17 @@ export const startMove: Edit<ReadonlyMap<PartyName, string>> = edit((policy, url
   return setAt(policy.text, ['next'], next);
 });
 
-function nextOf({ next }: ApprovalPolicy): Site {
+function nextOf({ next }: ApprovalPolicy): PasskeySite {
   if (next !== undefined) return next;
   throw refusal('no move of the consoles has been started', `start one: ${START}`);
 }
 
-export const cancelMove: Edit<undefined> = edit((policy) => {
+export const cancelMove: PolicyTextEdit<undefined> = edit((policy) => {
   nextOf(policy);
   return removeAt(policy.text, ['next']);
 });
 
-export interface Readiness {
+export interface MoveReadiness {
   /** The passkeys that were confirmed at the new addresses. */
   readonly passkeys: readonly NewPasskey[];
   /**
@@ -53,7 +53,7 @@ export interface Readiness {
 }
 
 /** Completes the move. Throws `USAGE` if this would lock out an approver or a console. */
-export const finishMove: Edit<Readiness> = edit((policy, { passkeys, served }) => {
+export const finishMove: PolicyTextEdit<MoveReadiness> = edit((policy, { passkeys, served }) => {
   const { rpId, consoles } = nextOf(policy);
   let text = setAt(removeAt(policy.text, ['next']), ['rpId'], rpId);
   for (const party of policy.consoles.keys()) {

@@ -32,20 +32,20 @@ export const hasLiteralAsterisk = (text: string): boolean =>
 export const isWildcard = (name: string, kind: string): boolean =>
   kind === 'ssh-certificate' ? /[*?]/.test(name) : name.includes(ANY) && !/^OU?=/.test(name);
 
-interface Node {
-  readonly next: Map<string, Node>;
+interface LabelNode {
+  readonly next: Map<string, LabelNode>;
   /** Set if a pattern ends here. */
   end?: 'name' | 'address';
 }
 
-const newNode = (): Node => ({ next: new Map() });
+const newNode = (): LabelNode => ({ next: new Map() });
 
 /**
  * Matches names against the patterns in a list of strings. The patterns are stored as a tree of labels for
  * speed, because both a list and a certificate can contain thousands of names.
  */
 export class NamePatterns {
-  readonly #root: Node = newNode();
+  readonly #root: LabelNode = newNode();
 
   constructor(texts: Iterable<string>) {
     for (const text of texts) {
@@ -64,7 +64,7 @@ export class NamePatterns {
    * condition decides whether such a name is allowed.
    */
   match(name: string): boolean {
-    let nodes: readonly Node[] = [this.#root];
+    let nodes: readonly LabelNode[] = [this.#root];
     for (const label of name.split('.')) {
       const steps = LABEL.test(label) ? [label, ANY] : [label];
       nodes = nodes.flatMap(({ next }) => steps.flatMap((step) => next.get(step) ?? []));

@@ -5,7 +5,7 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { consoleIdentity } from '../network/console-identity.js';
 import { displayPath } from '../storage/files/files.js';
 import { consoleOrigin, unusableConsole } from './console-addresses.js';
-import type { ApprovalPolicy, Site } from './policy.js';
+import type { ApprovalPolicy, PasskeySite } from './policy.js';
 
 type Consoles = Pick<Settings, 'console' | 'formerConsole'>;
 
@@ -16,7 +16,7 @@ type Consoles = Pick<Settings, 'console' | 'formerConsole'>;
 export const consoleAt = (
   settings: Consoles,
   self: PartyName,
-  site: Site | undefined,
+  site: PasskeySite | undefined,
 ): ConsoleAddress | undefined =>
   [settings.console, settings.formerConsole].find((each) => each && each.origin === site?.consoles.get(self));
 
@@ -47,7 +47,7 @@ export function checkConsole(self: PartyName, address: ConsoleAddress): void {
 export function consoleMismatch(
   settings: Consoles,
   self: PartyName,
-  policy: Site | undefined,
+  policy: PasskeySite | undefined,
 ): MpcError | undefined {
   const named = policy?.consoles.get(self);
   if (named === undefined || consoleAt(settings, self, policy)) return undefined;

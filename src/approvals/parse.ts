@@ -4,7 +4,13 @@
  */
 
 import { catalogFieldsAt } from '../config/catalog.js';
-import { type FileWords, invalidFileError, parseFields, parseJson, within } from '../config/json-file.js';
+import {
+  type FileErrorTexts,
+  invalidFileError,
+  parseFields,
+  parseJson,
+  within,
+} from '../config/json-file.js';
 import { catalogOf } from '../content/catalog.js';
 import { parseStrictObject } from '../content/json.js';
 import { toHex } from '../core/bytes.js';
@@ -29,7 +35,7 @@ import {
 import { withSolanaChain } from './solana-chain.js';
 import { hintForSshWord } from './ssh-conditions.js';
 
-const words: FileWords = {
+const words: FileErrorTexts = {
   fieldsAt: (path) => {
     const [field, , part, passkey] = path;
     if (field === undefined) return Object.keys(approvalPolicySchema.shape);

@@ -11,7 +11,7 @@ import { memoized } from '../core/memoized.js';
 import type { Path } from '../crypto/curve/derivation.js';
 
 /** A decoded message. */
-export interface Message
+export interface RuleMessage
   extends Pick<
     DecodedMessage,
     'facts' | 'basicFacts' | 'riskFlags' | 'calls' | 'signer' | 'change' | 'consumes'
@@ -21,7 +21,7 @@ export interface Message
 }
 
 /** A message, or one call inside a message. */
-export interface Part {
+export interface RequestPart {
   readonly kind: string;
   readonly facts: DecodedFields;
   readonly riskFlags: readonly RiskFlag[];
@@ -44,7 +44,7 @@ export interface Part {
 }
 
 /** The fields of a rule that determine how a request is split into parts and how the parts are added up. */
-export interface Viewer {
+export interface RuleViewFields {
   readonly name?: string;
   readonly allow?: readonly RiskFlag[] | undefined;
   readonly chain?: ChainId | undefined;
@@ -52,7 +52,7 @@ export interface Viewer {
   readonly contract?: readonly string[] | undefined;
 }
 
-function partsIn(message: Message, at: number, isWhole: boolean): readonly Part[] {
+function partsIn(message: RuleMessage, at: number, isWhole: boolean): readonly RequestPart[] {
   const {
     kind,
     facts,
@@ -64,7 +64,11 @@ function partsIn(message: Message, at: number, isWhole: boolean): readonly Part[
     change = [],
   } = message;
   const paths = digests.length === 0 ? [] : [...digests.map(({ path }) => path), ...change];
-  const part = (seen: Pick<Part, 'facts' | 'riskFlags'>, call?: number, purse = `call ${call}`): Part => ({
+  const part = (
+    seen: Pick<RequestPart, 'facts' | 'riskFlags'>,
+    call?: number,
+    purse = `call ${call}`,
+  ): RequestPart => ({
     kind,
     facts: seen.facts,
     riskFlags: seen.riskFlags,
@@ -79,7 +83,7 @@ function partsIn(message: Message, at: number, isWhole: boolean): readonly Part[
   return calls.map((call, index) => part(call, index, call.purse?.toString()));
 }
 
-const viewOf = memoized((messages: readonly Message[], view: 'basic' | 'whole') =>
+const viewOf = memoized((messages: readonly RuleMessage[], view: 'basic' | 'whole') =>
   messages.flatMap((message, at) => partsIn(message, at, view === 'whole')),
 );
 
@@ -87,74 +91,76 @@ const viewOf = memoized((messages: readonly Message[], view: 'basic' | 'whole') 
  * Returns the parts that a rule evaluates. A rule without `allow` sees no inner calls, and only the basic
  * decoded fields of each message, because its authors may not have known that the other fields exist.
  */
-export const partsOf = (messages: readonly Message[], { allow }: Viewer): readonly Part[] =>
-  viewOf(messages, allow === undefined ? 'basic' : 'whole');
+export const partsOf = (
+  messages: readonly RuleMessage[],
+  { allow }: RuleViewFields,
+): readonly RequestPart[] => viewOf(messages, allow === undefined ? 'basic' : 'whole');
 
 /** Whether the asset of a rule is the native coin of its chain. */
-export const isForCoin = ({ chain, asset }: Viewer, catalog: Pick<Catalog, 'chains'>): boolean =>
+export const isForCoin = ({ chain, asset }: RuleViewFields, catalog: Pick<Catalog, 'chains'>): boolean =>
   chain !== undefined && asset !== undefined && asset === coinOf(chain, catalog);
 
 export const hasCoin = ({ value = '0' }: DecodedFields): boolean => /[1-9]/.test(value);
 
 /** The two totals for which a rule can have a daily limit. */
-export type SumName = 'amount' | 'fee';
-export type Summed = SumName | 'value';
-type Daily = Readonly<Record<SumName, bigint>>;
-const daily = (of: (sum: SumName) => bigint): Daily => ({ amount: of('amount'), fee: of('fee') });
+export type TotalName = 'amount' | 'fee';
+export type SummedField = TotalName | 'value';
+type DailyAmounts = Readonly<Record<TotalName, bigint>>;
+const daily = (of: (sum: TotalName) => bigint): DailyAmounts => ({ amount: of('amount'), fee: of('fee') });
 const ZERO = daily(() => 0n);
 
 /**
  * The totals of some parts, in the units of `unitsOf`. A total is undefined if one of the parts lacks that
  * field.
  */
-export interface Totals extends Readonly<Record<Summed, bigint | undefined>> {
+export interface PartTotals extends Readonly<Record<SummedField, bigint | undefined>> {
   /**
    * The portion of each total that must not count towards the daily limit again, because it is already
    * counted for transactions that these parts replace.
    */
-  readonly counted: Daily;
+  readonly counted: DailyAmounts;
 }
 
 /**
  * Returns the amount or fee that a rule has already counted for a group of transactions that replace each
  * other. All messages of a group share the same function object, so the function also identifies the group.
  */
-export type Replaced = (rule: string, sum: SumName) => bigint;
+export type ReplacedTotals = (rule: string, sum: TotalName) => bigint;
 
-interface TallySetting extends Pick<Catalog, 'chains'> {
-  readonly replaced?: readonly (Replaced | undefined)[] | undefined;
+interface TallyContext extends Pick<Catalog, 'chains'> {
+  readonly replaced?: readonly (ReplacedTotals | undefined)[] | undefined;
 }
 
-interface Purse {
+interface SharedCoin {
   readonly amount: bigint;
   readonly value: bigint;
 }
 
-const unitsIn = memoized((facts: DecodedFields, name: Summed): bigint => unitsOf(facts[name] ?? '0'));
+const unitsIn = memoized((facts: DecodedFields, name: SummedField): bigint => unitsOf(facts[name] ?? '0'));
 
 /** Adds up the parts that one rule allows. */
-export class Tally {
-  #totals: Totals = { amount: 0n, fee: 0n, value: 0n, counted: ZERO };
-  readonly #messages = new Map<number, Daily>();
+export class PartTally {
+  #totals: PartTotals = { amount: 0n, fee: 0n, value: 0n, counted: ZERO };
+  readonly #messages = new Map<number, DailyAmounts>();
   /** For each group of replacements, the largest amount and the largest fee of any one message. */
-  readonly #largest = new Map<Replaced, Daily>();
-  readonly #purses = new Map<string, Purse>();
+  readonly #largest = new Map<ReplacedTotals, DailyAmounts>();
+  readonly #purses = new Map<string, SharedCoin>();
 
   constructor(
-    private readonly rule: Viewer,
-    private readonly setting: TallySetting,
+    private readonly rule: RuleViewFields,
+    private readonly setting: TallyContext,
   ) {}
 
-  get totals(): Totals {
+  get totals(): PartTotals {
     return this.#totals;
   }
 
   /** Returns the totals that would result from adding `part`, without adding it. */
-  with(part: Part): Totals {
+  with(part: RequestPart): PartTotals {
     return this.#after(part).totals;
   }
 
-  add(part: Part): void {
+  add(part: RequestPart): void {
     const { totals, message, largest, purse } = this.#after(part);
     const group = this.setting.replaced?.[part.message];
     this.#totals = totals;
@@ -163,7 +169,12 @@ export class Tally {
     if (group !== undefined) this.#largest.set(group, largest);
   }
 
-  #after(part: Part): { totals: Totals; message: Daily; largest: Daily; purse: Purse } {
+  #after(part: RequestPart): {
+    totals: PartTotals;
+    message: DailyAmounts;
+    largest: DailyAmounts;
+    purse: SharedCoin;
+  } {
     const { facts } = part;
     const [before = { amount: 0n, value: 0n }, purse] = [this.#purses.get(part.purse), this.#purseWith(part)];
     const [earlier, group] = [this.#messages.get(part.message), this.setting.replaced?.[part.message]];
@@ -172,7 +183,7 @@ export class Tally {
       fee: earlier ? 0n : unitsIn(facts, 'fee'),
       value: purse.value - before.value,
     };
-    const plus = (name: Summed): bigint | undefined => {
+    const plus = (name: SummedField): bigint | undefined => {
       const total = this.#totals[name];
       return total !== undefined && facts[name] !== undefined ? total + more[name] : undefined;
     };
@@ -191,7 +202,7 @@ export class Tally {
     };
   }
 
-  #purseWith({ purse, facts }: Part): Purse {
+  #purseWith({ purse, facts }: RequestPart): SharedCoin {
     const { amount = 0n, value = 0n } = this.#purses.get(purse) ?? {};
     return { amount: amount + unitsIn(facts, 'amount'), value: larger(value, unitsIn(facts, 'value')) };
   }
@@ -200,13 +211,17 @@ export class Tally {
    * Returns the amount that counts as spent. In a rule for the native coin, this is at least the attached
    * coin, whatever the call's arguments say.
    */
-  #moved({ amount, value }: Purse): bigint {
+  #moved({ amount, value }: SharedCoin): bigint {
     return isForCoin(this.rule, this.setting) ? larger(amount, value) : amount;
   }
 }
 
-export function totalsOf(parts: readonly Part[], rule: Viewer, setting: TallySetting): Totals {
-  const tally = new Tally(rule, setting);
+export function totalsOf(
+  parts: readonly RequestPart[],
+  rule: RuleViewFields,
+  setting: TallyContext,
+): PartTotals {
+  const tally = new PartTally(rule, setting);
   for (const part of parts) tally.add(part);
   return tally.totals;
 }

@@ -8,7 +8,7 @@
  *
  * - Parsing and validation: parse.ts, checks.ts, flaws.ts and warnings.ts.
  * - Evaluation of a request: rules.ts, with the table of conditions in conditions.ts. parts.ts and
- *   division.ts handle inner calls.
+ *   call-assignment.ts handle inner calls.
  * - Daily limits: spending.ts, spend-entries.ts and replacements.ts.
  * - Passkeys: assertion.ts verifies approvals, freeze.ts verifies freezes, and enrolments.ts tracks enrolments.
  * - Policy changes: draft.ts, edits.ts and move.ts create them. changes.ts and sentences.ts describe them in
@@ -81,7 +81,7 @@ const { hours, ...requesterShape } = ruleShapeOf(REQUEST_CONDITIONS);
  * The fields of a rule that are not conditions. Do not add a new condition here: it needs a row in
  * conditions.ts, or it would never be evaluated.
  */
-type OtherField = 'name' | 'operation' | 'approvals' | 'of' | 'consoles';
+type NonConditionField = 'name' | 'operation' | 'approvals' | 'of' | 'consoles';
 
 export const ruleSchema = z.strictObject({
   name: title.describe('rule name, shown to approvers and in logs'),
@@ -97,7 +97,7 @@ export const ruleSchema = z.strictObject({
       "number of different parties' consoles that the approvals must come from. Each console needs a different " +
         'approver, up to the number in `approvals`. Default: 2, or 1 if one approval is enough',
     ),
-} satisfies Record<ConditionName | OtherField, z.ZodType>);
+} satisfies Record<ConditionName | NonConditionField, z.ZodType>);
 
 /**
  * The sample request of a test. It has at most one message, whose decoded fields are written next to the
@@ -198,7 +198,7 @@ export type Rule = Readonly<z.output<typeof ruleSchema>>;
 export type PolicyTest = Readonly<z.output<typeof testSchema>>;
 
 /** A passkey domain and the consoles in that domain. */
-export type Site = Pick<ApprovalPolicy, 'rpId' | 'consoles'>;
+export type PasskeySite = Pick<ApprovalPolicy, 'rpId' | 'consoles'>;
 
 /** A parsed and validated approval policy. */
 export interface ApprovalPolicy extends Catalog {
@@ -212,7 +212,7 @@ export interface ApprovalPolicy extends Catalog {
   /** The origin of each party's console. */
   readonly consoles: ReadonlyMap<PartyName, string>;
   /** The domain and addresses to which the consoles are moving. See move.ts. */
-  readonly next?: Site | undefined;
+  readonly next?: PasskeySite | undefined;
   readonly people: ReadonlyMap<string, Approver>;
   readonly groups: ReadonlyMap<string, readonly string[]>;
   readonly lists: ReadonlyMap<string, readonly string[]>;

@@ -20,12 +20,12 @@ import { evaluateApprovals, type RuleEvaluation, withNames } from './rules.js';
 import { titled } from './wording.js';
 
 /** An approval from the log that has been verified. */
-interface Given extends Pick<PasskeyApproval, 'person' | 'until' | 'policy'> {
+interface RecordedApproval extends Pick<PasskeyApproval, 'person' | 'until' | 'policy'> {
   readonly console: PartyName;
   readonly liftings: readonly string[];
 }
 
-function holds(policy: ApprovalPolicy, id: string, rejection: PasskeyApproval): boolean {
+function isValidRejection(policy: ApprovalPolicy, id: string, rejection: PasskeyApproval): boolean {
   try {
     checkRejection(policy, id, rejection);
     return true;
@@ -41,9 +41,9 @@ interface RecordedDecision extends Pick<AuditEventOf<'decided'>, 'id' | 'by' | '
 }
 
 /** A request that is open at the current position in the log. */
-interface Open {
+interface OpenAuditedRequest {
   readonly request: RecordedRequest['request'];
-  readonly given: Given[];
+  readonly given: RecordedApproval[];
   keyNames: RecordedRequest['keyNames'];
   read?: AuditEventOf<'facts'> | undefined;
   /**
@@ -65,7 +65,7 @@ export class RecordedApprovals {
   readonly #policies = new Map<string, ApprovalPolicy>();
   #settings: Partial<Pick<AuditEventOf<'opened'>, 'approval' | 'facts'>> = {};
   readonly #ids = new RecordedIds();
-  readonly #open = new Map<string, Open>();
+  readonly #open = new Map<string, OpenAuditedRequest>();
   /**
    * For each approver and party, the latest lifting of a suspension since the daemon started. Liftings from
    * before a restart are not used, because a crash may have lost the record of a later lifting.
@@ -91,7 +91,7 @@ export class RecordedApprovals {
     const open = 'id' in record ? this.#open.get(record.id) : undefined;
     const ofId = this.#ids.problemOf(record, open?.request);
     try {
-      const problem = this.#take(record, open);
+      const problem = this.#processRecord(record, open);
       return ofId ?? problem;
     } catch (error) {
       return ofId ?? `is ${record.event}, and ${asMpcError(error).message}`;
@@ -108,7 +108,7 @@ export class RecordedApprovals {
     this.#settings = {};
   }
 
-  #take(record: AuditRecord, open: Open | undefined): string | undefined {
+  #processRecord(record: AuditRecord, open: OpenAuditedRequest | undefined): string | undefined {
     switch (record.event) {
       case 'continued':
         // A new file of the log begins. The records that follow repeat the policy in force.
@@ -157,7 +157,7 @@ export class RecordedApprovals {
         return undefined;
       case 'signing':
       case 'committed':
-        return open && hasId(open) ? this.#problemOfGate(record, open) : undefined;
+        return open && hasNonce(open) ? this.#problemOfGate(record, open) : undefined;
       case 'suspension':
         return void this.#noteLifting(record);
       case 'freeze':
@@ -197,14 +197,15 @@ export class RecordedApprovals {
    */
   #isRejection(id: string, decided: PasskeyApproval): boolean {
     return (
-      decided.decision === 'rejected' && [...this.#policies.values()].some((each) => holds(each, id, decided))
+      decided.decision === 'rejected' &&
+      [...this.#policies.values()].some((each) => isValidRejection(each, id, decided))
     );
   }
 
   /** Checks an `approval` record. Throws `FORBIDDEN` if the approval fails verification. */
   #problemOfApproval(
     { id, ...approval }: AuditEventOf<'approval'>,
-    open: Open | undefined,
+    open: OpenAuditedRequest | undefined,
   ): string | undefined {
     const { person, until, policy: hash } = approval;
     if (this.#isRejection(id, approval)) {
@@ -234,7 +235,7 @@ export class RecordedApprovals {
    * Checks a request that relies on the approval of a batch operation. The batch operation must include the
    * request, and must still be open and approved.
    */
-  #problemOfBatchOperation(open: Open | undefined): string | undefined {
+  #problemOfBatchOperation(open: OpenAuditedRequest | undefined): string | undefined {
     if (open?.request.lot === undefined) return undefined;
     const { id, from, operation, lot: batchOperationId, lotProof: membershipProof = [] } = open.request;
     const batchOperation = this.#open.get(batchOperationId);
@@ -244,7 +245,7 @@ export class RecordedApprovals {
     const isOfKind = isBatchOperation(request.operation) && ruleOperationOf(request.operation) === operation;
     return isOfKind &&
       request.from === from &&
-      hasId(batchOperation) &&
+      hasNonce(batchOperation) &&
       isInBatchOperation(id, membershipProof, request.items?.[0])
       ? undefined
       : `approves ${id} by the batch ${batchOperationId}, which does not name it`;
@@ -254,7 +255,10 @@ export class RecordedApprovals {
    * Checks a `signing` or `committed` record, which a party writes at the gate. If the record names a rule,
    * it is checked like a decision, and only the approvals of the approvers that it lists are counted.
    */
-  #problemOfGate(record: AuditRecord & { event: 'signing' | 'committed' }, open: Open): string | undefined {
+  #problemOfGate(
+    record: AuditRecord & { event: 'signing' | 'committed' },
+    open: OpenAuditedRequest,
+  ): string | undefined {
     const { event, id, rule, approvers = [] } = record;
     if (event === 'signing' && open.rejectedBy !== undefined)
       return `signs ${id}, which ${open.rejectedBy} has rejected`;
@@ -262,7 +266,7 @@ export class RecordedApprovals {
     const given = this.#open.get(open.request.lot ?? id)?.given ?? [];
     const unproved = approvers.find((name) => !given.some(({ person }) => person === name));
     if (unproved !== undefined) return `names ${unproved} as an approver of ${id}, without an approval`;
-    const covers = ({ person, liftings }: Given): boolean =>
+    const covers = ({ person, liftings }: RecordedApproval): boolean =>
       [...(this.#liftings.get(person)?.values() ?? [])].every((lifting) => liftings.includes(lifting));
     const voided = approvers.find((name) => !given.some((each) => each.person === name && covers(each)));
     if (voided !== undefined)
@@ -272,10 +276,10 @@ export class RecordedApprovals {
 
   #problemOfDecision(
     { id, by, rule: name, rules: together, names, time, approvers }: RecordedDecision,
-    open: Open | undefined,
+    open: OpenAuditedRequest | undefined,
   ): string | undefined {
     if (by !== 'policy')
-      return open && (open.needsPolicy || isForApproversOnly(open.request.operation)) && hasId(open)
+      return open && (open.needsPolicy || isForApproversOnly(open.request.operation)) && hasNonce(open)
         ? `approves ${id} by ${by}, while the approval policy decides`
         : undefined;
     const policy = this.#policy;
@@ -289,7 +293,7 @@ export class RecordedApprovals {
     const other = rules.find((rule) => ruleOperationOf(operation) !== rule.operation);
     if (other !== undefined) return `approves ${id} by "${other.name}", which is not a rule for ${operation}`;
     const unmet =
-      open && hasId(open)
+      open && hasNonce(open)
         ? unmetConditions(
             rules,
             policy,
@@ -353,14 +357,14 @@ export class RecordedApprovals {
 }
 
 /** Whether the request was recorded in format 4 or later. Earlier formats lack the data for some checks. */
-const hasId = ({ request }: Open): boolean => request.nonce !== undefined;
+const hasNonce = ({ request }: OpenAuditedRequest): boolean => request.nonce !== undefined;
 
 /**
  * Collects the recorded data of an open request. A request with neither a note nor decoded fields has no
  * `facts` record, so a missing record counts as an empty one while the log records decoded fields.
  */
 const recordedRequestOf = (
-  { request, keyNames, hasFacts, read }: Open,
+  { request, keyNames, hasFacts, read }: OpenAuditedRequest,
   format: number,
   version: string | undefined,
 ): RecordedRequest => ({

@@ -6,9 +6,9 @@
 import type { RiskFlag } from '../content/risk-flags.js';
 import { type RecordedDecoding, unpackCalls } from '../storage/audit/facts.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
+import { conditionContextOf, type EvaluationContext } from './call-assignment.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
-import { conditionContextOf, type Setting } from './division.js';
-import { hasCoin, isForCoin, type Message, type Part, partsOf, totalsOf } from './parts.js';
+import { hasCoin, isForCoin, partsOf, type RequestPart, type RuleMessage, totalsOf } from './parts.js';
 import { pathOf } from './paths.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 
@@ -63,7 +63,7 @@ export function unmetConditions(
   for (const now of [new Date(time), new Date(time - RECORDING_MILLIS)])
     for (const keyName of keyNames ?? [undefined]) {
       const request = { from, client, operation, key, keyName, messages };
-      const setting: Setting = { request, lists, chains, now, spent: () => '0' };
+      const setting: EvaluationContext = { request, lists, chains, now, spent: () => '0' };
       reasons = [
         ...rules.flatMap((rule) =>
           rows.flatMap((row) => [...row.refusals(rule[row.field], conditionContextOf(rule, setting))]),
@@ -88,12 +88,12 @@ const canEvaluate = (field: string, read: RecordedRequest['read']): boolean =>
  */
 function unmetByContent(
   rules: readonly Rule[],
-  setting: Setting,
+  setting: EvaluationContext,
   read: RecordedRequest['read'],
   { format, version }: Pick<RecordedRequest, 'format' | 'version'>,
 ): string[] {
   const rows = CONTENT_ROWS.filter(({ field }) => canEvaluate(field, read));
-  const refusals = (rule: Rule, recorded: readonly Part[]): string[] => {
+  const refusals = (rule: Rule, recorded: readonly RequestPart[]): string[] => {
     const parts = format < 5 ? recorded.map((part) => asInFormat4(part, rule, setting)) : recorded;
     const totals = totalsOf(parts, rule, setting);
     return rows.flatMap((row) => {
@@ -120,7 +120,7 @@ function unmetByContent(
  * Reproduces the behaviour of version 0.3, so that its decisions are not reported as errors. If a rule named
  * the contract, that version treated the attached coin as the asset of the call.
  */
-const asInFormat4 = (part: Part, rule: Rule, setting: Setting): Part =>
+const asInFormat4 = (part: RequestPart, rule: Rule, setting: EvaluationContext): RequestPart =>
   rule.contract !== undefined && isForCoin(rule, setting) && hasCoin(part.facts)
     ? { ...part, facts: { asset: rule.asset, amount: '0', ...part.facts } }
     : part;
@@ -132,7 +132,7 @@ const mayBeBefore05 = (version: string | undefined): boolean =>
  * Reproduces the behaviour of version 0.4, so that its decisions are not reported as errors. That version
  * treated a name as a wildcard only if it began with `*.`.
  */
-const asInVersion04 = (part: Part): Part => ({
+const asInVersion04 = (part: RequestPart): RequestPart => ({
   ...part,
   facts: { names: part.facts.names?.filter((name) => name.startsWith('*.')) },
 });
@@ -141,7 +141,11 @@ const asInVersion04 = (part: Part): Part => ({
  * Rebuilds a message from the log, in the form in which the rules evaluated it. The log may contain any
  * string as a risk flag. Casting it is safe, because no rule allows an unknown flag.
  */
-function messageOf(item: string, facts: Message['facts'] = {}, decoded: RecordedDecoding = {}): Message {
+function messageOf(
+  item: string,
+  facts: RuleMessage['facts'] = {},
+  decoded: RecordedDecoding = {},
+): RuleMessage {
   const [kind = '', , , path = 'm'] = item.split(' ');
   const { grave: riskFlags, signer, paths = [path], change, basicFacts } = decoded;
   return {

@@ -4,7 +4,7 @@ import { approvalsOf, approverFreezeSchema, checkFreeze, liftingSchema, requestI
 import type { ApprovalPolicy } from './policy.js';
 import { evaluateApprovals } from './rules.js';
 
-type Of<E extends AuditRecord['event']> = Extract<AuditRecord, { event: E }>;
+type AuditRecordOfEvent<E extends AuditRecord['event']> = Extract<AuditRecord, { event: E }>;
 
 /**
  * Returns a description of the record's problem, or undefined if it is valid. `policy` is the policy that was
@@ -12,7 +12,7 @@ type Of<E extends AuditRecord['event']> = Extract<AuditRecord, { event: E }>;
  */
 export function problemOfFreeze(
   policy: ApprovalPolicy | undefined,
-  record: Of<'freeze' | 'unfreeze'>,
+  record: AuditRecordOfEvent<'freeze' | 'unfreeze'>,
 ): string | undefined {
   if (record.by === 'operator') return undefined;
   // The party could not verify this freeze and accepted it on the reports of peers, so it cannot be verified
@@ -22,7 +22,10 @@ export function problemOfFreeze(
   return record.event === 'freeze' ? problemOfSignature(policy, record) : problemOfLifting(policy, record);
 }
 
-function problemOfSignature(inForce: ApprovalPolicy, record: Of<'freeze'>): string | undefined {
+function problemOfSignature(
+  inForce: ApprovalPolicy,
+  record: AuditRecordOfEvent<'freeze'>,
+): string | undefined {
   const { key, freeze: id, person, policy, credential, authenticatorData, clientData, signature } = record;
   const signed = { key, id, person, policy, credential, authenticatorData, clientData, signature };
   const { data: freeze } = approverFreezeSchema.safeParse(signed);
@@ -31,7 +34,10 @@ function problemOfSignature(inForce: ApprovalPolicy, record: Of<'freeze'>): stri
   return undefined;
 }
 
-function problemOfLifting(policy: ApprovalPolicy, record: Of<'unfreeze'>): string | undefined {
+function problemOfLifting(
+  policy: ApprovalPolicy,
+  record: AuditRecordOfEvent<'unfreeze'>,
+): string | undefined {
   const { key, freeze: id, person, from, nonce, client = null, noteHash = null, approvals } = record;
   const fields = { key, id, person, from, nonce, client, noteHash, approvals };
   const { data: lifting } = liftingSchema.safeParse(fields);

@@ -9,7 +9,7 @@ import type { ConditionContext } from './condition.js';
 import { CONTENT_ROWS, type ConditionName, REQUEST_ROWS } from './conditions.js';
 import type { Rule } from './policy.js';
 
-export interface Failure {
+export interface ConditionFailure {
   readonly reason: string;
   /** The field of the rule that is not met. */
   readonly field: ConditionName | 'operation' | 'approvals';
@@ -18,7 +18,7 @@ export interface Failure {
 }
 
 /** Yields the failed conditions on the operation, the requester, the key and the time. */
-export function* requestRefusals(rule: Rule, judged: ConditionContext): Generator<Failure> {
+export function* requestRefusals(rule: Rule, judged: ConditionContext): Generator<ConditionFailure> {
   if (ruleOperationOf(judged.request.operation) !== rule.operation) {
     yield { field: 'operation', reason: `the rule is for ${rule.operation}` };
     return;
@@ -32,7 +32,7 @@ export function* contentRefusals(
   rule: Rule,
   judged: ConditionContext,
   rows = CONTENT_ROWS,
-): Generator<Failure> {
+): Generator<ConditionFailure> {
   for (const { field, refusals } of rows) {
     let isFirst = true;
     for (const reason of refusals(rule[field], judged)) {
@@ -42,7 +42,7 @@ export function* contentRefusals(
   }
 }
 
-function unlistedPayee({ to }: Rule, { parts, lists }: ConditionContext): Failure['payee'] {
+function unlistedPayee({ to }: Rule, { parts, lists }: ConditionContext): ConditionFailure['payee'] {
   const list = to?.find((text) => text.startsWith('@') && lists.has(text.slice(1)))?.slice(1);
   if (list === undefined) return undefined;
   for (const { facts, own } of parts)
@@ -63,7 +63,7 @@ const MAX_REASONS = 20;
  * The fields that define what a rule is about. If one of them fails, the rule was written for a different
  * sort of request.
  */
-const SUBJECT: ReadonlySet<Failure['field']> = new Set([
+const SUBJECT_FIELDS: ReadonlySet<ConditionFailure['field']> = new Set([
   ...(['kind', 'chain', 'asset', 'account', 'function', 'contract', 'type'] as const),
   ...(['codeHash', 'domain', 'user', 'namespace', 'issuer'] as const),
 ]);
@@ -72,7 +72,7 @@ const SUBJECT: ReadonlySet<Failure['field']> = new Set([
  * The fields that set limits. Their failures are not reported if the rule is for another asset or chain,
  * because they would be meaningless.
  */
-const LIMIT_FIELDS: ReadonlySet<Failure['field']> = new Set([
+const LIMIT_FIELDS: ReadonlySet<ConditionFailure['field']> = new Set([
   'amount',
   'perDay',
   'fee',
@@ -84,30 +84,30 @@ const LIMIT_FIELDS: ReadonlySet<Failure['field']> = new Set([
  * Returns how much a failed field adds to a rule's distance from the request. `isAimed` is true if the rule
  * names the request's contract. Such a rule is about this request even if the asset is unknown.
  */
-function weightOf(field: Failure['field'], isAimed: boolean): number {
+function weightOf(field: ConditionFailure['field'], isAimed: boolean): number {
   // An infinite distance hides the rule. Clients see these reasons, and must learn nothing about the rules
   // for other keys.
   if (field === 'operation' || field === 'key') return Number.POSITIVE_INFINITY;
   if (field === 'kind') return 2 * MAX_REASONS;
   if (field === 'allow') return isAimed ? 1 : 5;
-  return SUBJECT.has(field) && !(isAimed && field === 'asset') ? MAX_REASONS : 1;
+  return SUBJECT_FIELDS.has(field) && !(isAimed && field === 'asset') ? MAX_REASONS : 1;
 }
 
 /**
- * Converts a rule's distance into the number of failed {@link SUBJECT} fields. A different message type
+ * Converts a rule's distance into the number of failed {@link SUBJECT_FIELDS} fields. A different message type
  * counts twice.
  */
 export const remoteness = (distance: number): number => Math.floor(distance / MAX_REASONS);
 
-export interface Explanation {
+export interface RuleExplanation {
   /** The first failures of the rule, without duplicate reasons. */
-  readonly failures: readonly Failure[];
+  readonly failures: readonly ConditionFailure[];
   readonly distance: number;
 }
 
-export function explain({ contract }: Rule, refusals: Iterable<Failure>): Explanation {
-  const failures = new Map<string, Failure>();
-  const fields = new Set<Failure['field']>();
+export function explain({ contract }: Rule, refusals: Iterable<ConditionFailure>): RuleExplanation {
+  const failures = new Map<string, ConditionFailure>();
+  const fields = new Set<ConditionFailure['field']>();
   for (const failure of refusals) {
     const { field, reason } = failure;
     if (LIMIT_FIELDS.has(field) && (fields.has('asset') || fields.has('chain'))) continue;

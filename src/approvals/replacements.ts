@@ -13,7 +13,7 @@ import { z } from 'zod';
 import { unitsOf } from '../content/amount.js';
 import { MpcError } from '../core/errors.js';
 import type { Table } from '../storage/journal/journal.js';
-import { DAY_MILLIS, type Entry, entrySchema, isSameAccount } from './spend-entries.js';
+import { DAY_MILLIS, entrySchema, isSameAccount, type SpendEntry } from './spend-entries.js';
 
 /**
  * The maximum number of members in a group. Beyond it, the oldest members are merged into one, whose amounts
@@ -22,7 +22,7 @@ import { DAY_MILLIS, type Entry, entrySchema, isSameAccount } from './spend-entr
 const MAX_MEMBERS = 64;
 
 const memberSchema = z.strictObject({ name: z.string(), entries: z.array(entrySchema) });
-type Member = z.output<typeof memberSchema>;
+type ReplacementMember = z.output<typeof memberSchema>;
 
 export const groupSchema = z.strictObject({
   /** The key under which the journal stores the group. */
@@ -35,21 +35,21 @@ export const groupSchema = z.strictObject({
   /** The transactions of the group, oldest first. */
   members: z.array(memberSchema),
 });
-export type Group = z.output<typeof groupSchema>;
+export type ReplacementGroup = z.output<typeof groupSchema>;
 
 /**
  * The value that the journal stores for a nonce or input: either the group itself, or the key under which the
  * group is stored.
  */
 export const storedGroupSchema = z.union([groupSchema, z.string()]);
-export type GroupTable = Pick<Table<Group | string>, 'get' | 'put'>;
+export type ReplacementGroupTable = Pick<Table<ReplacementGroup | string>, 'get' | 'put'>;
 
 /**
  * Returns the entries that a group adds to the spend totals: for each rule and asset, the largest amount with
  * the latest time.
  */
-export function countedOf({ members }: Pick<Group, 'members'>): Entry[] {
-  const counted: Entry[] = [];
+export function countedOf({ members }: Pick<ReplacementGroup, 'members'>): SpendEntry[] {
+  const counted: SpendEntry[] = [];
   for (const entry of members.flatMap(({ entries }) => entries)) {
     const at = counted.findIndex((each) => isSameAccount(each, entry));
     const older = counted[at] ?? entry;
@@ -59,7 +59,7 @@ export function countedOf({ members }: Pick<Group, 'members'>): Entry[] {
   return counted;
 }
 
-export function join(group: Group, member: Member): void {
+export function join(group: ReplacementGroup, member: ReplacementMember): void {
   const { members } = group;
   if (members.push(member) > MAX_MEMBERS)
     members.unshift({ name: '', entries: countedOf({ members: members.splice(0, 2) }) });
@@ -70,10 +70,10 @@ export function join(group: Group, member: Member): void {
  * synced.
  */
 export class Replacements {
-  readonly #table: GroupTable | undefined;
-  readonly #unsynced = new Map<string, Group>();
+  readonly #table: ReplacementGroupTable | undefined;
+  readonly #unsynced = new Map<string, ReplacementGroup>();
 
-  constructor(table: GroupTable | undefined) {
+  constructor(table: ReplacementGroupTable | undefined) {
     this.#table = table;
   }
 
@@ -83,10 +83,13 @@ export class Replacements {
    */
   groupsOf(
     transactions: readonly (readonly string[] | undefined)[],
-    isCounted: (group: Group) => boolean,
-  ): (Group | undefined)[] {
-    const [copies, latest] = [new Map<string, Group | undefined>(), new Map<string, Group>()];
-    const find = (consumed: string): Group | undefined => {
+    isCounted: (group: ReplacementGroup) => boolean,
+  ): (ReplacementGroup | undefined)[] {
+    const [copies, latest] = [
+      new Map<string, ReplacementGroup | undefined>(),
+      new Map<string, ReplacementGroup>(),
+    ];
+    const find = (consumed: string): ReplacementGroup | undefined => {
       const stored = this.#read(consumed);
       const key = typeof stored === 'string' ? stored : consumed;
       if (!copies.has(key)) {
@@ -106,7 +109,7 @@ export class Replacements {
   }
 
   /** Returns a copy of the group with this key. */
-  get(key: string): Group | undefined {
+  get(key: string): ReplacementGroup | undefined {
     const stored = this.#read(key);
     return typeof stored === 'object' ? structuredClone(stored) : undefined;
   }
@@ -115,7 +118,7 @@ export class Replacements {
    * Returns the groups that must be written together with the spend totals: those that the journal has not
    * synced yet, and the `changed` ones. If two groups have the same key, the later one is valid.
    */
-  unsyncedWith(changed: readonly Group[]): Group[] {
+  unsyncedWith(changed: readonly ReplacementGroup[]): ReplacementGroup[] {
     return [...this.#unsynced.values(), ...changed];
   }
 
@@ -123,7 +126,7 @@ export class Replacements {
    * Puts groups into the journal. The spend totals on disk must already contain them. Call the returned
    * function after the journal's next sync.
    */
-  store(groups: readonly Group[]): () => void {
+  store(groups: readonly ReplacementGroup[]): () => void {
     for (const group of groups) this.#unsynced.set(group.key, group);
     for (const group of groups) {
       const keepUntil = Math.max(0, ...countedOf(group).map(({ until }) => until)) + DAY_MILLIS;
@@ -136,7 +139,7 @@ export class Replacements {
     };
   }
 
-  #read(key: string): Group | string | undefined {
+  #read(key: string): ReplacementGroup | string | undefined {
     try {
       return this.#unsynced.get(key) ?? this.#table?.get(key);
     } catch (error) {

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { STATUSES } from '../content/x509/statuses.js';
 import { isSubset, shownAll } from './comparisons.js';
-import { condition, type Neighbours, ofEach } from './condition.js';
+import { condition, ofEach, type RelatedRuleFields } from './condition.js';
 import { oneOf } from './fields.js';
 
 /** The message types for revocation, each with the name that is used for it in reasons. */
@@ -15,11 +15,13 @@ export const REVOCATION_KINDS: ReadonlyMap<string, string> = new Map([
  * Whether a rule may have been written for certificates or JWTs, by authors who did not think of revocation.
  * Such a rule must not match CRLs or OCSP responses.
  */
-const isForOthers = ({ kind, days, minutes }: Neighbours, wanted: readonly string[] | undefined): boolean =>
-  kind === undefined && wanted === undefined && (days ?? minutes) !== undefined;
+const isForOtherMessageTypes = (
+  { kind, days, minutes }: RelatedRuleFields,
+  wanted: readonly string[] | undefined,
+): boolean => kind === undefined && wanted === undefined && (days ?? minutes) !== undefined;
 
-const mayAllow = (rule: Neighbours, wanted: readonly string[] | undefined): boolean =>
-  rule.kind?.some((kind) => REVOCATION_KINDS.has(kind)) ?? !isForOthers(rule, wanted);
+const mayAllow = (rule: RelatedRuleFields, wanted: readonly string[] | undefined): boolean =>
+  rule.kind?.some((kind) => REVOCATION_KINDS.has(kind)) ?? !isForOtherMessageTypes(rule, wanted);
 
 const isAhead = (seconds: number | undefined, now: Date | undefined): boolean =>
   seconds !== undefined && (now === undefined || seconds * 1000 > now.getTime());
@@ -37,7 +39,7 @@ export const statuses = {
       ),
     refusals: (wanted, judged) =>
       ofEach(judged, function* ({ kind = '', facts }) {
-        if (REVOCATION_KINDS.has(kind) && isForOthers(judged.rule, wanted))
+        if (REVOCATION_KINDS.has(kind) && isForOtherMessageTypes(judged.rule, wanted))
           yield `the rule does not list the message type ${kind}`;
         if (wanted === undefined) return;
         const other = facts.statuses?.find((each) => !isSubset([each], wanted));

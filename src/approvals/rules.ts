@@ -8,18 +8,23 @@ import { DIGITS, decimal } from '../content/amount.js';
 import { riskFlagsOf } from '../content/risk-flags.js';
 import type { PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
+import {
+  CallAssigner,
+  conditionContextOf,
+  type EvaluationContext,
+  hasDailyLimit,
+} from './call-assignment.js';
 import { approversOf, consolesOf } from './checks.js';
-import type { ConditionContext, ConditionRequest, SumName } from './condition.js';
-import { conditionContextOf, Divider, hasDailyLimit, type Setting } from './division.js';
+import type { ConditionContext, ConditionRequest, TotalName } from './condition.js';
 import { guardedNames } from './key-names.js';
-import { type Part, partsOf, Tally } from './parts.js';
+import { PartTally, partsOf, type RequestPart } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import {
+  type ConditionFailure,
   contentRefusals,
-  type Explanation,
   explain,
-  type Failure,
   isEmpty,
+  type RuleExplanation,
   remoteness,
   requestRefusals,
 } from './refusals.js';
@@ -36,12 +41,12 @@ export interface RuleRequest extends ConditionRequest {
 }
 
 /** An approval that has been verified and has not expired. */
-export interface Given {
+export interface VerifiedApproval {
   readonly person: string;
   readonly console: PartyName;
 }
 
-export interface Circumstances extends Pick<ConditionContext, 'now' | 'spent' | 'replaced'> {
+export interface EvaluationInputs extends Pick<ConditionContext, 'now' | 'spent' | 'replaced'> {
   /** The suspended approvers, whose approvals do not count. */
   readonly suspended?: ReadonlySet<string> | undefined;
 }
@@ -59,10 +64,10 @@ export interface RuleVerdict {
 }
 
 /** An amount that must be added to the spend totals before anything is signed. */
-export interface Count {
+export interface SpendCount {
   readonly rule: string;
   /** The total to which the amount is added. The default is `amount`. */
-  readonly sum?: SumName | undefined;
+  readonly sum?: TotalName | undefined;
   readonly amount: string;
   /** The rule's limit for this total in 24 hours. */
   readonly perDay: string;
@@ -81,13 +86,13 @@ export interface PolicyEvaluation {
   /** The rule that allows the request, or the rules that allow its calls together. */
   readonly rules: readonly string[];
   /** The amounts to count, for those of `rules` that have daily limits. */
-  readonly counts: readonly Count[];
+  readonly counts: readonly SpendCount[];
   readonly verdicts: readonly RuleVerdict[];
   /**
    * The rules that come closest to allowing the request, closest first. Rules for another key or operation
    * are never included.
    */
-  readonly nearest: readonly { readonly rule: string; readonly failures: readonly Failure[] }[];
+  readonly nearest: readonly { readonly rule: string; readonly failures: readonly ConditionFailure[] }[];
   /** For a batch operation: the key for which it is not approved. */
   readonly key?: string;
   /** The approvers whose approvals counted for `rules`, or for changing a key name that rules mention. */
@@ -97,14 +102,14 @@ export interface PolicyEvaluation {
 }
 
 /** A request together with all the input for evaluating it. */
-interface Case extends Circumstances {
+interface EvaluationCase extends EvaluationInputs {
   readonly policy: ApprovalPolicy;
   readonly request: RuleRequest;
-  readonly given: readonly Given[];
+  readonly given: readonly VerifiedApproval[];
 }
 
 /** The input for deciding whether a rule has enough approvals. */
-interface ApprovalsCase extends Pick<Case, 'policy' | 'given' | 'suspended'> {
+interface ApprovalsCase extends Pick<EvaluationCase, 'policy' | 'given' | 'suspended'> {
   readonly request: Pick<RuleRequest, 'from' | 'parties'>;
 }
 
@@ -115,12 +120,12 @@ interface ApprovalsCase extends Pick<Case, 'policy' | 'given' | 'suspended'> {
 export function evaluatePolicy(
   policy: ApprovalPolicy,
   request: RuleRequest,
-  given: readonly Given[],
-  { now, spent, suspended, replaced }: Circumstances,
+  given: readonly VerifiedApproval[],
+  { now, spent, suspended, replaced }: EvaluationInputs,
 ): PolicyEvaluation {
   // Cache the spend totals, because each rule looks them up once for every call in the request.
-  const once = memoized((_: RuleRequest, rule: string, sum: SumName) => spent(rule, sum));
-  const asked: Case = {
+  const once = memoized((_: RuleRequest, rule: string, sum: TotalName) => spent(rule, sum));
+  const asked: EvaluationCase = {
     policy,
     request,
     given,
@@ -131,10 +136,10 @@ export function evaluatePolicy(
   };
   const met = policy.rules
     .filter((rule) => isEmpty(refusals(rule, asked)))
-    .map((rule): Verdict => ({ rule, ...judgeApprovers(rule, asked) }));
+    .map((rule): EvaluatedRule => ({ rule, ...judgeApprovers(rule, asked) }));
   // The reasons of the other rules are computed only on demand. Finding them costs more than the decision
   // itself, and few callers need them for an approved request.
-  const explained = (): Verdict[] =>
+  const explained = (): EvaluatedRule[] =>
     policy.rules.map(
       (rule) => met.find((each) => each.rule === rule) ?? { rule, ...evaluateRule(rule, asked) },
     );
@@ -150,15 +155,15 @@ export function evaluatePolicy(
     : notApproved(judged);
 }
 
-/** The result of evaluating one rule. It includes an `Explanation` if the rule's conditions fail. */
-export interface RuleEvaluation extends Omit<RuleVerdict, 'rule'>, Partial<Explanation> {
+/** The result of evaluating one rule. It includes an `RuleExplanation` if the rule's conditions fail. */
+export interface RuleEvaluation extends Omit<RuleVerdict, 'rule'>, Partial<RuleExplanation> {
   readonly people: readonly string[];
   /** If the rule allows the request: the approvers whose approvals counted. */
   readonly approvers?: readonly string[];
 }
-type Verdict = RuleEvaluation & { readonly rule: Rule };
+type EvaluatedRule = RuleEvaluation & { readonly rule: Rule };
 
-const verdictsOf = (judged: readonly Verdict[]): readonly RuleVerdict[] =>
+const verdictsOf = (judged: readonly EvaluatedRule[]): readonly RuleVerdict[] =>
   judged.map(({ rule: { name }, state, reasons, missing }) => ({
     rule: name,
     state,
@@ -166,10 +171,10 @@ const verdictsOf = (judged: readonly Verdict[]): readonly RuleVerdict[] =>
     ...(missing && { missing }),
   }));
 
-const failuresOf = ({ failures, reasons }: RuleEvaluation): readonly Failure[] =>
+const failuresOf = ({ failures, reasons }: RuleEvaluation): readonly ConditionFailure[] =>
   failures ?? reasons.map((reason) => ({ field: 'approvals', reason }));
 
-const refusing = ({ failures, distance }: Explanation): RuleEvaluation => ({
+const refusing = ({ failures, distance }: RuleExplanation): RuleEvaluation => ({
   state: 'refuses',
   reasons: failures.map(({ reason }) => reason),
   failures,
@@ -181,16 +186,20 @@ const refusing = ({ failures, distance }: Explanation): RuleEvaluation => ({
  * Returns the amounts that a rule adds to its spend totals for these parts. Each transaction gets a separate
  * count, because another transaction may replace it later.
  */
-function countsOf(rule: Rule, parts: readonly Part[], { request, policy }: Case): Count[] {
+function countsOf(
+  rule: Rule,
+  parts: readonly RequestPart[],
+  { request, policy }: EvaluationCase,
+): SpendCount[] {
   if (!hasDailyLimit(rule)) return [];
-  const tallies = new Map<number | undefined, Tally>();
+  const tallies = new Map<number | undefined, PartTally>();
   for (const part of parts) {
     const message = request.messages[part.message]!.consumes && part.message;
-    if (!tallies.has(message)) tallies.set(message, new Tally(rule, policy));
+    if (!tallies.has(message)) tallies.set(message, new PartTally(rule, policy));
     tallies.get(message)!.add(part);
   }
   return [...tallies].flatMap(([message, { totals }]) => {
-    const count = (sum: SumName, perDay: string | undefined): Count[] => {
+    const count = (sum: TotalName, perDay: string | undefined): SpendCount[] => {
       if (perDay === undefined) return [];
       const own = { rule: rule.name, sum, amount: decimal(totals[sum]!, DIGITS), perDay };
       return [
@@ -204,10 +213,10 @@ function countsOf(rule: Rule, parts: readonly Part[], { request, policy }: Case)
 }
 
 function approvedBy(
-  shares: readonly (readonly [Rule, readonly Part[]])[],
-  judged: readonly Verdict[],
-  asked: Case,
-  explained = (): readonly Verdict[] => judged,
+  shares: readonly (readonly [Rule, readonly RequestPart[]])[],
+  judged: readonly EvaluatedRule[],
+  asked: EvaluationCase,
+  explained = (): readonly EvaluatedRule[] => judged,
 ): PolicyEvaluation {
   const counts = shares.flatMap(([rule, parts]) => countsOf(rule, parts, asked));
   const rules = shares.map(([{ name }]) => name);
@@ -227,7 +236,7 @@ function approvedBy(
   };
 }
 
-function notApproved(judged: readonly Verdict[]): PolicyEvaluation {
+function notApproved(judged: readonly EvaluatedRule[]): PolicyEvaluation {
   const people = [...new Set(judged.flatMap((each) => each.people))];
   const decision = people.length > 0 ? 'waiting' : 'rejected';
   const sorted = judged
@@ -252,8 +261,8 @@ function notApproved(judged: readonly Verdict[]): PolicyEvaluation {
  * Evaluates a request whose inner calls may match different rules. `whole` holds each rule's verdict on all
  * calls together.
  */
-function evaluateCalls(asked: Case, whole: readonly Verdict[]): PolicyEvaluation {
-  const setting = settingOf(asked);
+function evaluateCalls(asked: EvaluationCase, whole: readonly EvaluatedRule[]): PolicyEvaluation {
+  const setting = evaluationContextOf(asked);
   const people = new Map(
     asked.policy.rules
       .filter(
@@ -262,11 +271,11 @@ function evaluateCalls(asked: Case, whole: readonly Verdict[]): PolicyEvaluation
       )
       .map((rule) => [rule, evaluateApprovals(rule, asked)]),
   );
-  const divider = new Divider([...people.keys()], setting);
-  const now = divider.among((rule) => people.get(rule)!.state === 'allows');
+  const divider = new CallAssigner([...people.keys()], setting);
+  const now = divider.assignTo((rule) => people.get(rule)!.state === 'allows');
   const { left } =
-    now.left === undefined ? now : divider.among((rule) => people.get(rule)!.state !== 'refuses');
-  const judged = whole.map((verdict): Verdict => {
+    now.left === undefined ? now : divider.assignTo((rule) => people.get(rule)!.state !== 'refuses');
+  const judged = whole.map((verdict): EvaluatedRule => {
     const { rule } = verdict;
     const own = people.get(rule);
     if (own === undefined || verdict.state !== 'refuses') return verdict;
@@ -288,17 +297,23 @@ function evaluateCalls(asked: Case, whole: readonly Verdict[]): PolicyEvaluation
 }
 
 /** Describes the position of a part, such as `call 2` or `call 2 of message 1`. */
-function positionText({ message, call }: Part, { request }: Case): string {
+function positionText({ message, call }: RequestPart, { request }: EvaluationCase): string {
   if (call === undefined) return `message ${message + 1}`;
   return request.messages.length === 1 ? `call ${call + 1}` : `call ${call + 1} of message ${message + 1}`;
 }
 
-function positionsText(parts: readonly Part[], asked: Case): string {
+function positionsText(parts: readonly RequestPart[], asked: EvaluationCase): string {
   const places = parts.slice(0, 3).map((part) => positionText(part, asked));
   return `${places.join(', ')}${parts.length > places.length ? ` and ${parts.length - places.length} more` : ''}`;
 }
 
-const settingOf = ({ policy: { lists, chains }, request, now, spent, replaced }: Case): Setting => ({
+const evaluationContextOf = ({
+  policy: { lists, chains },
+  request,
+  now,
+  spent,
+  replaced,
+}: EvaluationCase): EvaluationContext => ({
   replaced,
   request,
   lists,
@@ -308,8 +323,8 @@ const settingOf = ({ policy: { lists, chains }, request, now, spent, replaced }:
 });
 
 /** Yields the failed conditions of `rule`. */
-function* refusals(rule: Rule, asked: Case): Generator<Failure> {
-  const judged = conditionContextOf(rule, settingOf(asked));
+function* refusals(rule: Rule, asked: EvaluationCase): Generator<ConditionFailure> {
+  const judged = conditionContextOf(rule, evaluationContextOf(asked));
   yield* requestRefusals(rule, judged);
   if (rule.operation !== 'sign' || asked.request.operation !== 'sign') return;
   // Refuse a request without messages explicitly, because every condition on the content would be trivially
@@ -322,7 +337,7 @@ function* refusals(rule: Rule, asked: Case): Generator<Failure> {
  * Detects a rule that refuses only because it has no `allow` field, and therefore sees only a part of the
  * decoded message. Returns an explanation that says so, because the rule's normal reasons would mislead.
  */
-function lackOfAllow(rule: Rule, asked: Case): Explanation | undefined {
+function lackOfAllow(rule: Rule, asked: EvaluationCase): RuleExplanation | undefined {
   const { messages } = asked.request;
   if (rule.allow !== undefined || !messages.some(({ basicFacts, calls }) => basicFacts ?? calls))
     return undefined;
@@ -335,18 +350,21 @@ function lackOfAllow(rule: Rule, asked: Case): Explanation | undefined {
   return { failures: [{ field: 'allow', reason }], distance: 1 };
 }
 
-function evaluateRule(rule: Rule, asked: Case): RuleEvaluation {
+function evaluateRule(rule: Rule, asked: EvaluationCase): RuleEvaluation {
   const refused = explain(rule, refusals(rule, asked));
   if (refused.failures.length > 0) return refusing(lackOfAllow(rule, asked) ?? refused);
   return judgeApprovers(rule, asked);
 }
 
 /** Returns the verdict of a rule whose conditions hold, which depends only on the approvals. */
-function judgeApprovers(rule: Rule, asked: Case): RuleEvaluation {
+function judgeApprovers(rule: Rule, asked: EvaluationCase): RuleEvaluation {
   const own = evaluateApprovals(rule, asked);
   const names = guardedNames(asked.policy, rule, asked.request.names);
   if (names.length === 0) return own;
-  const change: Case = { ...asked, request: { ...asked.request, operation: 'approvals', names: [] } };
+  const change: EvaluationCase = {
+    ...asked,
+    request: { ...asked.request, operation: 'approvals', names: [] },
+  };
   return withNames(own, names, asked.policy, (other) => evaluateRule(other, change));
 }
 
@@ -400,7 +418,7 @@ export function evaluateApprovals(
   const places = new Set(counted.map((each) => each.console));
   const moreApprovers = approvals - people.size;
   const missingConsoles = consoles - places.size;
-  const isIndependent = independent(counted) >= Math.min(approvals, consoles);
+  const isIndependent = countIndependentApprovals(counted) >= Math.min(approvals, consoles);
   if (moreApprovers <= 0 && missingConsoles <= 0 && isIndependent)
     return { state: 'allows', reasons: [], people: [], approvers: approvals === 0 ? [] : [...people] };
 
@@ -441,7 +459,7 @@ export function evaluateApprovals(
  * matching between approvers and consoles. By Konig's theorem, it is also the smallest number of dishonest
  * approvers and compromised consoles that could have produced all approvals in `given`.
  */
-export function independent(given: readonly Given[]): number {
+export function countIndependentApprovals(given: readonly VerifiedApproval[]): number {
   /** The approver to whom each console is currently matched. */
   const owners = new Map<PartyName, string>();
   const find = (person: string, tried: Set<PartyName>): boolean =>

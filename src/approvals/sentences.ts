@@ -120,7 +120,10 @@ export const unitOf = (rule: Rule, policy: ApprovalPolicy, sum: 'amount' | 'fee'
 const money = (amount: string, { rule, policy }: RuleInPolicy, sum: 'amount' | 'fee'): string =>
   `${separated(amount)} ${unitOf(rule, policy, sum)}`;
 
-type Words<K extends ConditionName> = (value: NonNullable<Rule[K]>, context: RuleInPolicy) => string;
+type ConditionWording<K extends ConditionName> = (
+  value: NonNullable<Rule[K]>,
+  context: RuleInPolicy,
+) => string;
 
 /** The wordings of the conditions that appear at the beginning of the sentence, in this order. */
 const LEADING = {
@@ -130,7 +133,7 @@ const LEADING = {
   to: (texts, context) => `to ${listed(texts, context, 'an address', payerOf(context))}`,
   amount: (most, context) => `up to ${money(most, context, 'amount')} at a time`,
   perDay: (most, context) => `up to ${money(most, context, 'amount')} in 24 hours`,
-} satisfies { readonly [K in ConditionName]?: Words<K> };
+} satisfies { readonly [K in ConditionName]?: ConditionWording<K> };
 
 /** The wordings of the conditions that widen a rule. They follow "The rule also allows …". */
 const WIDENING = {
@@ -141,7 +144,7 @@ const WIDENING = {
   ca: () => 'certificates that make their holder a CA',
   weakKey: () => 'certificates for weak keys',
   wildcards: () => 'certificates for wildcards',
-} satisfies { readonly [K in ConditionName]?: Words<K> };
+} satisfies { readonly [K in ConditionName]?: ConditionWording<K> };
 
 /** The wordings of all other conditions. They follow "Only if …". */
 const CLAUSES = {
@@ -192,11 +195,14 @@ const CLAUSES = {
   audience: is('each audience of the JWT'),
   hours: ({ days, from, to, zone }) => `the time is ${from} to ${to} (${word(zone)}) on ${daysOf(days)}`,
 } satisfies {
-  readonly [K in Exclude<ConditionName, keyof typeof LEADING | keyof typeof WIDENING>]: Words<K>;
+  readonly [K in Exclude<ConditionName, keyof typeof LEADING | keyof typeof WIDENING>]: ConditionWording<K>;
 };
 
 /** Returns the wording of each condition in `table` that the rule has. */
-const wordsIn = (table: { readonly [K in ConditionName]?: Words<K> }, context: RuleInPolicy): string[] =>
+const wordsIn = (
+  table: { readonly [K in ConditionName]?: ConditionWording<K> },
+  context: RuleInPolicy,
+): string[] =>
   Object.entries(table).flatMap(([field, words]) => {
     const value = context.rule[field as ConditionName];
     return value === undefined || value === false ? [] : [words(value as never, context)];
@@ -220,7 +226,7 @@ const actionOf = ({ operation, asset }: Rule): string =>
   operation === 'sign' && asset !== undefined ? 'spending' : ACTIONS[operation];
 
 /** A rule in words. */
-export interface RuleWords {
+export interface RuleDescription {
   /** The main sentence, which says what the rule is about and who must approve. */
   readonly sentence: string;
   /** The further conditions that must hold. */
@@ -229,7 +235,7 @@ export interface RuleWords {
   readonly also: readonly string[];
 }
 
-export function wordsOfRule(rule: Rule, policy: ApprovalPolicy): RuleWords {
+export function wordsOfRule(rule: Rule, policy: ApprovalPolicy): RuleDescription {
   const context = { rule, policy };
   const { operation, asset, key, to, amount, perDay } = rule;
   const [onlyIf, also] = [wordsIn(CLAUSES, context), wordsIn(WIDENING, context)];

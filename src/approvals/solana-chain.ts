@@ -5,9 +5,9 @@
 
 import type { Catalog, ChainId } from '../content/catalog.js';
 import { SOLANA } from '../content/solana/address.js';
-import type { Part } from './parts.js';
+import type { RequestPart } from './parts.js';
 
-interface Fields {
+interface ChainFields {
   readonly kind?: string | readonly string[] | undefined;
   readonly chain?: ChainId | undefined;
   readonly asset?: string | undefined;
@@ -18,7 +18,10 @@ interface Fields {
  * has no message type and its asset exists only on Solana. Policies from earlier versions are never affected:
  * they cannot contain that message type, and their only assets without a chain are those of Bitcoin.
  */
-export function withSolanaChain<T extends Fields>(fields: T, catalog: Pick<Catalog, 'tokens' | 'chains'>): T {
+export function withSolanaChain<T extends ChainFields>(
+  fields: T,
+  catalog: Pick<Catalog, 'tokens' | 'chains'>,
+): T {
   const { kind = [], chain, asset } = fields;
   if (chain !== undefined) return fields;
   const kinds = [kind].flat();
@@ -39,5 +42,5 @@ const BITCOINS = ['BTC', 'tBTC'].map((symbol) => ({ chain: undefined, symbol }))
  * Whether a transaction only advances a durable nonce. Such a transaction cancels a pending payment that uses
  * the nonce, whatever the asset and recipient of that payment.
  */
-export const isCancellation = ({ facts, riskFlags }: Part): boolean =>
+export const isCancellation = ({ facts, riskFlags }: RequestPart): boolean =>
   riskFlags.includes('durable-nonces') && facts.to?.length === 0;

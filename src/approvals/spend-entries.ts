@@ -7,7 +7,7 @@ import { DIGITS, decimal, unitsOf } from '../content/amount.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import { invariant } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
-import type { SumName } from './condition.js';
+import type { TotalName } from './condition.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 
 export const DAY_MILLIS = 24 * 60 * 60 * 1000;
@@ -16,7 +16,7 @@ export const entrySchema = z.strictObject({
   /** The name of the rule. */
   rule: z.string(),
   /**
-   * For `asset` and `conditions`, see {@link Account}. Entries from version 1 of the file have neither field.
+   * For `asset` and `conditions`, see {@link SpendAccount}. Entries from version 1 of the file have neither field.
    */
   asset: z.string().optional(),
   conditions: z.string().optional(),
@@ -27,10 +27,10 @@ export const entrySchema = z.strictObject({
   until: z.int(),
   amount: z.string().regex(/^\d+(\.\d+)?$/),
 });
-export type Entry = Readonly<z.output<typeof entrySchema>>;
+export type SpendEntry = Readonly<z.output<typeof entrySchema>>;
 
 /** The properties by which entries are matched to a rule. */
-interface Account {
+interface SpendAccount {
   readonly rule: string;
   /**
    * The asset: either `BTC`, or the chain followed by its native coin or by a token's address. The address is
@@ -45,11 +45,11 @@ interface Account {
 
 const FEES = ' (fees)';
 
-const sumIn = ({ asset }: Entry): SumName => (asset?.endsWith(FEES) ? 'fee' : 'amount');
+const sumIn = ({ asset }: SpendEntry): TotalName => (asset?.endsWith(FEES) ? 'fee' : 'amount');
 
 /** Returns the rules that can have a total of this type (amount or fee), indexed by name. */
 export const accountsOf = memoized(
-  ({ rules, tokens }: ApprovalPolicy, sum: SumName): ReadonlyMap<string, Account> => {
+  ({ rules, tokens }: ApprovalPolicy, sum: TotalName): ReadonlyMap<string, SpendAccount> => {
     const assetOf = ({ chain, asset = '' }: Omit<Rule, 'name'>): string => {
       if (sum === 'fee') return `${chain ?? asset}${FEES}`;
       if (chain === undefined) return asset;
@@ -58,7 +58,7 @@ export const accountsOf = memoized(
       // its totals if its symbol changes.
       return `${chain} ${token?.address.toLowerCase() ?? coinOf(chain) ?? 'coin'}`;
     };
-    const describe = ({ name, ...conditions }: Rule): Account => ({
+    const describe = ({ name, ...conditions }: Rule): SpendAccount => ({
       rule: name,
       asset: assetOf(conditions),
       conditions: createHash('sha256').update(JSON.stringify(conditions)).digest('hex').slice(0, 16),
@@ -70,7 +70,7 @@ export const accountsOf = memoized(
   },
 );
 
-export function accountOf(policy: ApprovalPolicy, rule: string, sum: SumName): Account {
+export function accountOf(policy: ApprovalPolicy, rule: string, sum: TotalName): SpendAccount {
   const account = accountsOf(policy, sum).get(rule);
   invariant(account !== undefined, 'a sum was asked of a rule without an asset');
   return account;
@@ -79,32 +79,32 @@ export function accountOf(policy: ApprovalPolicy, rule: string, sum: SumName): A
 /**
  * Whether the rule that created `entry` is still in the policy, with the same name and with a daily limit.
  */
-function hasRule(entry: Entry, policy: ApprovalPolicy): boolean {
+function hasRule(entry: SpendEntry, policy: ApprovalPolicy): boolean {
   const accounts = accountsOf(policy, sumIn(entry));
   const titled = accounts.get(entry.rule);
   if (!titled?.hasLimit) return false;
   if (entry.asset === undefined) return true;
   if (titled.asset !== entry.asset) return false;
-  const isSame = ({ conditions }: Account): boolean => conditions === entry.conditions;
+  const isSame = ({ conditions }: SpendAccount): boolean => conditions === entry.conditions;
   // If the conditions differ, the rule was edited and keeps its entries. The exception is when another rule
   // has the old conditions: then the original rule was renamed.
   return isSame(titled) || ![...accounts.values()].some(isSame);
 }
 
-const unitsIn = memoized(({ amount }: Entry): bigint => unitsOf(amount));
+const unitsIn = memoized(({ amount }: SpendEntry): bigint => unitsOf(amount));
 
 /**
  * Returns the spend total of a rule. An entry counts for the rule that created it. If that rule was removed
  * or renamed, the entry counts for every rule that may be about the same asset.
  */
 export function spentIn(
-  entries: readonly Entry[],
+  entries: readonly SpendEntry[],
   policy: ApprovalPolicy,
   rule: string,
-  sum: SumName,
+  sum: TotalName,
 ): string {
   const { asset } = accountOf(policy, rule, sum);
-  const counts = (entry: Entry): boolean =>
+  const counts = (entry: SpendEntry): boolean =>
     sumIn(entry) === sum &&
     (entry.asset ?? asset) === asset &&
     (entry.rule === rule || !hasRule(entry, policy));
@@ -114,15 +114,15 @@ export function spentIn(
   );
 }
 
-type Named = Pick<Entry, 'rule' | 'asset'>;
+type SpendAccountKey = Pick<SpendEntry, 'rule' | 'asset'>;
 
-export const isSameAccount = (one: Named, other: Named): boolean =>
+export const isSameAccount = (one: SpendAccountKey, other: SpendAccountKey): boolean =>
   one.rule === other.rule && one.asset === other.asset;
 
-export const isSameSlot = (one: Entry, other: Entry): boolean =>
+export const isSameSlot = (one: SpendEntry, other: SpendEntry): boolean =>
   one.until === other.until && isSameAccount(one, other) && one.conditions === other.conditions;
 
-function withChange(entries: readonly Entry[], change: Entry, sign: bigint): readonly Entry[] {
+function withChange(entries: readonly SpendEntry[], change: SpendEntry, sign: bigint): readonly SpendEntry[] {
   const { rule, asset, conditions, until } = change;
   const before = entries.findLast((each) => isSameSlot(each, change));
   const units = unitsOf(before?.amount ?? '0') + sign * unitsOf(change.amount);
@@ -133,15 +133,18 @@ function withChange(entries: readonly Entry[], change: Entry, sign: bigint): rea
 }
 
 /** Merges the entries that have the same time slot, rule, asset and conditions. */
-export const merged = (entries: readonly Entry[]): readonly Entry[] =>
-  entries.reduce<readonly Entry[]>((all, each) => withChange(all, each, 1n), []);
+export const merged = (entries: readonly SpendEntry[]): readonly SpendEntry[] =>
+  entries.reduce<readonly SpendEntry[]>((all, each) => withChange(all, each, 1n), []);
 
-export interface Changes {
-  readonly added: Entry[];
-  readonly removed: Entry[];
+export interface SpendChanges {
+  readonly added: SpendEntry[];
+  readonly removed: SpendEntry[];
 }
 
-export const changed = (entries: readonly Entry[], { added, removed }: Changes): readonly Entry[] =>
+export const changed = (
+  entries: readonly SpendEntry[],
+  { added, removed }: SpendChanges,
+): readonly SpendEntry[] =>
   merged(removed).reduce(
     (all, each) => withChange(all, each, -1n),
     merged(added).reduce((all, each) => withChange(all, each, 1n), entries),

@@ -10,22 +10,29 @@ import { memoized } from '../core/memoized.js';
 import { checkedJson } from '../storage/files/checked-json.js';
 import { jsonIn, newerVersion } from '../storage/files/files.js';
 import type { SecretFolder } from '../storage/files/folder.js';
-import type { SumName } from './condition.js';
-import type { Replaced } from './parts.js';
+import type { TotalName } from './condition.js';
+import type { ReplacedTotals } from './parts.js';
 import type { ApprovalPolicy } from './policy.js';
-import { countedOf, type Group, type GroupTable, groupSchema, join, Replacements } from './replacements.js';
-import type { Count } from './rules.js';
+import {
+  countedOf,
+  groupSchema,
+  join,
+  type ReplacementGroup,
+  type ReplacementGroupTable,
+  Replacements,
+} from './replacements.js';
+import type { SpendCount } from './rules.js';
 import {
   accountOf,
   accountsOf,
-  type Changes,
   changed,
   DAY_MILLIS,
-  type Entry,
   entrySchema,
   isSameAccount,
   isSameSlot,
   merged,
+  type SpendChanges,
+  type SpendEntry,
   spentIn,
 } from './spend-entries.js';
 
@@ -52,7 +59,7 @@ const CACHE_MILLIS = 60 * 1000;
  * discovery.
  */
 const ownEntrySchema = entrySchema.extend({ noticed: z.int().optional() });
-type OwnEntry = Readonly<z.output<typeof ownEntrySchema>>;
+type OwnSpendEntry = Readonly<z.output<typeof ownEntrySchema>>;
 
 /**
  * These two schemas record what one request has added to the totals: either an amount in an entry, or a
@@ -60,7 +67,7 @@ type OwnEntry = Readonly<z.output<typeof ownEntrySchema>>;
  */
 const additionSchema = entrySchema.extend({ id: z.string() });
 const membershipSchema = z.strictObject({ id: z.string(), group: z.string(), member: z.string() });
-type Addition = Readonly<z.output<typeof additionSchema | typeof membershipSchema>>;
+type SpendAddition = Readonly<z.output<typeof additionSchema | typeof membershipSchema>>;
 
 /** The schema of `spending.json` in the state folder. */
 export const spendingSchema = z.strictObject({
@@ -85,7 +92,7 @@ const firstSchema = z.strictObject({
 });
 
 /** A handle for amounts that have been added to the spend totals. */
-export interface Counted {
+export interface CountedSpend {
   /** Call this once the `signing` records of the requests and the journal have been synced to disk. */
   readonly recorded: () => void;
   /**
@@ -97,14 +104,14 @@ export interface Counted {
 }
 
 /** An amount to count, with the id of its request. */
-export interface RequestCount extends Count {
+export interface RequestSpendCount extends SpendCount {
   readonly id: string;
 }
 
 /** The changes to entries and groups that counting some amounts would cause. */
-interface Plan extends Changes {
-  readonly additions: Addition[];
-  readonly groups: readonly Group[];
+interface SpendPlan extends SpendChanges {
+  readonly additions: SpendAddition[];
+  readonly groups: readonly ReplacementGroup[];
 }
 
 /**
@@ -112,31 +119,31 @@ interface Plan extends Changes {
  * found in the future, it is unknown which clock was right, so it counts for a day from `noticed`, and again
  * for a day from `until`.
  */
-const countsAt = ({ until, noticed }: OwnEntry, time: number): boolean =>
+const countsAt = ({ until, noticed }: OwnSpendEntry, time: number): boolean =>
   time < until + DAY_MILLIS &&
   (noticed === undefined || time < noticed + DAY_MILLIS || time >= until - AHEAD_MILLIS);
 
-const unitsFor = (entries: readonly Entry[], account: Pick<Entry, 'rule' | 'asset'>): bigint =>
+const unitsFor = (entries: readonly SpendEntry[], account: Pick<SpendEntry, 'rule' | 'asset'>): bigint =>
   entries.reduce((sum, each) => (isSameAccount(each, account) ? sum + unitsOf(each.amount) : sum), 0n);
 
 /** The spend totals of this party over the last 24 hours, for each rule and asset. */
 export class Spending {
   readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
-  #entries: readonly OwnEntry[];
+  #entries: readonly OwnSpendEntry[];
   readonly #replacements: Replacements;
   /**
    * A cache of the totals for the current minute. It is needed because a payment is evaluated many times, and
    * each total consists of up to 144 entries per day.
    */
-  #totals: { time: number; of: (policy: ApprovalPolicy, rule: string, sum: SumName) => string } | undefined;
-  readonly #unrecorded = new Set<Addition>();
+  #totals: { time: number; of: (policy: ApprovalPolicy, rule: string, sum: TotalName) => string } | undefined;
+  readonly #unrecorded = new Set<SpendAddition>();
   /** The amounts that are reserved by running sessions which have not reached the gate yet. */
-  readonly #reserved = new Set<readonly Entry[]>();
+  readonly #reserved = new Set<readonly SpendEntry[]>();
   /**
    * These two fields are used after the state folder was lost. `#inherited` holds the entries that peers have
    * reported. Until the time `#unknownUntil`, all limits count as used up.
    */
-  #inherited: readonly Entry[] = [];
+  #inherited: readonly SpendEntry[] = [];
   #unknownUntil = 0;
 
   /**
@@ -149,7 +156,7 @@ export class Spending {
   constructor(
     folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>,
     isUnsigned: (id: string) => boolean = () => false,
-    groups?: GroupTable,
+    groups?: ReplacementGroupTable,
   ) {
     this.#folder = folder;
     this.#replacements = new Replacements(groups);
@@ -162,7 +169,7 @@ export class Spending {
   }
 
   /** Returns the spend total of `rule` for the 24 hours before `now`, as a decimal number. */
-  spent(policy: ApprovalPolicy, rule: string, now: Date, sum: SumName = 'amount'): string {
+  spent(policy: ApprovalPolicy, rule: string, now: Date, sum: TotalName = 'amount'): string {
     if (now.getTime() < this.#unknownUntil) {
       const limit = policy.rules.find(({ name }) => name === rule)?.[sum === 'fee' ? 'feesPerDay' : 'perDay'];
       if (limit !== undefined) return limit;
@@ -178,10 +185,10 @@ export class Spending {
   /** For each message, returns the amounts that are already counted for the transactions that it replaces. */
   replacedBy(
     policy: ApprovalPolicy,
-    messages: readonly Pick<Count, 'consumes'>[],
+    messages: readonly Pick<SpendCount, 'consumes'>[],
     now: Date,
-  ): (Replaced | undefined)[] {
-    const replaced = memoized((group: Group): Replaced => {
+  ): (ReplacedTotals | undefined)[] {
+    const replaced = memoized((group: ReplacementGroup): ReplacedTotals => {
       const counted = countedOf(group);
       return (rule, sum) => unitsFor(counted, accountsOf(policy, sum).get(rule) ?? { rule });
     });
@@ -193,7 +200,7 @@ export class Spending {
   }
 
   /** Like {@link spent}, but includes all reservations. */
-  spentOrReserved(policy: ApprovalPolicy, rule: string, now: Date, sum: SumName): string {
+  spentOrReserved(policy: ApprovalPolicy, rule: string, now: Date, sum: TotalName): string {
     const spent = this.spent(policy, rule, now, sum);
     return this.hasReservations
       ? sumOf([spent, spentIn([...this.#reserved].flat(), policy, rule, sum)])
@@ -204,7 +211,7 @@ export class Spending {
    * Reserves amounts, so that other requests cannot use them until the result is disposed. Reservations are
    * not written to disk, because a restart ends all sessions.
    */
-  reserve(policy: ApprovalPolicy, counts: readonly RequestCount[], now: Date): Disposable {
+  reserve(policy: ApprovalPolicy, counts: readonly RequestSpendCount[], now: Date): Disposable {
     const entries = this.#excessOf(policy, counts, now);
     if (entries.length > 0) this.#reserved.add(entries);
     return { [Symbol.dispose]: () => void this.#reserved.delete(entries) };
@@ -214,7 +221,7 @@ export class Spending {
    * Counts the `entries` that peers have reported, in addition to this party's own. Until the time
    * `unknownUntil`, every limit counts as used up.
    */
-  inherit(entries: readonly Entry[], unknownUntil: number): void {
+  inherit(entries: readonly SpendEntry[], unknownUntil: number): void {
     this.#inherited = entries;
     this.#totals = undefined;
     this.#unknownUntil = unknownUntil;
@@ -224,7 +231,7 @@ export class Spending {
    * Returns this party's own entries that still count, to be sent to a recovering peer. If there are more
    * than `most`, the entries of each rule are merged into one.
    */
-  recent(now: Date, most: number, agreed = now.getTime()): readonly Entry[] {
+  recent(now: Date, most: number, agreed = now.getTime()): readonly SpendEntry[] {
     const time = now.getTime();
     const entries = this.#entries
       .filter((each) => countsAt(each, agreed))
@@ -238,7 +245,7 @@ export class Spending {
    * Whether all these amounts together fit within the daily limits of their rules, on top of the amounts that
    * are already spent or reserved.
    */
-  allows(policy: ApprovalPolicy, counts: readonly RequestCount[], now: Date): boolean {
+  allows(policy: ApprovalPolicy, counts: readonly RequestSpendCount[], now: Date): boolean {
     const excess = this.#excessOf(policy, counts, now);
     return counts.every(({ rule, sum = 'amount', perDay }) => {
       const total =
@@ -255,10 +262,10 @@ export class Spending {
    */
   count(
     policy: ApprovalPolicy,
-    counts: readonly RequestCount[],
+    counts: readonly RequestSpendCount[],
     now: Date,
     settled = now.getTime(),
-  ): Counted {
+  ): CountedSpend {
     if (counts.length === 0) return NOTHING_COUNTED;
     const plan = this.#plan(policy, counts, now);
     const { additions } = plan;
@@ -286,9 +293,9 @@ export class Spending {
    * expired.
    */
   followClock(time: number, settled = 0): void {
-    const isNew = ({ until, noticed }: OwnEntry): boolean =>
+    const isNew = ({ until, noticed }: OwnSpendEntry): boolean =>
       noticed === undefined && until > time + AHEAD_MILLIS;
-    const isOver = (entry: OwnEntry): boolean =>
+    const isOver = (entry: OwnSpendEntry): boolean =>
       entry.noticed !== undefined && !countsAt(entry, time) && !countsAt(entry, settled);
     if (!this.#entries.some((each) => isNew(each) || isOver(each))) return;
     const kept = this.#entries.filter((each) => !isOver(each));
@@ -298,8 +305,11 @@ export class Spending {
     );
   }
 
-  #groupsOf(transactions: readonly Pick<Count, 'consumes'>[], now: Date): (Group | undefined)[] {
-    const isInTotals = (part: Entry): boolean =>
+  #groupsOf(
+    transactions: readonly Pick<SpendCount, 'consumes'>[],
+    now: Date,
+  ): (ReplacementGroup | undefined)[] {
+    const isInTotals = (part: SpendEntry): boolean =>
       part.amount === '0' ||
       this.#entries.some(
         (each) =>
@@ -313,9 +323,12 @@ export class Spending {
     );
   }
 
-  #plan(policy: ApprovalPolicy, counts: readonly RequestCount[], now: Date): Plan {
+  #plan(policy: ApprovalPolicy, counts: readonly RequestSpendCount[], now: Date): SpendPlan {
     const until = (Math.floor(now.getTime() / SLOT_MILLIS) + 1) * SLOT_MILLIS;
-    const messages = new Map<string, Pick<RequestCount, 'id' | 'consumes'> & { entries: Entry[] }>();
+    const messages = new Map<
+      string,
+      Pick<RequestSpendCount, 'id' | 'consumes'> & { entries: SpendEntry[] }
+    >();
     for (const { id, message, consumes, rule, sum = 'amount', amount } of counts) {
       const { asset, conditions } = accountOf(policy, rule, sum);
       const name = `${id} ${message}`;
@@ -324,7 +337,7 @@ export class Spending {
     }
     const found = this.#groupsOf([...messages.values()], now);
     const groups = [...new Set(found)].filter((group) => group !== undefined);
-    const plan: Plan = { groups, additions: [], added: [], removed: groups.flatMap(countedOf) };
+    const plan: SpendPlan = { groups, additions: [], added: [], removed: groups.flatMap(countedOf) };
     for (const [i, [name, { id, entries }]] of [...messages].entries()) {
       const group = found[i];
       if (group === undefined) {
@@ -343,7 +356,7 @@ export class Spending {
    * Returns by how much these amounts would raise each total. For a replacement, this can be less than its
    * amount.
    */
-  #excessOf(policy: ApprovalPolicy, counts: readonly RequestCount[], now: Date): readonly Entry[] {
+  #excessOf(policy: ApprovalPolicy, counts: readonly RequestSpendCount[], now: Date): readonly SpendEntry[] {
     const { added, removed } = this.#plan(policy, counts, now);
     const accounts = counts.map(({ rule, sum = 'amount' }) => accountOf(policy, rule, sum));
     return Array.from(new Set(accounts), (account) => {
@@ -353,7 +366,7 @@ export class Spending {
     });
   }
 
-  #takeBack(additions: readonly Addition[]): void {
+  #takeBack(additions: readonly SpendAddition[]): void {
     if (additions.length === 0) return;
     const memberships = additions.filter((each) => 'group' in each);
     const groups = [...new Set(memberships.map(({ group }) => group))].flatMap(
@@ -372,7 +385,7 @@ export class Spending {
    * Writes the file, and ignores a failure. Use this only for changes that lower the totals, where a failed
    * write is on the safe side.
    */
-  #tryToWrite(entries: readonly OwnEntry[], groups: readonly Group[]): void {
+  #tryToWrite(entries: readonly OwnSpendEntry[], groups: readonly ReplacementGroup[]): void {
     try {
       this.#write(entries, groups, []);
     } catch (error) {
@@ -384,7 +397,11 @@ export class Spending {
    * Writes the file, and then puts the groups into the journal. Returns the callback of
    * {@link Replacements.store}.
    */
-  #write(entries: readonly OwnEntry[], groups: readonly Group[], additions: readonly Addition[]): () => void {
+  #write(
+    entries: readonly OwnSpendEntry[],
+    groups: readonly ReplacementGroup[],
+    additions: readonly SpendAddition[],
+  ): () => void {
     const unrecorded = [...this.#unrecorded, ...additions];
     const file = { version: VERSION, entries, unrecorded, groups: this.#replacements.unsyncedWith(groups) };
     this.#folder.replace(SPENDING_FILE, checkedJson(SPENDING_FILE, spendingSchema, MAX_BYTES, file));
@@ -394,7 +411,7 @@ export class Spending {
   }
 }
 
-const NOTHING_COUNTED: Counted = { recorded: () => {}, takeBack: () => {} };
+const NOTHING_COUNTED: CountedSpend = { recorded: () => {}, takeBack: () => {} };
 
 const HINT = 'restore the file; without it the spend totals for daily limits restart at zero';
 

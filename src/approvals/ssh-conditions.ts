@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { rule as fault } from '../config/json-file.js';
 import { USUAL_CRITICAL_OPTIONS, USUAL_EXTENSIONS } from '../content/ssh/options.js';
-import { type Comparison, isSubset, itemsOf, mustAllBe, shown, shownAll } from './comparisons.js';
-import { condition, coversTexts, type Neighbours, ofEach, oneText } from './condition.js';
+import { isSubset, itemsOf, mustAllBe, shown, shownAll, type ValueComparison } from './comparisons.js';
+import { condition, coversTexts, ofEach, oneText, type RelatedRuleFields } from './condition.js';
 import { oneOf, text } from './fields.js';
 import { isInNetworks, isNetwork } from './networks.js';
 
@@ -13,12 +13,13 @@ const KIND = 'ssh-certificate';
  * Whether a rule may have been written for X.509, JWTs or typed data, by authors who did not think of SSH.
  * Such a rule must not match SSH certificates.
  */
-const isForOthers = (rule: Neighbours): boolean =>
+const isForOtherMessageTypes = (rule: RelatedRuleFields): boolean =>
   (rule.names ?? rule.days ?? rule.type) !== undefined &&
   (rule.kind ?? rule.criticalOptions ?? rule.forceCommand ?? rule.sourceAddress ?? rule.extensions) ===
     undefined;
 
-const allowsSsh = (rule: Neighbours): boolean => rule.kind?.includes(KIND) ?? !isForOthers(rule);
+const allowsSsh = (rule: RelatedRuleFields): boolean =>
+  rule.kind?.includes(KIND) ?? !isForOtherMessageTypes(rule);
 
 const anyType = oneText(
   'type',
@@ -30,7 +31,7 @@ const anyType = oneText(
  * The `type` condition. A rule must list the type `host` explicitly, because the holder of an SSH host
  * certificate can impersonate a server.
  */
-export const messageType = {
+export const typeCondition = {
   ...anyType,
   ...condition({
     schema: anyType.schema,
@@ -38,7 +39,7 @@ export const messageType = {
       yield* anyType.refusals(wanted, judged);
       yield* ofEach(judged, function* ({ kind, facts }) {
         if (kind !== KIND) return;
-        if (isForOthers(judged.rule)) yield `the rule does not list the message type ${KIND}`;
+        if (isForOtherMessageTypes(judged.rule)) yield `the rule does not list the message type ${KIND}`;
         else if (wanted === undefined && facts.type === 'host')
           yield 'the certificate is for a host, and the rule does not name that type';
       });
@@ -54,7 +55,10 @@ export const messageType = {
  * Compares certificate options. In a rule, `name` matches the option with any value, and `name=value` matches
  * only that value.
  */
-const asOption: Comparison = { allowed: (option) => [option], forms: (option) => [option, nameOf(option)] };
+const asOption: ValueComparison = {
+  allowed: (option) => [option],
+  forms: (option) => [option, nameOf(option)],
+};
 const nameOf = (option: string): string => option.split('=', 1)[0]!;
 
 /** The schema of a single string or a list of strings. The list may be empty. */

@@ -7,7 +7,7 @@ import { FACTORY } from '../content/ethereum/deployment.js';
 import { signatureOf } from '../content/ethereum/entry.js';
 import { WRAPPERS } from '../content/ethereum/wrappers.js';
 import { BASIC_FUNCTIONS } from './call-conditions.js';
-import { type Entry, entriesOf, openAddresses } from './call-warnings.js';
+import { entriesOf, type ListedContractFunction, openAddresses } from './call-warnings.js';
 import { itemsOf } from './comparisons.js';
 import { isForCoin } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
@@ -45,7 +45,7 @@ function* ofRule(rule: Rule, policy: ApprovalPolicy): Generator<string> {
  * Whether calls of this function have a known asset, either from their entry or because the function is built
  * in. Also true for a wrapper function, which needs no asset.
  */
-function hasAsset({ name, listed, contract }: Entry, context: ApprovalPolicy): boolean {
+function hasAsset({ name, listed, contract }: ListedContractFunction, context: ApprovalPolicy): boolean {
   const { chain, address } = contract;
   if (listed.asset !== undefined || WRAPPERS.has(signatureOf(listed).selector)) return true;
   const token = tokenAt(context.tokens, chain, address);

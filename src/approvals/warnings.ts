@@ -24,7 +24,7 @@ export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
   const hasApprovers = policy.people.size > 0;
   if (!hasApprovers) yield NO_APPROVERS;
   yield* startWarningsOf(policy);
-  yield* namesakes([...policy.people.keys()]);
+  yield* lookAlikeNameWarnings([...policy.people.keys()]);
   const people = new Map(policy.rules.map((rule) => [rule, new Set(approversOf(rule, policy))]));
   for (const rule of policy.rules) {
     const warnings = [
@@ -41,7 +41,8 @@ export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
     ];
     for (const warning of warnings) yield `${titled(rule.name)} ${warning}`;
     const wider = policy.rules.find(
-      (other) => other !== rule && (hasApprovers || other.approvals === 0) && isWithin(rule, other, people),
+      (other) =>
+        other !== rule && (hasApprovers || other.approvals === 0) && isCoveredBy(rule, other, people),
     );
     if (wider !== undefined)
       yield `${titled(rule.name)} is redundant: ${titled(wider.name)} allows the same requests with no more approvals`;
@@ -50,7 +51,7 @@ export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
 }
 
 /** Warns about approver names that look alike. */
-function* namesakes(names: readonly string[]): Generator<string> {
+function* lookAlikeNameWarnings(names: readonly string[]): Generator<string> {
   const seen = new Map<string, string>();
   for (const name of names) {
     const seenAs = name.replaceAll('rn', 'm').replace(/[1i]/g, 'l').replaceAll('0', 'o').replaceAll('-', '');
@@ -183,7 +184,7 @@ function stricterThan({ key, approvals }: Rule, { rules }: ApprovalPolicy): read
   const keys = key && new Set(key);
   return rules
     .filter((rule) => rule.operation === 'sign' && rule.approvals > approvals)
-    .filter((rule) => keys === undefined || rule.key === undefined || mayMeet(keys, rule.key))
+    .filter((rule) => keys === undefined || rule.key === undefined || mayShareKey(keys, rule.key))
     .toSorted((a, b) => b.approvals - a.approvals);
 }
 
@@ -209,7 +210,7 @@ function* warningsOfOneConsole(rule: Rule): Generator<string> {
  * Whether two `key` conditions may refer to the same key. The policy does not say which name belongs to an
  * id, so any name may match any id.
  */
-function mayMeet(some: ReadonlySet<string>, others: readonly string[]): boolean {
+function mayShareKey(some: ReadonlySet<string>, others: readonly string[]): boolean {
   const forms = (keys: Iterable<string>): ReadonlySet<boolean> => new Set(Array.from(keys, isKeyName));
   const [own, other] = [forms(some), forms(others)];
   return others.some((key) => some.has(key)) || [...own].some((isName) => other.has(!isName));
@@ -242,7 +243,7 @@ function* warningsOfChanges({ rules }: ApprovalPolicy): Generator<string> {
 }
 
 /** Whether `wide` allows everything that `narrow` allows, without needing more approvals. */
-function isWithin(narrow: Rule, wide: Rule, people: ReadonlyMap<Rule, ReadonlySet<string>>): boolean {
+function isCoveredBy(narrow: Rule, wide: Rule, people: ReadonlyMap<Rule, ReadonlySet<string>>): boolean {
   const rules = { wide, narrow };
   return (
     narrow.operation === wide.operation &&

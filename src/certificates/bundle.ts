@@ -15,9 +15,9 @@ import { parseFields, parseJson } from '../config/json-file.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { fingerprintOf } from '../network/certificate.js';
 import { displayPath, exists, MAX_FILE_BYTES, PUBLIC, putInPlace, readText } from '../storage/files/files.js';
+import { asidePath } from './csr.js';
 import { certificateIn, readCertificate } from './files.js';
 import { type InstalledCertificate, install } from './install.js';
-import { asidePath } from './requests.js';
 
 /** The schema of a `NAME.bundle` file. */
 export const bundleSchema = z.strictObject({
@@ -40,7 +40,7 @@ const words = {
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
-export interface MadeBundles {
+export interface CreatedBundles {
   /** The paths of the bundles, one for each party. The list is empty if certificates are missing. */
   readonly bundles: readonly string[];
   /** The parties whose certificates are not known. */
@@ -54,7 +54,7 @@ export interface MadeBundles {
  * certificates of all parties are known. A certificate is known if it is on this machine or the cluster file
  * has its fingerprint.
  */
-export function makeBundles(cluster: ClusterConfig, folder = '.'): MadeBundles {
+export function makeBundles(cluster: ClusterConfig, folder = '.'): CreatedBundles {
   const ca = readCertificate(cluster, cluster.caCertPath);
   const certificates = new Map(
     cluster.parties.flatMap(({ name, certPath }) => {

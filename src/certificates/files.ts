@@ -3,7 +3,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { ClusterConfig, ClusterParty } from '../config/cluster.js';
 import { MpcError, type PartyName } from '../core/errors.js';
-import { soundKey } from '../core/sound-key.js';
+import { validatedKey } from '../core/validated-key.js';
 import { evaluateCertificate, fingerprintOf, isWeak } from '../network/certificate.js';
 import { displayPath, readPem } from '../storage/files/files.js';
 import { closingHint, isOpenToOthers } from '../storage/files/private.js';
@@ -12,7 +12,7 @@ export const certificateError = (message: string, hint: string, cause?: unknown)
   new MpcError('CERTIFICATE', message, { hint, cause });
 
 /** The details of a party's certificate that are shown to users for comparison. */
-export interface CertificateFacts {
+export interface CertificateDetails {
   readonly party: PartyName;
   /** The path of the file. */
   readonly certificate: string;
@@ -21,12 +21,12 @@ export interface CertificateFacts {
   readonly caFingerprint: string;
 }
 
-export const certificateFacts = (
+export const certificateDetails = (
   party: PartyName,
   path: string,
   certificate: X509Certificate,
   authority: X509Certificate,
-): CertificateFacts => ({
+): CertificateDetails => ({
   party,
   certificate: path,
   validTo: new Date(certificate.validTo),
@@ -100,7 +100,7 @@ export function certificateIn(pem: string, shown: string, hint: string): X509Cer
 function decoded(certificate: X509Certificate): X509Certificate {
   const { publicKey, validFrom, validTo } = certificate;
   for (const date of [validFrom, validTo]) certificateDate(date);
-  soundKey(publicKey);
+  validatedKey(publicKey);
   return certificate;
 }
 
@@ -189,7 +189,7 @@ export function readPrivateKey(
   const shown = displayPath(path);
   if (isOpenToOthers(path)) throw certificateError(`${shown} is open to other users`, closingHint(path));
   try {
-    return soundKey(createPrivateKey(pem));
+    return validatedKey(createPrivateKey(pem));
   } catch (error) {
     throw certificateError(`${shown} is not a PEM private key without passphrase`, hint, error);
   }

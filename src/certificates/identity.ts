@@ -8,7 +8,7 @@
  *
  * This folder creates, checks and installs the TLS certificates of the parties. files.ts reads and checks the
  * files, and issue.ts builds certificates and CSRs. trial-ca.ts creates all certificates on one machine.
- * requests.ts, bundle.ts and install.ts implement the procedure in which each party keeps its key on its own
+ * csr.ts, bundle.ts and install.ts implement the procedure in which each party keeps its key on its own
  * machine.
  */
 
@@ -26,7 +26,7 @@ import {
 } from './files.js';
 
 /** The validated TLS files of one party. */
-export interface Identity {
+export interface LoadedIdentity {
   readonly name: PartyName;
   /**
    * The next three fields are in PEM: the CA's certificate, this party's certificate, and this party's
@@ -49,7 +49,7 @@ export interface Identity {
  * Loads the identity of the party `self`, and checks that it is valid at `now`. Throws `CERTIFICATE`, or
  * `USAGE` for an unknown party name.
  */
-export function loadIdentity(cluster: ClusterConfig, self: PartyName, now = new Date()): Identity {
+export function loadIdentity(cluster: ClusterConfig, self: PartyName, now = new Date()): LoadedIdentity {
   const party = clusterParty(cluster, self);
   const authority = readCertificate(cluster, cluster.caCertPath);
   checkAuthority(cluster, authority, now);

@@ -12,11 +12,12 @@ import {
   putInPlace,
   writeNewFile,
 } from '../storage/files/files.js';
+import { asidePath, nextKeyPath } from './csr.js';
 import {
-  type CertificateFacts,
+  type CertificateDetails,
   certificateDate,
+  certificateDetails,
   certificateError,
-  certificateFacts,
   checkAuthority,
   checkPartyCertificate,
   invocation,
@@ -26,9 +27,8 @@ import {
 } from './files.js';
 import { loadIdentity } from './identity.js';
 import { DAY_MILLIS } from './issue.js';
-import { asidePath, nextKeyPath } from './requests.js';
 
-export interface InstalledCertificate extends CertificateFacts {
+export interface InstalledCertificate extends CertificateDetails {
   readonly key: string;
   /** The paths to which the replaced certificate and key were moved. */
   readonly kept: readonly string[];
@@ -55,7 +55,7 @@ export function installCertificate(
 /**
  * A certificate that was read from the file `path`, together with the certificate of the CA that issued it.
  */
-interface Issued {
+interface CertificateWithIssuer {
   readonly path: string;
   readonly certificate: X509Certificate;
   readonly authority: X509Certificate;
@@ -68,7 +68,7 @@ interface Issued {
 export function install(
   cluster: ClusterConfig,
   self: PartyName,
-  { path, certificate, authority }: Issued,
+  { path, certificate, authority }: CertificateWithIssuer,
   now: Date,
 ): InstalledCertificate {
   const party = clusterParty(cluster, self);
@@ -96,7 +96,7 @@ export function install(
   if (keyPath !== party.keyPath)
     kept.push(moveInPlace(keyPath, party.keyPath, asidePath(party.keyPath, now)));
   return {
-    ...certificateFacts(self, party.certPath, certificate, authority),
+    ...certificateDetails(self, party.certPath, certificate, authority),
     key: party.keyPath,
     kept: kept.filter((path) => path !== undefined),
   };
@@ -140,7 +140,7 @@ function holdsAlready(path: string, certificate: X509Certificate, cluster: Clust
   }
 }
 
-export interface OwnCertificate extends CertificateFacts {
+export interface OwnCertificate extends CertificateDetails {
   /** The number of whole days until the certificate expires. */
   readonly days: number;
 }
@@ -173,5 +173,5 @@ export function checkOwnCertificate(
     'create a new CA, issue new certificates for all parties, and install them while the parties are stopped',
   );
   checkLeft(certPath, certificate, renewHint(cluster, self));
-  return { ...certificateFacts(self, certPath, certificate, authority), days: daysLeft(certificate) };
+  return { ...certificateDetails(self, certPath, certificate, authority), days: daysLeft(certificate) };
 }

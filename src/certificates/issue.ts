@@ -19,7 +19,7 @@ const P256 = { name: 'ECDSA', namedCurve: 'P-256' } as const;
 const SIGNING = { name: 'ECDSA', hash: 'SHA-256' } as const;
 
 /** A CA: its certificate and its private key. */
-export interface Signer {
+export interface CaSigner {
   readonly certificate: X509Certificate;
   readonly key: KeyObject;
 }
@@ -73,7 +73,7 @@ export async function issueAuthority(key: KeyObject, now: Date): Promise<string>
 export async function issueParty(
   party: ClusterParty,
   key: KeyObject,
-  signer: Signer,
+  signer: CaSigner,
   { now, days = PARTY_DAYS }: { readonly now: Date; readonly days?: number | undefined },
 ): Promise<string> {
   const x509 = await loadX509();
@@ -100,7 +100,7 @@ export async function issueParty(
 }
 
 /** Creates a CSR for the party `name`, signed with the party's private key, in PEM. */
-export async function issueRequest(name: PartyName, key: KeyObject): Promise<string> {
+export async function createCsrPem(name: PartyName, key: KeyObject): Promise<string> {
   const x509 = await loadX509();
   const request = await x509.Pkcs10CertificateRequestGenerator.create({
     name: subjectOf(name),
@@ -144,7 +144,7 @@ export async function loadX509(): Promise<X509Library> {
   return import('@peculiar/x509');
 }
 
-interface Issuance {
+interface CertificateTemplate {
   readonly subject: string;
   readonly publicKey: webcrypto.CryptoKey;
   readonly issuer: import('@peculiar/x509').Name | string;
@@ -155,7 +155,7 @@ interface Issuance {
 }
 
 /** Creates a signed certificate with a random serial number, in PEM. */
-async function issue({ signingKey, ...fields }: Issuance): Promise<string> {
+async function issue({ signingKey, ...fields }: CertificateTemplate): Promise<string> {
   const x509 = await loadX509();
   const serial = randomBytes(16);
   // The serial number must be positive (RFC 5280 §4.1.2.2). Fixing the top two bits also means that DER needs

@@ -32,7 +32,7 @@ export interface CertificateFile {
 }
 
 /** A certificate and its key. Each is undefined if its file is not on this machine. */
-interface Pair {
+interface CertificateAndKey {
   readonly certPath: string;
   readonly keyPath: string;
   readonly certificate: X509Certificate | undefined;
@@ -43,7 +43,7 @@ interface Pair {
  * Calls `action` and returns its result. If `action` throws `CERTIFICATE`, the error is collected and the
  * result is undefined.
  */
-type Attempt = <T>(action: () => T) => T | undefined;
+type ErrorCollector = <T>(action: () => T) => T | undefined;
 
 /**
  * Creates the missing certificates and keys of `cluster`. A second run changes nothing. A certificate whose
@@ -84,7 +84,7 @@ export async function makeAuthorityAlone(
 }
 
 /** Throws `CERTIFICATE` if the CA exists but cannot issue the certificate that is missing at `path`. */
-function checkAbleToSign(cluster: ClusterConfig, authority: Pair, path: string): void {
+function checkAbleToSign(cluster: ClusterConfig, authority: CertificateAndKey, path: string): void {
   if (authority.certificate === undefined) return;
   const keyPath = displayPath(authority.keyPath);
   if (authority.key === undefined)
@@ -100,7 +100,7 @@ function checkAbleToSign(cluster: ClusterConfig, authority: Pair, path: string):
 }
 
 /** Reports for the certificate and the key of a pair whether each was created, kept or is absent. */
-function describe(before: Pair, after: Pair): CertificateFile[] {
+function describe(before: CertificateAndKey, after: CertificateAndKey): CertificateFile[] {
   const outcome = (old: unknown, present: unknown) =>
     old !== undefined ? 'kept' : present !== undefined ? 'made' : 'absent';
   const { certificate } = after;
@@ -118,9 +118,9 @@ function describe(before: Pair, after: Pair): CertificateFile[] {
 function inspect(
   cluster: ClusterConfig,
   now: Date,
-): { authority: Pair; parties: { party: ClusterParty; pair: Pair }[] } {
+): { authority: CertificateAndKey; parties: { party: ClusterParty; pair: CertificateAndKey }[] } {
   const problems: MpcError[] = [];
-  const attempt: Attempt = (action) => {
+  const attempt: ErrorCollector = (action) => {
     try {
       return action();
     } catch (error) {
@@ -149,7 +149,7 @@ function inspect(
 }
 
 /** Reads and checks the CA's certificate and key, if they exist. */
-const inspectAuthority = (cluster: ClusterConfig, now: Date, attempt: Attempt): Pair =>
+const inspectAuthority = (cluster: ClusterConfig, now: Date, attempt: ErrorCollector): CertificateAndKey =>
   inspectPair(
     cluster,
     { certPath: cluster.caCertPath, keyPath: caKeyPath(cluster) },
@@ -160,10 +160,10 @@ const inspectAuthority = (cluster: ClusterConfig, now: Date, attempt: Attempt): 
 /** Reads and checks the certificate and key at these paths, if they exist. */
 function inspectPair(
   cluster: ClusterConfig,
-  { certPath, keyPath }: Pick<Pair, 'certPath' | 'keyPath'>,
+  { certPath, keyPath }: Pick<CertificateAndKey, 'certPath' | 'keyPath'>,
   check: (certificate: X509Certificate) => void,
-  attempt: Attempt,
-): Pair {
+  attempt: ErrorCollector,
+): CertificateAndKey {
   const certificate = attempt(() => {
     if (!exists(certPath)) return undefined;
     const read = readCertificate(cluster, certPath);
@@ -202,7 +202,10 @@ function allProblems(problems: readonly MpcError[]): MpcError {
  * Creates the certificate of a pair if it is missing. The key is created too, unless an interrupted run has
  * already written it.
  */
-async function complete(pair: Pair, issue: (key: KeyObject) => Promise<string>): Promise<Pair> {
+async function complete(
+  pair: CertificateAndKey,
+  issue: (key: KeyObject) => Promise<string>,
+): Promise<CertificateAndKey> {
   if (pair.certificate !== undefined) return pair;
   const key = pair.key ?? newKey(pair.keyPath);
   const pem = await issue(key);

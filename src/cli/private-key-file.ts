@@ -16,12 +16,12 @@ import { NETWORKS } from '../content/networks.js';
 import { bytesOf } from '../content/solana/address.js';
 import { equalBytes, Secret, toHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
-import { jsonSlip } from '../core/json-slips.js';
+import { describeJsonMistake } from '../core/json-mistakes.js';
 import { passphraseForms } from '../core/saved-passphrase.js';
 import { savedPem } from '../core/saved-pem.js';
 import { forgetLastMatch, savedHex, savedText, unwrapped } from '../core/saved-text.js';
-import { soundKey } from '../core/sound-key.js';
 import { printable } from '../core/untrusted.js';
+import { validatedKey } from '../core/validated-key.js';
 import { type CurveName, curveByName } from '../crypto/curve/curve.js';
 import { scalarOfSeed } from '../crypto/schnorr/seed.js';
 import { jsonIn, readBytes } from '../storage/files/files.js';
@@ -189,7 +189,7 @@ function openKey(
   let isEncrypted = false;
   for (const form of forms)
     try {
-      return soundKey(createPrivateKey({ key, ...form, ...secret }));
+      return validatedKey(createPrivateKey({ key, ...form, ...secret }));
     } catch (error) {
       isEncrypted ||= NO_PASSPHRASE.includes((error as NodeJS.ErrnoException).code ?? '');
     }
@@ -273,7 +273,7 @@ function keystoreIn(text: string, path: string): unknown {
   const json = jsonIn(joined, path);
   if (json !== undefined) return json;
   throw unreadable(
-    `the file is not an Ethereum keystore of version 3: ${jsonSlip(text) ?? 'its JSON is damaged or not whole'}`,
+    `the file is not an Ethereum keystore of version 3: ${describeJsonMistake(text) ?? 'its JSON is damaged or not whole'}`,
     'copy the whole file as the wallet has written it',
   );
 }

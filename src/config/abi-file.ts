@@ -6,23 +6,23 @@ import { MAX_NESTING, parseSignature } from '../content/ethereum/signature.js';
 import { MpcError } from '../core/errors.js';
 import { invalidFileError, parseJson, show } from './json-file.js';
 
-export interface Declarations {
+export interface AbiDeclarations {
   /** The declarations of the functions that change state, in the format of the `contracts` list. */
   readonly functions: readonly string[];
   /** Remarks about the file, to be shown to the user. */
   readonly remarks: readonly string[];
 }
 
-type Fields = Readonly<Record<string, unknown>>;
+type JsonFields = Readonly<Record<string, unknown>>;
 
-const fieldsOf = (value: unknown): Fields =>
-  typeof value === 'object' && value !== null ? (value as Fields) : {};
+const fieldsOf = (value: unknown): JsonFields =>
+  typeof value === 'object' && value !== null ? (value as JsonFields) : {};
 
 /**
  * Returns the function declarations in `json`. Throws `CONFIG` if it contains no ABI. `shown` is the name of
  * the file in messages.
  */
-export function declarationsIn(json: unknown, shown: string): Declarations {
+export function declarationsIn(json: unknown, shown: string): AbiDeclarations {
   const functions = new Map<string, string>();
   const remarks: string[] = [];
   const abi = abiIn(json, shown);

@@ -25,7 +25,7 @@ import { checkUnalterable } from '../storage/files/private.js';
 import { catalogFieldsAt, catalogProblems, catalogShape } from './catalog.js';
 import {
   type ConfigProblem,
-  type FileWords,
+  type FileErrorTexts,
   invalidFileError,
   parseFields,
   parseJson,
@@ -106,7 +106,7 @@ function parseHost(text: string): string | undefined {
   return z.hostname().safeParse(host).success && !/^\d*$/.test(topLabel) ? host : undefined;
 }
 
-export interface Address {
+export interface HostAndPort {
   /** The host, without the brackets of an IPv6 address. */
   readonly host: string;
   readonly port: number;
@@ -115,7 +115,7 @@ export interface Address {
 }
 
 /** Parses `host:port` or `[ipv6]:port`. Returns undefined if the text is not a valid address. */
-export function parseListenAddress(text: string): Address | undefined {
+export function parseListenAddress(text: string): HostAndPort | undefined {
   const [, hostText, portText] = /^(.*):([1-9]\d{0,4})$/.exec(text) ?? [];
   const host = hostText === undefined ? undefined : parseHost(hostText);
   const port = Number(portText);
@@ -129,7 +129,7 @@ const ALL: readonly string[] = ['0.0.0.0', '::'];
 /**
  * Parses an address that peers can connect to. Returns undefined for an invalid address or a wildcard host.
  */
-export function parseAddress(text: string): Address | undefined {
+export function parseAddress(text: string): HostAndPort | undefined {
   const address = parseListenAddress(text);
   return address === undefined || ALL.includes(address.host) ? undefined : address;
 }
@@ -215,7 +215,7 @@ export const clusterSchema = z.strictObject({
     .describe('SSH servers to show to approvers by name, in the format of `~/.ssh/known_hosts`'),
 });
 
-const words: FileWords = {
+const words: FileErrorTexts = {
   fieldsAt: (path) =>
     catalogFieldsAt(path) ?? Object.keys((path.length === 0 ? clusterSchema : partySchema).shape),
   size: (field, { origin, input }) =>

@@ -6,13 +6,13 @@ import { isKeyName } from '../storage/keystore/attributes.js';
 import { parseListenAddress } from './cluster.js';
 import { rule } from './json-file.js';
 import { nodeList } from './node-list.js';
-import { type Output, pathField, systemText } from './setting-fields.js';
+import { pathField, type SchemaOutput, systemText } from './setting-fields.js';
 
-export type MonitorAddress = Output<typeof monitorSchema>;
+export type MonitorAddress = SchemaOutput<typeof monitorSchema>;
 export type ApiAddress = Readonly<z.output<typeof apiSchema>>;
-export type ConsoleAddress = Output<typeof consoleSchema>;
-export type SshAgentSettings = Output<typeof sshAgentSchema>;
-export type Pkcs11Settings = Output<typeof pkcs11Schema>;
+export type ConsoleAddress = SchemaOutput<typeof consoleSchema>;
+export type SshAgentSettings = SchemaOutput<typeof sshAgentSchema>;
+export type Pkcs11Settings = SchemaOutput<typeof pkcs11Schema>;
 
 const listenField = (example: string) =>
   z

@@ -5,7 +5,7 @@
 import type { z } from 'zod';
 import { MpcError } from '../core/errors.js';
 import { checkFieldsOnce, fieldName } from '../core/json.js';
-import { jsonSlip } from '../core/json-slips.js';
+import { describeJsonMistake } from '../core/json-mistakes.js';
 
 /** A problem in a file. `what` describes it, beginning with the field, and `hint` says how to fix it. */
 export interface ConfigProblem {
@@ -14,7 +14,7 @@ export interface ConfigProblem {
 }
 
 /** The parts of error messages that depend on the type of file. */
-export interface FileWords {
+export interface FileErrorTexts {
   /** Returns the names of the fields that the object at `path` may have. */
   readonly fieldsAt: (path: readonly PropertyKey[]) => readonly string[];
   /** Returns a hint on what to write instead of an unknown field, if the user's intention can be guessed. */
@@ -47,7 +47,7 @@ function jsonOf(value: unknown): string {
 }
 
 /** Converts a zod issue into a message and a hint for the user. */
-function describeIssue(issue: z.core.$ZodIssue, words: FileWords): ConfigProblem {
+function describeIssue(issue: z.core.$ZodIssue, words: FileErrorTexts): ConfigProblem {
   const field = fieldName(issue.path) || 'the file';
   switch (issue.code) {
     case 'unrecognized_keys':
@@ -99,7 +99,7 @@ function valueIn(text: string, shown: string): unknown {
     // may be a secret.
     const reason = text.includes('://') ? message.replace(/(, )?(\.{3})?".*/, '') : message;
     throw new MpcError('CONFIG', `${shown}${line === undefined ? '' : `:${line}`}: not valid JSON`, {
-      hint: `correct the syntax (${jsonSlip(text) ?? reason})`,
+      hint: `correct the syntax (${describeJsonMistake(text) ?? reason})`,
     });
   }
 }
@@ -115,7 +115,7 @@ export const within = (shown: string, { message, hint, cause }: MpcError): MpcEr
  * Validates the JSON of a file against `schema`, and returns its fields. Throws `CONFIG` with the first
  * invalid field.
  */
-export function parseFields<T>(schema: z.ZodType<T>, json: unknown, shown: string, words: FileWords): T {
+export function parseFields<T>(schema: z.ZodType<T>, json: unknown, shown: string, words: FileErrorTexts): T {
   const parsed = runSchema(schema, json, shown, words);
   if (!parsed.success) throw invalidFileError(shown, describeIssue(parsed.error.issues[0]!, words));
   return parsed.data;
@@ -125,7 +125,7 @@ export function parseFields<T>(schema: z.ZodType<T>, json: unknown, shown: strin
  * Runs zod, and converts its exceptions into `CONFIG` errors. zod throws for some values, for example if it
  * expects a list and gets an object whose `length` is not a number.
  */
-function runSchema<T>(schema: z.ZodType<T>, json: unknown, shown: string, words: FileWords) {
+function runSchema<T>(schema: z.ZodType<T>, json: unknown, shown: string, words: FileErrorTexts) {
   try {
     return schema.safeParse(json, { reportInput: true });
   } catch (cause) {

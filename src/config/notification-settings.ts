@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { MpcError } from '../core/errors.js';
-import { type Output, pathField } from './setting-fields.js';
+import { pathField, type SchemaOutput } from './setting-fields.js';
 
 export const EVENTS = ['waiting', 'rejected', 'denied', 'frozen', 'suspended', 'backup-failed'] as const;
 export type NotificationEvent = (typeof EVENTS)[number];
@@ -21,7 +21,7 @@ export const notificationsSchema = (folder: string) =>
       .optional()
       .describe('the CA certificates to trust for the webhook, PEM; by default those of Node.js'),
   });
-export type NotificationSettings = Output<typeof notificationsSchema>;
+export type NotificationSettings = SchemaOutput<typeof notificationsSchema>;
 
 /** Whether a URL, even one without its scheme, was given in place of a file name. */
 export const looksLikeUrl = (text: string): boolean =>

@@ -5,7 +5,7 @@
  */
 import { RISK_FLAG_NAMES, type RiskFlag } from '../content/risk-flags.js';
 
-interface Row {
+interface OperationRow {
   /**
    * Whether the approval mode `"auto"` and approval hooks reject the operation unless `approveAlso` lists it.
    */
@@ -120,17 +120,17 @@ const ROWS = {
   },
   'refresh-all': { ...BATCH_OPERATION, needsPerson: false, judgedAs: 'refresh' },
   'reshare-all': { ...BATCH_OPERATION, needsPerson: true, judgedAs: 'reshare' },
-} as const satisfies Record<string, Row>;
+} as const satisfies Record<string, OperationRow>;
 
 export type OperationName = keyof typeof ROWS;
-export type RowOf<N extends OperationName> = (typeof ROWS)[N];
+export type OperationRowOf<N extends OperationName> = (typeof ROWS)[N];
 
-export const OPERATION_ROWS: Readonly<Record<OperationName, Row>> = ROWS;
+export const OPERATION_ROWS: Readonly<Record<OperationName, OperationRow>> = ROWS;
 export const OPERATION_NAMES = Object.keys(ROWS) as readonly OperationName[];
 
 /** An operation that rules and `approveAlso` can name. */
 export type RuleOperation = {
-  [N in OperationName]: RowOf<N> extends { judgedAs: string } ? never : N;
+  [N in OperationName]: OperationRowOf<N> extends { judgedAs: string } ? never : N;
 }[OperationName];
 
 /** Returns the operation whose rules apply to a request for `operation`. */
@@ -157,7 +157,7 @@ export type ApproveAlsoValue =
   | 'digests'
   | 'lots'
   | RiskFlag
-  | { [N in RuleOperation]: RowOf<N>['needsPerson'] extends true ? N : never }[RuleOperation];
+  | { [N in RuleOperation]: OperationRowOf<N>['needsPerson'] extends true ? N : never }[RuleOperation];
 
 export const APPROVE_ALSO_VALUES = [
   'digests',

@@ -8,7 +8,7 @@ import { rule } from './json-file.js';
 /**
  * The output type of a schema that a function builds for a given folder. Paths in the output are absolute.
  */
-export type Output<F extends (folder: string) => z.ZodType> = Readonly<z.output<ReturnType<F>>>;
+export type SchemaOutput<F extends (folder: string) => z.ZodType> = Readonly<z.output<ReturnType<F>>>;
 
 export const millisField = (parse: (text: string) => number | undefined, hint: string) =>
   z.string().transform((text, context) => {

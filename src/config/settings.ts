@@ -23,16 +23,16 @@ import {
   pkcs11Schema,
   sshAgentSchema,
 } from './endpoint-settings.js';
-import { type FileWords, parseFields, parseJson, rule, within } from './json-file.js';
+import { type FileErrorTexts, parseFields, parseJson, rule, within } from './json-file.js';
 import { eventsField, notificationsSchema, refuseInlineUrl } from './notification-settings.js';
 import { APPROVE_ALSO_VALUES } from './operations.js';
 import {
   durationField,
   millisField,
-  type Output,
   pathField,
   periodField,
   retentionField,
+  type SchemaOutput,
   systemText,
 } from './setting-fields.js';
 
@@ -57,9 +57,9 @@ export type Settings = ReturnType<typeof settingsOf> & {
  * The approval mode, which says who decides on requests: the operator (`manual`), nobody (`auto`), an
  * approval hook, or the approval policy. Only the approval policy also decides on this party's own requests.
  */
-export type ApprovalRule = Readonly<z.output<typeof ruleField>> | ApprovalCommand;
-export type ApprovalCommand = Output<typeof commandSchema>;
-export type BackupSettings = Output<typeof backupSchema>;
+export type ApprovalMode = Readonly<z.output<typeof approvalModeField>> | ApprovalCommand;
+export type ApprovalCommand = SchemaOutput<typeof commandSchema>;
+export type BackupSettings = SchemaOutput<typeof backupSchema>;
 
 /**
  * An executable that the user provides and the daemon runs, such as an approval hook. See
@@ -93,7 +93,7 @@ const MAX_ARGUMENTS = 64;
 /** The time limit for the `notify` script. */
 const NOTIFY_MILLIS = 30_000;
 
-const ruleField = z
+const approvalModeField = z
   .string()
   .refine(
     (text) => text === 'manual' || text === 'auto' || text === 'policy',
@@ -139,7 +139,7 @@ const backupSchema = (folder: string) =>
  */
 export const settingsSchema = (folder: string) =>
   z.strictObject({
-    approval: ruleField
+    approval: approvalModeField
       .prefault('manual')
       .describe(
         'the approval mode: who decides on requests of other parties. `"manual"`: the operator, with `approve` and `reject`. ' +
@@ -266,7 +266,7 @@ function fieldsAt(schema: z.ZodType, path: readonly PropertyKey[]): string[] {
  * Whether `approval` is an object. It is then validated as an approval hook, so that errors refer to the
  * fields of a hook.
  */
-function isCommanded(json: unknown): boolean {
+function hasApprovalHook(json: unknown): boolean {
   const approval: unknown = (json as { approval?: unknown } | null)?.approval;
   return typeof approval === 'object' && approval !== null && !Array.isArray(approval);
 }
@@ -338,8 +338,8 @@ function settingsOf(json: unknown, path: string, stateFolder: string) {
   const [shown, folder] = [displayPath(path), dirname(path)];
   refuseInlineUrl(json, shown);
   const plain = settingsSchema(folder);
-  const schema = isCommanded(json) ? plain.extend({ approval: commandSchema(folder) }) : plain;
-  const words: FileWords = {
+  const schema = hasApprovalHook(json) ? plain.extend({ approval: commandSchema(folder) }) : plain;
+  const words: FileErrorTexts = {
     fieldsAt: (at) => fieldsAt(schema, at),
     size: (field) => ({ what: `${field} is empty`, hint: 'name one' }),
     documentation: 'docs/reference/cli.md',
@@ -362,7 +362,7 @@ function settingsOf(json: unknown, path: string, stateFolder: string) {
  * Returns the default address of a party's console. Each party gets a different port, so that an approver can
  * use several consoles on one machine.
  */
-export function usualConsole(
+export function defaultConsole(
   parties: readonly PartyName[],
   self: PartyName,
 ): Pick<ConsoleAddress, 'address' | 'origin'> {

@@ -46,7 +46,7 @@ export const tokenSchema = z.strictObject({
  * Normalises the entry of a Solana token. Such an entry may write `mint` instead of `address`, and may omit
  * the chain, because no other chain has addresses of that form.
  */
-function withUsualFields(entry: unknown): unknown {
+function normaliseSolanaToken(entry: unknown): unknown {
   if (typeof entry !== 'object' || entry === null) return entry;
   if ('mint' in entry && !('address' in entry)) {
     const { mint, ...others } = entry;
@@ -71,9 +71,9 @@ const checkedToken = tokenSchema.check(({ value: { chain, address }, issues }) =
  * the same calls, but those move items and not amounts.
  */
 export const tokenList = z
-  .array(z.preprocess(withUsualFields, checkedToken))
+  .array(z.preprocess(normaliseSolanaToken, checkedToken))
   .refine(
-    hasOwnNames,
+    hasUniqueNames,
     rule(
       'name one thing twice',
       'list each token once, by a symbol of its own; the coin of a chain needs no entry',
@@ -95,7 +95,7 @@ export function* tokenProblems(tokens: readonly Token[]): Generator<ConfigProble
     if (hasWrongChecksum(address)) yield checksumProblem(`tokens[${index}].address`, address);
 }
 
-function hasOwnNames(tokens: readonly Token[]): boolean {
+function hasUniqueNames(tokens: readonly Token[]): boolean {
   const names = tokens.flatMap((token) =>
     [token.address, token.symbol].map((name) => `${token.chain} ${name.toLowerCase()}`),
   );

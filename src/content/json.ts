@@ -4,7 +4,7 @@
  * the first value and others the last. Some parsers ignore the case of names, and large numbers can lose
  * digits.
  */
-import { fieldTwice, type JsonPath } from '../core/json.js';
+import { findDuplicateField, type JsonPath } from '../core/json.js';
 import { excerpt, refusal } from './message-type.js';
 
 export type Json = null | boolean | number | string | readonly Json[] | JsonObject;
@@ -99,7 +99,7 @@ function checkName(name: string, what: string): void {
 
 function checkNames(text: string, what: string, isMapKey?: MapCheck): void {
   // Fold case as Go's JSON parser does, which also treats ſ as s, and the Kelvin sign as k.
-  const name = fieldTwice(text, (each, path) =>
+  const name = findDuplicateField(text, (each, path) =>
     isMapKey?.(path()) ? each : each.toUpperCase().toLowerCase(),
   )?.at(-1);
   if (name === undefined) return;

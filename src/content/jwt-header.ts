@@ -5,8 +5,8 @@
 
 import { createHash, ECDH, X509Certificate } from 'node:crypto';
 import { toHex } from '../core/bytes.js';
-import { soundKey } from '../core/sound-key.js';
 import { visible } from '../core/untrusted.js';
+import { validatedKey } from '../core/validated-key.js';
 import { isObject, type Json, type JsonObject } from './json.js';
 import { ALGORITHMS, type Jwk, jwkOf } from './jwk.js';
 import { type Context, excerpt, type Field, publicKeyOf, refusal, sha256 } from './message-type.js';
@@ -162,7 +162,7 @@ function readCertificate(text: Json, index: number): X509Certificate {
 /** Returns the certificate's public key as a JWK, or an empty object if the key cannot be exported as one. */
 function keyIn(certificate: X509Certificate): Readonly<Record<string, unknown>> {
   try {
-    return soundKey(certificate.publicKey).export({ format: 'jwk' });
+    return validatedKey(certificate.publicKey).export({ format: 'jwk' });
   } catch {
     return {};
   }

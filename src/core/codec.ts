@@ -15,14 +15,14 @@ import { misplacedBytes } from './misplaced-bytes.js';
  * Data that can be encoded. Numbers are integers below 2^53 in magnitude; larger ones are encoded as byte strings. No key
  * is `__proto__` or consists of digits only.
  */
-export type Plain =
+export type PlainData =
   | null
   | boolean
   | number
   | string
   | Uint8Array
-  | readonly Plain[]
-  | { readonly [key: string]: Plain };
+  | readonly PlainData[]
+  | { readonly [key: string]: PlainData };
 
 /** How deep arrays and maps may be nested. */
 const MAX_DEPTH = 8;
@@ -50,7 +50,7 @@ export class UndecodableError extends Error {
  * Encodes `value` in canonical CBOR. By default cborg sorts keys as in RFC 7049. For string keys this gives
  * the same order as RFC 8949, and is twice as fast.
  */
-export function encode(value: Plain): Uint8Array {
+export function encode(value: PlainData): Uint8Array {
   const bytes = cborg.encode(value);
   // Copy the result if it is a view of Node's shared buffer pool, because the pool must not be retained or
   // transferred.
@@ -120,12 +120,12 @@ class PlainTokenizer extends cborg.Tokenizer {
  * has more than `maxValues` values, or is not a canonical encoding. Only a party's own encrypted files need
  * more values than the default.
  */
-export function decode(bytes: Uint8Array, maxBytes: number, maxValues = MAX_VALUES): Plain {
+export function decode(bytes: Uint8Array, maxBytes: number, maxValues = MAX_VALUES): PlainData {
   if (bytes.length > maxBytes)
     throw new UndecodableError(`${bytes.length} bytes, at most ${maxBytes} allowed`);
   try {
     const tokenizer = new PlainTokenizer(bytes, maxValues);
-    const value: Plain = cborg.decode(bytes, { tokenizer, rejectDuplicateMapKeys: true });
+    const value: PlainData = cborg.decode(bytes, { tokenizer, rejectDuplicateMapKeys: true });
     if (Buffer.compare(cborg.encode(value), bytes) !== 0)
       throw new UndecodableError('not the canonical encoding');
     return value;
@@ -214,7 +214,7 @@ export function decodeAs<S extends z.ZodType>(
  * instead of reporting an issue; this becomes an {@link UndecodableError}. An {@link MpcError} comes from one
  * of this project's own field schemas, and is rethrown.
  */
-function parse<S extends z.ZodType>(schema: S, value: Plain) {
+function parse<S extends z.ZodType>(schema: S, value: PlainData) {
   const path = misplacedBytes(schema, value);
   if (path !== undefined)
     throw new UndecodableError(`${path.join('.') || 'message'}: bytes instead of a map`);
@@ -228,12 +228,12 @@ function parse<S extends z.ZodType>(schema: S, value: Plain) {
 
 /** Encodes `value` according to `schema`. Throws if `value` does not fit. */
 export const encodeAs = <S extends z.ZodType>(schema: S, value: z.output<S>): Uint8Array =>
-  encode(z.encode(schema, value) as Plain);
+  encode(z.encode(schema, value) as PlainData);
 
 /**
  * A faster {@link encodeAs} for a value that is already plain data, so that `schema` only has to validate it.
  * zod can compile validation, but not encoding. For the frames and messages of a signature, this saves about
  * 6 % of the daemons' CPU time.
  */
-export const encodePlain = <T extends Plain>(schema: z.ZodType<T>, value: T): Uint8Array =>
+export const encodePlain = <T extends PlainData>(schema: z.ZodType<T>, value: T): Uint8Array =>
   encode(compiled(schema).parse(value));

@@ -28,7 +28,7 @@ export function jsonOf(text: string, source: string, code: ErrorCode): unknown {
  * `text` must be valid JSON.
  */
 export function checkFieldsOnce(text: string, source: string, code: ErrorCode): void {
-  const path = fieldTwice(text);
+  const path = findDuplicateField(text);
   if (path === undefined) return;
   throw new MpcError(code, `${source}: the field ${shownPath(path)} appears twice`, {
     hint: 'give each field once: parsers differ in which value they take',
@@ -36,7 +36,7 @@ export function checkFieldsOnce(text: string, source: string, code: ErrorCode): 
 }
 
 /** An object or array that the scanner is inside, with the current field name or index. */
-interface Level {
+interface JsonNestingLevel {
   /** For an object: the field names seen so far. */
   names: Set<string> | undefined;
   at: string | number;
@@ -47,11 +47,11 @@ interface Level {
  * Names are compared after unescaping them and applying `fold`. The running time is linear in the length of
  * `text`.
  */
-export function fieldTwice(
+export function findDuplicateField(
   text: string,
   fold = (name: string, _path: () => JsonPath): string => name,
 ): JsonPath | undefined {
-  const levels: Level[] = [];
+  const levels: JsonNestingLevel[] = [];
   const path = (): JsonPath => levels.map((each) => each.at);
   /** The start and end of the most recent string. If a colon follows, that string is a field name. */
   let [start, end] = [0, 0];

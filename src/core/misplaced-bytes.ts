@@ -6,7 +6,7 @@
 import type { z } from 'zod';
 
 type Schema = z.core.$ZodType;
-type Fields = Readonly<Record<string, unknown>>;
+type DecodedMap = Readonly<Record<string, unknown>>;
 
 /**
  * The path of the first byte string in `value` where `schema` expects a map. zod tries every option of a union without a
@@ -28,7 +28,7 @@ export function misplacedBytes(schema: Schema | null | undefined, value: unknown
     case 'pipe':
       return misplacedBytes(def.in, value);
     case 'union':
-      return optionsFor(def, value as Fields)
+      return optionsFor(def, value as DecodedMap)
         .map((option) => misplacedBytes(option, value))
         .find((path) => path !== undefined);
     default:
@@ -48,7 +48,7 @@ function within(value: object, schemaAt: (key: string) => Schema | null | undefi
 /** Returns the options of a union that zod would try for `value`. */
 function optionsFor(
   { options, discriminator }: { readonly options: readonly Schema[]; readonly discriminator?: string },
-  value: Fields,
+  value: DecodedMap,
 ): readonly Schema[] {
   if (discriminator === undefined) return options;
   const tag = value[discriminator] as z.core.util.Primitive;

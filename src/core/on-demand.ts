@@ -8,12 +8,12 @@
  * The daemons that need a module: all daemons, those with a key for Bitcoin or Ethereum, or those with a key
  * for certificates.
  */
-export type Need = 'always' | 'chains' | 'x509';
+export type ModuleNeed = 'always' | 'chains' | 'x509';
 
-const modules: { readonly need: Need; readonly load: () => Promise<unknown> }[] = [];
+const modules: { readonly need: ModuleNeed; readonly load: () => Promise<unknown> }[] = [];
 
 /** Returns a function that loads the module once. Call this at the top level of a file. */
-export function onDemand<T>(need: Need, importer: () => Promise<T>): () => Promise<T> {
+export function onDemand<T>(need: ModuleNeed, importer: () => Promise<T>): () => Promise<T> {
   let loaded: Promise<T> | undefined;
   const load = (): Promise<T> => (loaded ??= importer());
   modules.push({ need, load });
@@ -24,6 +24,6 @@ export function onDemand<T>(need: Need, importer: () => Promise<T>): () => Promi
  * Loads all modules that are registered for `need`, including those that get registered while these are
  * loading.
  */
-export async function preload(need: Need): Promise<void> {
+export async function preload(need: ModuleNeed): Promise<void> {
   for (const each of modules) if (each.need === need) await each.load();
 }

@@ -37,8 +37,9 @@ export function* passphraseForms(given: Secret): Generator<Secret> {
 function decoded({ bytes }: Secret): Secret | undefined {
   // If the last newline byte was stripped from a UTF-16BE file, half a character remains. Try adding that
   // byte back.
-  using mended = Secret.own(concatBytes(bytes, Uint8Array.of(LF)));
-  const saved = bytes.length % 2 === 1 && encodingOf(mended.bytes) === 'UTF-16BE' ? mended.bytes : bytes;
+  using withNewline = Secret.own(concatBytes(bytes, Uint8Array.of(LF)));
+  const saved =
+    bytes.length % 2 === 1 && encodingOf(withNewline.bytes) === 'UTF-16BE' ? withNewline.bytes : bytes;
   return isSavedText(saved) ? Secret.own(savedBytes(saved)) : undefined;
 }
 

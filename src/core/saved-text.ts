@@ -11,13 +11,13 @@ import { fromHex, viewOf } from './bytes.js';
 const [TAB, LF, CR, SPACE] = [0x09, 0x0a, 0x0d, 0x20];
 const REPLACEMENT = 0xfffd;
 
-export type Encoding = 'UTF-8' | 'UTF-16LE' | 'UTF-16BE';
+export type TextEncoding = 'UTF-8' | 'UTF-16LE' | 'UTF-16BE';
 
 /**
  * Detects the encoding of a text. UTF-16 without a byte order mark is recognised by its zero bytes, which do
  * not occur in UTF-8 text.
  */
-export function encodingOf(saved: Uint8Array): Encoding {
+export function encodingOf(saved: Uint8Array): TextEncoding {
   if (saved[0] === 0xff && saved[1] === 0xfe) return 'UTF-16LE';
   if (saved[0] === 0xfe && saved[1] === 0xff) return 'UTF-16BE';
   if (saved.length % 2 !== 0 || !saved.includes(0)) return 'UTF-8';
@@ -93,7 +93,7 @@ export function trimmedLine(line: Uint8Array): Uint8Array {
  * byte order mark is not removed here; {@link trimmedLine} does that.
  */
 export function savedPieces(): (piece: Uint8Array) => Uint8Array {
-  let encoding: Encoding | undefined;
+  let encoding: TextEncoding | undefined;
   let decoder: InstanceType<typeof TextDecoder> | undefined;
   let isAfterCr = false;
   return (piece) => {

@@ -17,7 +17,7 @@ export interface SignedField {
  * One field: bytes, text in UTF-8, a non-negative integer in minimal big-endian bytes, a {@link SignedField}, or a list.
  * A list is hashed as its length, followed by each item as a field of its own.
  */
-export type Field = Uint8Array | string | bigint | SignedField | readonly Field[];
+export type HashField = Uint8Array | string | bigint | SignedField | readonly HashField[];
 
 /**
  * A buffer that collects short fields, because a call into OpenSSL costs more than hashing such a field. The
@@ -29,7 +29,7 @@ const collected = Buffer.alloc(4096);
 const LENGTH_BYTES = 7;
 
 /** Writes the input of one hash. All instances share one buffer, so only one may be in use at a time. */
-class Input {
+class HashInput {
   readonly #hash: Hash;
   #end = 0;
 
@@ -37,7 +37,7 @@ class Input {
     this.#hash = hash;
   }
 
-  field(field: Field): void {
+  field(field: HashField): void {
     if (typeof field === 'string' || field instanceof Uint8Array) this.#string(field);
     else if (typeof field === 'bigint') this.#string(bigintToBytes(field));
     else if ('signed' in field) this.#string(signedToBytes(field.signed));
@@ -90,10 +90,10 @@ class Input {
  * not hashed: 'a', the byte 0x61 and the integer 97 count as the same field. So always use a tag with the same types in
  * the same order.
  */
-export function hash(tag: string, fields: readonly Field[], length = 32): Uint8Array {
+export function hash(tag: string, fields: readonly HashField[], length = 32): Uint8Array {
   invariant(length > 0 && length <= 4096, 'hash: use hashStream for long outputs');
   const shake = createHash('shake256', { outputLength: length });
-  const input = new Input(shake);
+  const input = new HashInput(shake);
   try {
     input.field(DOMAIN + tag);
     for (const field of fields) input.field(field);
@@ -109,15 +109,15 @@ export function hash(tag: string, fields: readonly Field[], length = 32): Uint8A
 }
 
 /** H(tag; fields) as a scalar: 48 bytes, reduced modulo `q`. */
-export const hashToScalar = (tag: string, fields: readonly Field[], q: bigint): bigint =>
+export const hashToScalar = (tag: string, fields: readonly HashField[], q: bigint): bigint =>
   bytesToBigint(hash(tag, fields, 48)) % q;
 
 /** A stream of `length` bytes: AES-256-CTR with the key H(tag; fields) and the counter starting at 0. */
-export function hashStream(tag: string, fields: readonly Field[], length: number): Uint8Array {
+export function hashStream(tag: string, fields: readonly HashField[], length: number): Uint8Array {
   const cipher = createCipheriv('aes-256-ctr', hash(tag, fields), new Uint8Array(16));
   return new Uint8Array(cipher.update(new Uint8Array(length)));
 }
 
 /** A Fiat–Shamir challenge of 128 bits: the first 16 bytes of H(tag; fields) as an integer. */
-export const challenge = (tag: string, fields: readonly Field[]): bigint =>
+export const challenge = (tag: string, fields: readonly HashField[]): bigint =>
   bytesToBigint(hash(tag, fields).subarray(0, 16));

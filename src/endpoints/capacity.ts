@@ -5,7 +5,7 @@
 import { totalmem } from 'node:os';
 import { APPROVALS_FILE, MAX_POLICY_BYTES, MAX_RULES } from '../approvals/policy.js';
 import { MAX_BYTES as MAX_SPENDING_BYTES, SPENDING_FILE } from '../approvals/spending.js';
-import type { Usage } from '../core/usage.js';
+import type { ResourceUsage } from '../core/usage.js';
 import { freezesOf, MOST } from '../party/freezes/freezes.js';
 import { MAX_CUT_OFF } from '../party/operations/refresh.js';
 import { MAX_CLIENTS, MAX_MADE } from '../service/clients/clients-file.js';
@@ -13,7 +13,7 @@ import type { PublicParts } from '../service/parts.js';
 import { descriptorUsage, folderUsage } from '../storage/files/usage.js';
 import { SEALED_MAX_BYTES } from '../storage/keystore/sealed.js';
 
-export type Capacity = Record<string, Usage | undefined>;
+export type Capacity = Record<string, ResourceUsage | undefined>;
 
 const FILE_LIMITS = {
   [APPROVALS_FILE]: MAX_POLICY_BYTES,
@@ -22,7 +22,7 @@ const FILE_LIMITS = {
   freezes: SEALED_MAX_BYTES,
 };
 
-const largest = (counts: readonly number[], limit: number): Usage => ({
+const largest = (counts: readonly number[], limit: number): ResourceUsage => ({
   used: counts.reduce((a, b) => Math.max(a, b), 0),
   limit,
 });

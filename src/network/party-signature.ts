@@ -12,7 +12,7 @@ import {
 } from 'node:crypto';
 import type { z } from 'zod';
 import type { PartyName } from '../core/errors.js';
-import { soundKey } from '../core/sound-key.js';
+import { validatedKey } from '../core/validated-key.js';
 import { partySignature } from '../storage/audit/fields.js';
 import { evaluateCertificate, fingerprintOf, type KnownParty } from './certificate.js';
 
@@ -74,7 +74,7 @@ export function signingCertificate(signed: PartySignature, digest: Uint8Array): 
   try {
     const certificate = new X509Certificate(Buffer.from(signed.certificate, 'base64url'));
     if (evaluateCertificate(certificate, [], [{ name: signed.party }]).names.length === 0) return undefined;
-    const [hash, input] = schemeOf(soundKey(certificate.publicKey));
+    const [hash, input] = schemeOf(validatedKey(certificate.publicKey));
     const isSigned = verify(
       hash,
       messageOf(signed.party, digest),

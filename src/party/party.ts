@@ -8,7 +8,7 @@
  * shuts it down afterwards. A party runs for one command, or for the lifetime of a daemon.
  */
 
-import { type Identity, loadIdentity } from '../certificates/identity.js';
+import { type LoadedIdentity, loadIdentity } from '../certificates/identity.js';
 import type { ClusterConfig } from '../config/cluster.js';
 import { clusterParty } from '../config/cluster.js';
 import { anyOf, type CombinedSignal } from '../core/abort-signal.js';
@@ -239,7 +239,7 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
  * The part of the TLS identity that is kept in memory. The private key that `sign` uses exists only inside
  * OpenSSL.
  */
-type Certificate = Omit<Identity, 'ca' | 'cert' | 'key'>;
+type Certificate = Omit<LoadedIdentity, 'ca' | 'cert' | 'key'>;
 
 /**
  * Starts this party's transport, and returns it with the certificate that it uses. This is separate from

@@ -11,7 +11,7 @@ import { equalBytes } from '../core/bytes.js';
 import { bytesField, listField } from '../core/codec.js';
 import type { PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
-import type { Field } from '../core/transcript.js';
+import type { HashField } from '../core/transcript.js';
 import { hash } from '../core/transcript.js';
 import type { Policy } from '../crypto/access/policy.js';
 import { coefficientCount } from '../crypto/access/polynomials.js';
@@ -83,7 +83,7 @@ type Opening = MessageOf<ReturnType<typeof dealingRounds>['open']>['broadcast'];
 
 /** V_i = H("dkg commit"; sid, i, F_i, proof, rid_i, blind_i). */
 function commitment(run: Run, params: DealingParams, dealer: PartyName, opening: Opening): Uint8Array {
-  const proof: Field[] = opening.proof.flatMap(({ A, z }) => [A.toBytes(), z]);
+  const proof: HashField[] = opening.proof.flatMap(({ A, z }) => [A.toBytes(), z]);
   const F = opening.F.map((point) => point.toBytes());
   return hash('dkg commit', [run.sid, params.step, dealer, F, proof, opening.rid, opening.blind]);
 }

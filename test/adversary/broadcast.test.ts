@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { bigintToBytes, concatBytes, randomBytes } from '#src/core/bytes.js';
-import { decode, encode, encodeAs, type Plain } from '#src/core/codec.js';
+import { decode, encode, encodeAs, type PlainData } from '#src/core/codec.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { share } from '#src/crypto/access/sharing.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
@@ -83,8 +83,8 @@ const quickKeys = (index: number) =>
 const unverified = [instead(verifyPrm, () => true), instead(verifyModulus, () => true)];
 
 /** Flips the last bit of the byte string at `field`, or of the first one below it. */
-function flipped(body: Plain, field: string): Plain {
-  const record = body as { readonly [key: string]: Plain };
+function flipped(body: PlainData, field: string): PlainData {
+  const record = body as { readonly [key: string]: PlainData };
   const value = record[field]!;
   if (value instanceof Uint8Array)
     return { ...record, [field]: value.map((byte, i) => (i === value.length - 1 ? byte ^ 1 : byte)) };

@@ -4,7 +4,7 @@
 // sessions.
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { Plain } from '#src/core/codec.js';
+import type { PlainData } from '#src/core/codec.js';
 import { ERROR_CODES, type ErrorCode, MpcError } from '#src/core/errors.js';
 import { decodeFrame, type Frame, header } from '#src/protocol/session/frames.js';
 import type { HeldSharing, Run } from '#src/protocol/session/run.js';
@@ -155,7 +155,7 @@ const EXPECTED: Readonly<Record<string, Expect>> = {
 };
 
 /** Other values for labels, which do not occur in other frames. */
-const LABELS: Readonly<Record<string, readonly Plain[]>> = {
+const LABELS: Readonly<Record<string, readonly PlainData[]>> = {
   round: ROUNDS.flatMap(({ name }) => [name, `${name} echo`]),
   code: Object.keys(ERROR_CODES),
   culprits: [['alice'], ['bob'], [CHEAT, 'bob'], ['nobody here']],
@@ -201,7 +201,7 @@ class Frames {
 
   fieldsIn(place: SentFrame, path: FieldPath): readonly { readonly path: FieldPath }[] {
     const { header } = takeApart(this.bytes(place, CHEAT, VICTIM)!);
-    return leafPaths(at(header, path) as Plain, path).map((inner) => ({ path: inner }));
+    return leafPaths(at(header, path) as PlainData, path).map((inner) => ({ path: inner }));
   }
 
   rows(place: SentFrame, path: FieldPath): readonly Row[] {
@@ -225,12 +225,12 @@ class Frames {
     const { header: honestHeader, parts } = takeApart(this.bytes(place, CHEAT, to)!);
     const found = at(honestHeader, path);
     if (found === ABSENT) return new Map();
-    const put = (value: Plain | Absent): Uint8Array => {
+    const put = (value: PlainData | Absent): Uint8Array => {
       const header = withAt(honestHeader, path, value);
       return putTogether({ header: header === ABSENT ? null : header, parts });
     };
-    const fits = (value: Plain) => isDecodable(put(value));
-    const elsewhere: Record<string, Plain | Absent> = {};
+    const fits = (value: PlainData) => isDecodable(put(value));
+    const elsewhere: Record<string, PlainData | Absent> = {};
     const valueFrom = (from: string, said: readonly Said[]) => {
       const bytes = this.bytes(place, from, to, said);
       return bytes ? at(takeApart(bytes).header, path) : ABSENT;

@@ -4,7 +4,7 @@
 // test/protocol/backup and test/crypto/curve.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decode, type Plain } from '#src/core/codec.js';
+import { decode, type PlainData } from '#src/core/codec.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { type Curve, curveByName } from '#src/crypto/curve/curve.js';
 import { refresh, refreshRounds } from '#src/protocol/refresh.js';
@@ -70,7 +70,7 @@ const refreshed = (party: TestParty) => {
 };
 
 /** The paths of all points in plain data. */
-function pointsIn(value: Plain, path: string): string[] {
+function pointsIn(value: PlainData, path: string): string[] {
   if (value instanceof Uint8Array) return curve.point(value) === undefined ? [] : [path];
   if (value === null || typeof value !== 'object') return [];
   return Object.entries(value).flatMap(([key, item]) => pointsIn(item, `${path}.${key}`));

@@ -2,16 +2,16 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
   checkChosen,
-  type Enrolled,
+  classifyOffers,
+  type EnrolledPasskey,
   firstApprovers,
   passkeysOf,
-  sortOffers,
 } from '#src/approvals/adoption.js';
 import { enrolmentId } from '#src/approvals/enrolments.js';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { Authenticator, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 
-const enrolled = (person: string, { passkey }: Authenticator, confirmedAt = ['bob']): Enrolled => ({
+const enrolled = (person: string, { passkey }: Authenticator, confirmedAt = ['bob']): EnrolledPasskey => ({
   ...{ person, passkey, fingerprint: enrolmentId(person, passkey) },
   ...{ offeredAt: 'alice', confirmedAt, invited: true },
 });
@@ -21,19 +21,19 @@ const { hash } = readApprovalPolicy(text, 'approvals.json');
 
 test('accepts an offered policy only if two parties vouch for its passkeys', () => {
   const alone = [{ peer: 'alice', text, hash }, { peer: 'bob' }];
-  assert.equal(sortOffers(alone, ALL).fit[0]?.hash, hash);
+  assert.equal(classifyOffers(alone, ALL).fit[0]?.hash, hash);
   const once = [...ALL.slice(0, 2), enrolled('cleo', PEOPLE.cleo, [])];
-  assert.deepEqual(sortOffers(alone, once), {
+  assert.deepEqual(classifyOffers(alone, once), {
     fit: [],
     doubts: ['alice offers a policy with a passkey of cleo that no second party has seen'],
   });
-  assert.deepEqual(sortOffers(alone, [...ALL.slice(0, 2), enrolled('dora', PEOPLE.cleo)]).fit, []);
-  assert.equal(sortOffers([...alone, { peer: 'charlie', text, hash }], []).fit.length, 1);
+  assert.deepEqual(classifyOffers(alone, [...ALL.slice(0, 2), enrolled('dora', PEOPLE.cleo)]).fit, []);
+  assert.equal(classifyOffers([...alone, { peer: 'charlie', text, hash }], []).fit.length, 1);
 });
 
 test('rejects an offered policy that is invalid or has no approvers', () => {
   const empty = JSON.stringify({ ...policyFile(), people: {}, groups: { treasury: [] } });
-  const { fit, doubts } = sortOffers(
+  const { fit, doubts } = classifyOffers(
     [
       { peer: 'alice', text: '{' },
       { peer: 'bob', text: empty },

@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
-import type { Message } from '#src/approvals/parts.js';
+import type { RuleMessage } from '#src/approvals/parts.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
-import { evaluatePolicy, type Given, type PolicyEvaluation } from '#src/approvals/rules.js';
+import { evaluatePolicy, type PolicyEvaluation, type VerifiedApproval } from '#src/approvals/rules.js';
 import { warningsOf } from '#src/approvals/warnings.js';
 import type { DecodedFields, InnerCall } from '#src/content/message-type.js';
 import { RISK_FLAG_NAMES } from '#src/content/risk-flags.js';
@@ -31,8 +31,8 @@ function policyOf(rules: readonly object[], more: object = {}): ApprovalPolicy {
 
 const judgeBy = (
   policy: ApprovalPolicy,
-  messages: readonly Message[],
-  given: Given[] = [],
+  messages: readonly RuleMessage[],
+  given: VerifiedApproval[] = [],
   spent = { amount: '0', fee: '0' },
 ): PolicyEvaluation =>
   evaluatePolicy(policy, { from: 'alice', operation: 'sign', messages }, given, {
@@ -41,13 +41,13 @@ const judgeBy = (
   });
 
 /** Evaluates the messages against one rule. Returns `approved`, or the rule's reasons for refusing. */
-function said(rule: object, ...messages: Message[]): string {
+function said(rule: object, ...messages: RuleMessage[]): string {
   const { decision, verdicts } = judgeBy(policyOf([rule]), messages);
   return decision === 'approved' ? decision : verdicts[0]!.reasons.join('; ');
 }
 
 const FRAME = { chain: 1, fee: '0.01' };
-const call = (facts: DecodedFields = {}, more: Partial<Message> = {}): Message => ({
+const call = (facts: DecodedFields = {}, more: Partial<RuleMessage> = {}): RuleMessage => ({
   kind: 'ethereum',
   signer: KEY,
   riskFlags: ['calls'],
@@ -61,7 +61,7 @@ const inner = (facts: DecodedFields, more: Partial<InnerCall> = {}): InnerCall =
 });
 const payment = (amount: string, facts: DecodedFields = {}): InnerCall =>
   inner({ account: SAFE, asset: 'USDC', function: 'transfer', to: [PAYEE], amount, ...facts });
-const batch = (...calls: InnerCall[]): Message => ({
+const batch = (...calls: InnerCall[]): RuleMessage => ({
   kind: 'ethereum-typed-data',
   signer: KEY,
   facts: { chain: 1, contract: SAFE, type: 'SafeTx' },
@@ -71,7 +71,7 @@ const batch = (...calls: InnerCall[]): Message => ({
 const CALLS = { allow: ['calls'] };
 const USDC = { allow: [], chain: 1, account: SAFE, asset: 'USDC', function: 'transfer', to: '@payees' };
 const ETHER = { ...USDC, asset: 'ETH' };
-const TWO: Given[] = [
+const TWO: VerifiedApproval[] = [
   { person: 'ann', console: 'alice' },
   { person: 'bea', console: 'bob' },
 ];
@@ -318,7 +318,7 @@ test('rules can restrict the code hash of a new contract and the domain of a sig
   const rule = { ...CALLS, codeHash: hash.replaceAll('ab', 'AB') };
   assert.equal(said(rule, call({ codeHash: hash })), 'approved');
   assert.match(said(rule, call({ codeHash: other })), /^the hash of the code 0xacac/);
-  const login = (domain: string): Message => ({ kind: 'ethereum-message', facts: { domain } });
+  const login = (domain: string): RuleMessage => ({ kind: 'ethereum-message', facts: { domain } });
   assert.equal(said({ domain: '*.example.com' }, login('App.Example.com')), 'approved');
   assert.equal(
     said({ domain: 'example.com' }, login('example.com.evil.org')),
@@ -386,7 +386,7 @@ test('rules can limit the native coin of a listed chain, and Bitcoin test coins'
     [{ ...CALLS, chain: 59144, asset: 'ETH', contract: VAULT, amount: '1' }, { asset: 'tBTC' }],
     { chains },
   );
-  const decided = (message: Message): string => judgeBy(policy, [message]).decision;
+  const decided = (message: RuleMessage): string => judgeBy(policy, [message]).decision;
   assert.deepEqual(
     ['1', '2'].map((value) => decided(call({ chain: 59144, asset: 'ETH', amount: '0', value }))),
     ['approved', 'rejected'],

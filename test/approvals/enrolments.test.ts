@@ -112,8 +112,9 @@ test('uninvited passkeys never push out an invited one', () => {
 test('a setup that starts over does not inherit invitations from another policy', () => {
   const [people, empty] = [newPeople(), { ...policy, people: new Map(), hash: '0'.repeat(64) }];
   people.addUse(policy, 'alice', invitedUse('dora'));
-  for (const each of [empty, empty, policy, { ...empty, hash: policy.hash }, policy]) people.begin(each);
+  for (const each of [empty, empty, policy, { ...empty, hash: policy.hash }, policy])
+    people.applyPolicy(each);
   assert.deepEqual(invitedOf(people), [true]);
-  people.begin(empty);
+  people.applyPolicy(empty);
   assert.deepEqual(invitedOf(people), [false]);
 });

@@ -2,7 +2,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
-import { evaluatePolicy, type Given, type PolicyEvaluation, type RuleRequest } from '#src/approvals/rules.js';
+import {
+  evaluatePolicy,
+  type PolicyEvaluation,
+  type RuleRequest,
+  type VerifiedApproval,
+} from '#src/approvals/rules.js';
 import { BriefNarrator } from '#src/cli/brief-narrator.js';
 import { MpcError } from '#src/core/errors.js';
 import {
@@ -30,7 +35,11 @@ const REQUEST = {
 };
 const ETHER = { name: 'ether', chain: 1, asset: 'ETH', function: 'transfer', to: '@payees', amount: '1' };
 
-function judged(fields: object[], given: Given[] = [], request: RuleRequest = REQUEST): PolicyEvaluation {
+function judged(
+  fields: object[],
+  given: VerifiedApproval[] = [],
+  request: RuleRequest = REQUEST,
+): PolicyEvaluation {
   const rules = fields.map((rule) => ({ operation: 'sign', approvals: 0, ...rule }));
   const policy = readApprovalPolicy(JSON.stringify({ ...policyFile(), rules }), 'approvals.json');
   return evaluatePolicy(policy, request, given, { now: new Date(), spent: () => '0' });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import type { Group } from '#src/approvals/replacements.js';
+import type { ReplacementGroup } from '#src/approvals/replacements.js';
 import { evaluatePolicy } from '#src/approvals/rules.js';
 import { SPENDING_FILE, Spending } from '#src/approvals/spending.js';
 import { folderInMemory } from '#src/storage/files/folder.js';
@@ -20,7 +20,7 @@ class Party {
   policy = policyOf();
   hours = 0;
   readonly folder = folderInMemory();
-  journal = new Map<string, Group | string>();
+  journal = new Map<string, ReplacementGroup | string>();
   #synced = new Map(this.journal);
   readonly #unrecorded = new Set<string>();
   #requests = 0;
@@ -149,7 +149,7 @@ test('neither the file nor a group grows with the number of payments', () => {
   for (let i = 0; i < 200; i += 1)
     assert.ok(party.sign(['a', 1]) && party.sign([String.fromCharCode(300 + i), 0, 0]));
   assert.ok(party.folder.read(SPENDING_FILE, 1e6, '')!.length < 1_000);
-  assert.equal((party.journal.get('a') as Group).members.length, 64);
+  assert.equal((party.journal.get('a') as ReplacementGroup).members.length, 64);
   assert.deepEqual(party.totals, [9, 1]);
 });
 

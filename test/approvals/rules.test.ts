@@ -2,7 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { type Circumstances, evaluatePolicy, type Given, type RuleRequest } from '#src/approvals/rules.js';
+import {
+  type EvaluationInputs,
+  evaluatePolicy,
+  type RuleRequest,
+  type VerifiedApproval,
+} from '#src/approvals/rules.js';
 import type { DecodedFields } from '#src/content/message-type.js';
 import { PAYEE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
@@ -39,12 +44,12 @@ const request = (fields: Partial<RuleRequest> = {}): RuleRequest => ({
   ...fields,
 });
 const MONDAY_NOON = new Date('2026-03-02T12:00:00Z');
-const circumstances = (fields: Partial<Circumstances> = {}): Circumstances => ({
+const circumstances = (fields: Partial<EvaluationInputs> = {}): EvaluationInputs => ({
   now: MONDAY_NOON,
   spent: () => '0',
   ...fields,
 });
-const given = (...all: string[]): Given[] =>
+const given = (...all: string[]): VerifiedApproval[] =>
   all.map((each) => {
     const [person = '', console = ''] = each.split('@');
     return { person, console };
@@ -54,8 +59,8 @@ const given = (...all: string[]): Given[] =>
 function judged(
   policy: ReturnType<typeof policyWith>,
   asked: RuleRequest = request(),
-  approvals: Given[] = [],
-  fields: Partial<Circumstances> = {},
+  approvals: VerifiedApproval[] = [],
+  fields: Partial<EvaluationInputs> = {},
 ) {
   const { decision, verdicts } = evaluatePolicy(policy, asked, approvals, circumstances(fields));
   return [decision, ...(verdicts[0]?.reasons ?? [])];
@@ -348,7 +353,7 @@ test('the order of the rules does not matter', () => {
     [other, wide, strict],
     [wide, other, strict],
   ]) {
-    const decided = (approvals: Given[]) =>
+    const decided = (approvals: VerifiedApproval[]) =>
       evaluatePolicy(rules(...order), request(), approvals, circumstances());
     assert.equal(decided(given('ann@alice')).decision, 'approved');
     assert.equal(decided(given('bea@alice')).decision, 'waiting');

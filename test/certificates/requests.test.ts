@@ -25,16 +25,16 @@ import { basename, dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import 'reflect-metadata';
 import * as x509 from '@peculiar/x509';
+import {
+  createCsr,
+  isSignedCsr,
+  type SignCsrOptions,
+  type SignedCertificate,
+  signCsrs,
+} from '#src/certificates/csr.js';
 import { loadIdentity } from '#src/certificates/identity.js';
 import { checkOwnCertificate, installCertificate } from '#src/certificates/install.js';
 import { keyFingerprint } from '#src/certificates/issue.js';
-import {
-  isSignedRequest,
-  makeRequest,
-  type SignedCertificate,
-  type SignOptions,
-  signRequests,
-} from '#src/certificates/requests.js';
 import { makeAuthorityAlone, makeCertificates } from '#src/certificates/trial-ca.js';
 import { type ClusterConfig, loadCluster } from '#src/config/cluster.js';
 import { closeAll, freePort, HOST, TestNode } from '../network/node.js';
@@ -55,8 +55,8 @@ const signRequest = async (
   cluster: ClusterConfig,
   request: string,
   ...rest: Rest
-): Promise<SignedCertificate> => (await signRequests(cluster, [request], ...rest))[0]!;
-type Rest = [options?: SignOptions, now?: Date];
+): Promise<SignedCertificate> => (await signCsrs(cluster, [request], ...rest))[0]!;
+type Rest = [options?: SignCsrOptions, now?: Date];
 
 const DAY = 86_400_000;
 const dns = (...values: string[]) => values.map((value) => ({ type: 'dns' as const, value }));
@@ -126,7 +126,7 @@ function partyMachine(name: string, parties?: Parties): ClusterConfig {
  * each path unique.
  */
 let signed = 0;
-async function signedFor(path: string, options: SignOptions = {}, now?: Date): Promise<string> {
+async function signedFor(path: string, options: SignCsrOptions = {}, now?: Date): Promise<string> {
   signed += 1;
   return (await signRequest(ca, path, { out: join(root, `signed-${signed}.pem`), ...options }, now))
     .certificate;
@@ -135,7 +135,7 @@ async function signedFor(path: string, options: SignOptions = {}, now?: Date): P
 /** Creates a machine on which alice has a key and a certificate. */
 async function installedMachine(name: string, parties?: Parties): Promise<ClusterConfig> {
   const cluster = partyMachine(name, parties);
-  const { request } = await makeRequest(cluster, 'alice');
+  const { request } = await createCsr(cluster, 'alice');
   installCertificate(cluster, 'alice', await signedFor(request));
   return cluster;
 }
@@ -204,7 +204,7 @@ test('certs ca creates no CA if certificates of a lost CA exist, and does not re
 
 test('issues a certificate from a CSR without any key leaving its machine, and node:crypto verifies each step', async () => {
   const alice = partyMachine('walk');
-  const made = await makeRequest(alice, 'alice');
+  const made = await createCsr(alice, 'alice');
   assert.deepEqual(made, {
     party: 'alice',
     request: file(alice, 'alice.csr'),
@@ -259,7 +259,7 @@ test('issues a certificate from a CSR without any key leaving its machine, and n
 test('two parties can connect over TLS with certificates that were issued from CSRs', async () => {
   const credentials = async (name: string) => {
     const cluster = partyMachine(`tls-${name}`);
-    const { request } = await makeRequest(cluster, name);
+    const { request } = await createCsr(cluster, name);
     installCertificate(cluster, name, await signedFor(request));
     return loadIdentity(cluster, name);
   };
@@ -333,20 +333,20 @@ test('the signature check detects a change in any bit of a CSR', () => {
   const [info, algorithm, signature] = elementsOf(der);
   const spki = elementsOf(info!.whole)[2]!.whole;
   const key = createPublicKey({ key: spki, type: 'spki', format: 'der' });
-  assert.ok(isSignedRequest(der, key));
+  assert.ok(isSignedCsr(der, key));
   for (let bit = 0; bit < 8 * der.length; bit += 1) {
     const altered = Buffer.from(der);
     altered[bit >> 3]! ^= 1 << (bit & 7);
-    assert.ok(!isSignedRequest(altered, key), `bit ${bit}`);
+    assert.ok(!isSignedCsr(altered, key), `bit ${bit}`);
   }
   const wrap = (...parts: Buffer[]) => {
     const content = Buffer.concat(parts);
     return Buffer.concat([Buffer.of(0x30, 0x82, content.length >> 8, content.length & 255), content]);
   };
   const parts = [info!.whole, algorithm!.whole, signature!.whole];
-  assert.ok(isSignedRequest(wrap(...parts), key));
+  assert.ok(isSignedCsr(wrap(...parts), key));
   for (const others of [[], parts.slice(0, 1), parts.slice(0, 2), [...parts, Buffer.of(5, 0)]])
-    assert.ok(!isSignedRequest(wrap(...others), key), `${others.length} parts`);
+    assert.ok(!isSignedCsr(wrap(...others), key), `${others.length} parts`);
 });
 
 test('does not sign a CSR that names anything other than exactly one party', async () => {
@@ -423,7 +423,7 @@ test('signs CSRs in the formats that other tools produce', async () => {
     const path = join(root, 'other-tools.csr');
     writeFileSync(path, pem);
     assert.equal(certificateAt(await signedFor(path)).subject, 'CN=alice');
-    await makeRequest(machine('other-tools'), 'alice', { out: path });
+    await createCsr(machine('other-tools'), 'alice', { out: path });
     assert.notEqual(readFileSync(path, 'utf8'), pem, 'it is replaced like one of this program');
   }
 });
@@ -452,7 +452,7 @@ test("does not sign a CSR for an unexpected key, or for the CA's own key", async
   });
   const cluster = copyOfCa('ca-own-key');
   copyFileSync(file(cluster, 'rootCA-key.pem'), file(cluster, 'alice-key.pem'));
-  const { request } = await makeRequest(cluster, 'alice');
+  const { request } = await createCsr(cluster, 'alice');
   await refuses(ca, () => signRequest(ca, request), { message: /is for the CA's own key/ });
 });
 
@@ -513,7 +513,7 @@ test('a certificate is valid for the requested number of days, but never longer 
 
 test('moves an earlier certificate aside, and never replaces any other file', async () => {
   const cluster = copyOfCa('ca-renewing');
-  const { request } = await makeRequest(partyMachine('renewing'), 'alice');
+  const { request } = await createCsr(partyMachine('renewing'), 'alice');
   const now = new Date('2027-01-02T03:04:05.678Z');
   assert.equal((await signRequest(cluster, request, {}, now)).outcome, 'made');
   const first = readFileSync(file(cluster, 'alice-cert.pem'));
@@ -545,32 +545,32 @@ test('a CSR uses the existing key or creates a new key next to it, and overwrite
   const alice = await installedMachine('requests');
   const before = contents(alice);
   const keyPath = file(alice, 'alice-key.pem');
-  const same = await makeRequest(alice, 'alice');
+  const same = await createCsr(alice, 'alice');
   assert.deepEqual(same.key, { path: keyPath, outcome: 'kept' });
-  const next = await makeRequest(alice, 'alice', { newKey: true });
+  const next = await createCsr(alice, 'alice', { newKey: true });
   assert.deepEqual(next.key, { path: `${keyPath}.new`, outcome: 'made' });
   assert.equal(statSync(next.key.path).mode & 0o777, 0o600);
   assert.notEqual(next.publicKey, same.publicKey);
   // Repeating the command, for example because the CSR was lost, uses the same new key.
-  const again = await makeRequest(alice, 'alice', { newKey: true, out: join(root, 'again.csr') });
+  const again = await createCsr(alice, 'alice', { newKey: true, out: join(root, 'again.csr') });
   assert.deepEqual([again.key.outcome, again.publicKey], ['kept', next.publicKey]);
   for (const [name, bytes] of before)
     if (!name.endsWith('.csr')) assert.equal(contents(alice).get(name), bytes, name);
   // If the party has no key yet, the new key is written to the normal key path.
-  const bob = await makeRequest(alice, 'bob', { newKey: true });
+  const bob = await createCsr(alice, 'bob', { newKey: true });
   assert.equal(bob.key.path, file(alice, 'bob-key.pem'));
 
   for (const out of [keyPath, file(alice, 'alice-cert.pem'), alice.path])
-    await refuses(alice, () => makeRequest(alice, 'alice', { out }), {
+    await refuses(alice, () => createCsr(alice, 'alice', { out }), {
       code: 'FILE',
       message: /exists, and is not a certificate request$/,
       hint: /--out/,
     });
-  await refuses(alice, () => makeRequest(alice, 'mallory'), { code: 'USAGE', message: /is not a party of/ });
+  await refuses(alice, () => createCsr(alice, 'mallory'), { code: 'USAGE', message: /is not a party of/ });
   // The CSR must not overwrite the key that the same command has just created.
   const fresh = machine('requests-fresh');
   const out = file(fresh, 'alice-key.pem');
-  await assert.rejects(makeRequest(fresh, 'alice', { out }), { code: 'FILE', message: /exists already/ });
+  await assert.rejects(createCsr(fresh, 'alice', { out }), { code: 'FILE', message: /exists already/ });
   createPrivateKey(readFileSync(out));
 });
 
@@ -579,7 +579,7 @@ test('does not create a CSR with an invalid or unprotected key', async () => {
   const path = file(alice, 'alice-key.pem');
   const key = readFileSync(path);
   const check = (refusal: Refusal, newKey = false) =>
-    refuses(alice, () => makeRequest(alice, 'alice', { newKey }), refusal);
+    refuses(alice, () => createCsr(alice, 'alice', { newKey }), refusal);
   chmodSync(path, 0o644);
   await check({ message: /alice-key\.pem is open to other users/, hint: /chmod 600/ });
   chmodSync(path, 0o600);
@@ -596,7 +596,7 @@ test('does not create a CSR with an invalid or unprotected key', async () => {
 test('renewing with the current key moves the old certificate aside and leaves the key unchanged', async () => {
   const alice = await installedMachine('renew-same');
   const before = contents(alice);
-  const { request } = await makeRequest(alice, 'alice');
+  const { request } = await createCsr(alice, 'alice');
   const certificate = await signedFor(request);
   const now = new Date();
   const { kept } = installCertificate(alice, 'alice', certificate, now);
@@ -615,7 +615,7 @@ test('renewing with the current key moves the old certificate aside and leaves t
 test('renewing with a new key installs key and certificate together, and the old ones work until then', async () => {
   const alice = await installedMachine('renew-new');
   const before = contents(alice);
-  const { request, publicKey } = await makeRequest(alice, 'alice', { newKey: true });
+  const { request, publicKey } = await createCsr(alice, 'alice', { newKey: true });
   loadIdentity(alice, 'alice');
   const certificate = await signedFor(request);
   const { kept } = installCertificate(alice, 'alice', certificate, new Date('2027-03-04T05:06:07Z'));
@@ -635,7 +635,7 @@ test('renewing with a new key installs key and certificate together, and the old
 
 test('an interrupted installation is completed by running it again', async () => {
   const alice = await installedMachine('cut-off');
-  const { request } = await makeRequest(alice, 'alice', { newKey: true });
+  const { request } = await createCsr(alice, 'alice', { newKey: true });
   const certificate = await signedFor(request);
   // The new certificate is already in place, but its key is not. The same state results if a user copies the
   // certificate there by hand.
@@ -647,16 +647,16 @@ test('an interrupted installation is completed by running it again', async () =>
 
 test('does not install a certificate with which the party could not run', async () => {
   const alice = await installedMachine('install-faults');
-  const { request } = await makeRequest(alice, 'alice', { newKey: true });
+  const { request } = await createCsr(alice, 'alice', { newKey: true });
   const path = join(root, 'install.pem');
   const check = async (certificate: string, refusal: Refusal, now?: Date, self = 'alice') => {
     copyFileSync(certificate, path);
     await refuses(alice, () => installCertificate(alice, self, path, now), refusal);
   };
   const good = await signedFor(request);
-  const bobs = await signedFor((await makeRequest(partyMachine('install-bob'), 'bob')).request);
+  const bobs = await signedFor((await createCsr(partyMachine('install-bob'), 'bob')).request);
   await check(bobs, { message: /install\.pem is bob's, not alice's/, hint: /certs sign/ });
-  const elsewhere = await makeRequest(partyMachine('install-elsewhere'), 'alice');
+  const elsewhere = await createCsr(partyMachine('install-elsewhere'), 'alice');
   await check(await signedFor(elsewhere.request), {
     message: /install\.pem is not for the key .*alice-key\.pem\.new/,
     hint: /issued for this new key/,
@@ -687,7 +687,7 @@ test('does not install a certificate with which the party could not run', async 
 });
 
 test('does not install a certificate that differs from the pinned fingerprint', async () => {
-  const request = (await makeRequest(partyMachine('pinned'), 'alice')).request;
+  const request = (await createCsr(partyMachine('pinned'), 'alice')).request;
   const certificate = await signedFor(request);
   const { fingerprint256 } = certificateAt(certificate);
   const wrong = machine('pinned', { alice: { fingerprint: 'ab'.repeat(32) }, bob: {} });

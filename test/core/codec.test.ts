@@ -15,14 +15,14 @@ import {
   integerField,
   listField,
   naturalField,
-  type Plain,
+  type PlainData,
   UndecodableError,
 } from '#src/core/codec.js';
 
 const hex = (text: string): Uint8Array => fromHex(text.replaceAll(' ', ''))!;
 const utf8 = (text: string): string => Buffer.from(text, 'utf8').toString('hex');
 
-const plains: fc.Arbitrary<Plain> = fc.letrec<{ plain: Plain }>((tie) => ({
+const plains: fc.Arbitrary<PlainData> = fc.letrec<{ plain: PlainData }>((tie) => ({
   plain: fc.oneof(
     { maxDepth: 6, withCrossShrink: true },
     fc.constantFrom(null, true, false, 0, 23, 24, 255, 256, 65_535, 65_536, 2 ** 32, Number.MAX_SAFE_INTEGER),
@@ -45,7 +45,7 @@ const plains: fc.Arbitrary<Plain> = fc.letrec<{ plain: Plain }>((tie) => ({
 })).plain;
 
 /** The same value with the keys of every map in the opposite order. */
-const reordered = (value: Plain): Plain => {
+const reordered = (value: PlainData): PlainData => {
   if (value === null || typeof value !== 'object' || value instanceof Uint8Array) return value;
   if (Array.isArray(value)) return value.map(reordered);
   return Object.fromEntries(
@@ -56,7 +56,7 @@ const reordered = (value: Plain): Plain => {
 };
 
 test('RFC 8949 appendix A: integers, strings, arrays and maps', () => {
-  const vectors: readonly (readonly [Plain, string])[] = [
+  const vectors: readonly (readonly [PlainData, string])[] = [
     [0, '00'],
     [23, '17'],
     [24, '1818'],
@@ -198,7 +198,7 @@ test('the number of values is limited', () => {
 });
 
 test('rejects a map key of digits only at any depth, but accepts such a string as a value', () => {
-  for (const value of [{ 999: 0 }, { a: [[], { b: [1] }], 999: 0 }, [[0], { a: { 0: 0 } }]] as Plain[])
+  for (const value of [{ 999: 0 }, { a: [[], { b: [1] }], 999: 0 }, [[0], { a: { 0: 0 } }]] as PlainData[])
     assert.throws(() => decode(encode(value), 100), /key of digits/);
   const value = { a: '999', b: ['1', '2', {}], '9a': '3', 'digest 1': '4' };
   assert.deepEqual(decode(encode(value), 100), value);
@@ -390,7 +390,7 @@ test('data of the wrong type throws UndecodableError, even if zod itself throws'
 
 test('encoding converts a field at any position in a schema, and also validates fields that need no conversion', () => {
   const doubled = z.codec(z.int(), z.int(), { decode: (n) => n / 2, encode: (n) => 2 * n });
-  const places: readonly (readonly [(field: z.ZodType) => z.ZodType, (value: Plain) => Plain])[] = [
+  const places: readonly (readonly [(field: z.ZodType) => z.ZodType, (value: PlainData) => PlainData])[] = [
     [(field) => field.nullable(), (value) => value],
     [(field) => field.optional(), (value) => value],
     [(field) => z.union([z.boolean(), field]), (value) => value],
@@ -420,7 +420,7 @@ test('rejects a byte string in place of a map before zod treats its bytes as key
     z.strictObject({ type: z.literal('map'), body: map }),
     z.strictObject({ type: z.literal('bytes'), body: bytesField(2) }),
   ]);
-  const places: readonly [z.ZodType, (value: Plain) => Plain, string][] = [
+  const places: readonly [z.ZodType, (value: PlainData) => PlainData, string][] = [
     [map, (value) => value, 'message'],
     [map.nullable().readonly(), (value) => value, 'message'],
     [map.transform((fields) => fields), (value) => value, 'message'],
@@ -434,7 +434,7 @@ test('rejects a byte string in place of a map before zod treats its bytes as key
   ];
   for (const [plain, around, path] of places)
     for (const schema of [plain, compiled(plain)]) {
-      const read = (value: Plain): unknown => decodeAs(schema, encode(around(value)), 2 ** 21);
+      const read = (value: PlainData): unknown => decodeAs(schema, encode(around(value)), 2 ** 21);
       assert.deepEqual(read({}), around({}));
       for (const length of [0, 2 ** 20])
         assert.throws(() => read(new Uint8Array(length)), {

@@ -2,7 +2,7 @@
 // positives.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { fieldTwice, jsonOf } from '#src/core/json.js';
+import { findDuplicateField, jsonOf } from '#src/core/json.js';
 
 const read = (text: string): unknown => jsonOf(text, 'a.json', 'CONFIG');
 
@@ -33,7 +33,7 @@ test('the same name in another object, in a string or in another letter case is 
   ])
     assert.deepEqual(read(text), JSON.parse(text));
   assert.deepEqual(
-    fieldTwice('{"a":1,"A":2}', (name) => name.toLowerCase()),
+    findDuplicateField('{"a":1,"A":2}', (name) => name.toLowerCase()),
     ['A'],
   );
 });
@@ -45,5 +45,5 @@ test('returns undefined for text that is not JSON', () => {
 test('handles very many fields and escapes', () => {
   const fields = Array.from({ length: 200_000 }, (_, i) => `"${i}":0`).join();
   const escapes = '\\\\'.repeat(200_000) + '\\"'.repeat(200_000);
-  assert.deepEqual(fieldTwice(`{"text":"${escapes}",${fields},"0":0}`), ['0']);
+  assert.deepEqual(findDuplicateField(`{"text":"${escapes}",${fields},"0":0}`), ['0']);
 });

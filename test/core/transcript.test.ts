@@ -5,7 +5,7 @@ import { shake256 } from '@noble/hashes/sha3.js';
 import { cshake256, tuplehash256 } from '@noble/hashes/sha3-addons.js';
 import * as fc from 'fast-check';
 import { bytesToBigint, fromHex, toHex } from '#src/core/bytes.js';
-import { challenge, type Field, hash, hashStream, hashToScalar } from '#src/core/transcript.js';
+import { challenge, type HashField, hash, hashStream, hashToScalar } from '#src/core/transcript.js';
 
 // An independent implementation of NIST SP 800-185 §2.3, on hex strings.
 
@@ -26,7 +26,7 @@ const encodeString = (hex: string): string => leftEncode(hex.length * 4) + hex;
 const utf8 = (text: string): string => Buffer.from(text, 'utf8').toString('hex');
 
 /** The byte strings (hex) that one field of docs/security/protocol.md §0 contributes. */
-function flatten(field: Field): string[] {
+function flatten(field: HashField): string[] {
   if (field instanceof Uint8Array) return [toHex(field)];
   if (typeof field === 'string') return [utf8(field)];
   if (typeof field === 'bigint') return [field === 0n ? '' : hexOfInteger(field)];
@@ -38,13 +38,13 @@ function flatten(field: Field): string[] {
   return [...flatten(BigInt(field.length)), ...field.flatMap(flatten)];
 }
 
-function reference(tag: string, fields: readonly Field[], length: number): string {
+function reference(tag: string, fields: readonly HashField[], length: number): string {
   const strings = [utf8(`ecdsa-mpc/v1/${tag}`), ...fields.flatMap(flatten)];
   const input = strings.map(encodeString).join('') + rightEncode(length * 8);
   return toHex(shake256(fromHex(input)!, { dkLen: length }));
 }
 
-const { field: fields } = fc.letrec<{ field: Field }>((tie) => ({
+const { field: fields } = fc.letrec<{ field: HashField }>((tie) => ({
   field: fc.oneof(
     { maxDepth: 3, withCrossShrink: true },
     fc.uint8Array({ maxLength: 300 }),
@@ -106,7 +106,7 @@ test('the hash never changes: stored keys and backups depend on it', () => {
 
 test('different tags, fields and lengths give different hashes', () => {
   const one = Uint8Array.of(1);
-  const groups: readonly (readonly [why: string, ...(readonly [string, readonly Field[]])[]])[] = [
+  const groups: readonly (readonly [why: string, ...(readonly [string, readonly HashField[]])[]])[] = [
     ['the tag', ['a', []], ['b', []], ['', []]],
     ['tag and first field', ['ab', ['c']], ['a', ['bc']], ['abc', []], ['a', ['b', 'c']]],
     ['where one field ends', ['t', ['ab', 'c']], ['t', ['a', 'bc']], ['t', ['abc']], ['t', ['abc', '']]],

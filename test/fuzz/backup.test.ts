@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createPublicKey, generateKeyPairSync } from 'node:crypto';
 import { before, test } from 'node:test';
 import fc from 'fast-check';
-import { decode, encode, type Plain, UndecodableError } from '#src/core/codec.js';
+import { decode, encode, type PlainData, UndecodableError } from '#src/core/codec.js';
 import type { MpcError } from '#src/core/errors.js';
 import { recoverShare, statementOf } from '#src/protocol/backup/backup.js';
 import { backupToText, describeBackup, parseBackup } from '#src/protocol/backup/backup-file.js';
@@ -47,7 +47,7 @@ before(async () => {
   }
 });
 
-function encodeOrNothing(plain: Plain): Uint8Array {
+function encodeOrNothing(plain: PlainData): Uint8Array {
   try {
     return encode(plain);
   } catch {
@@ -58,7 +58,7 @@ function encodeOrNothing(plain: Plain): Uint8Array {
 for (const scheme of SCHEMES) {
   const spoiledFiles = (): fc.Arbitrary<Uint8Array> => {
     const file = files.get(scheme)!;
-    const plain = decode(file, 1 << 16) as { readonly [name: string]: Plain };
+    const plain = decode(file, 1 << 16) as { readonly [name: string]: PlainData };
     const shapes = spoiledData(fc.constant(plain), plainData as fc.Arbitrary<typeof plain>);
     // The long parts are most of the places in the file: the others get their turn, too.
     const { rows: _rows, seeds: _seeds, ...head } = plain;

@@ -11,7 +11,7 @@ import {
   integerField,
   listField,
   naturalField,
-  type Plain,
+  type PlainData,
   UndecodableError,
 } from '#src/core/codec.js';
 import { policyFromPlain, policyToPlain } from '#src/crypto/access/policy.js';
@@ -127,11 +127,13 @@ test('a field is read from one encoding only', () => {
 test('plain data is a policy of one plain form, or undecodable', () => {
   const honest = policies().map(policyToPlain);
   const deep = fc.nat(12).map((depth) => {
-    let node: Plain = 'alice';
+    let node: PlainData = 'alice';
     for (let level = 0; level < depth; level += 1) node = ['and', node, `party${level}`];
     return node;
   });
-  const many = fc.nat(200).map((count): Plain => ['or', ...Array.from({ length: count }, (_, k) => `p${k}`)]);
+  const many = fc
+    .nat(200)
+    .map((count): PlainData => ['or', ...Array.from({ length: count }, (_, k) => `p${k}`)]);
   fc.assert(
     fc.property(fc.oneof(spoiledData(honest, plainData), plainData, deep, many), (plain) => {
       const policy = unlessRefused(() => policyFromPlain(plain), isRefusalOfPolicy);

@@ -3,14 +3,14 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
 import type { z } from 'zod';
-import { compiled, decode, type Plain } from '#src/core/codec.js';
+import { compiled, decode, type PlainData } from '#src/core/codec.js';
 import { CONTROL_SCHEMAS } from '#src/daemon/control-messages.js';
 import { header, PROTOCOL_VERSION } from '#src/protocol/session/frames.js';
 import { MESSAGES } from '../support/daemons/control-messages.js';
 import { cases, plainData, spoiledData } from '../support/input/fuzz.js';
 
 /** What `schema` makes of `data`; `undefined` if it refuses it in any way. */
-function parsed(schema: z.ZodType, data: Plain): unknown {
+function parsed(schema: z.ZodType, data: PlainData): unknown {
   try {
     return schema.safeParse(data).data;
   } catch {
@@ -18,7 +18,7 @@ function parsed(schema: z.ZodType, data: Plain): unknown {
   }
 }
 
-function assertSame(schema: z.ZodType, honest: Plain): void {
+function assertSame(schema: z.ZodType, honest: PlainData): void {
   assert.notEqual(compiled(schema), schema, 'zod cannot compile it');
   assert.notEqual(parsed(compiled(schema), honest), undefined);
   fc.assert(
@@ -35,7 +35,7 @@ test('control messages', () => {
 
 test('headers of frames', () => {
   const [operation, bytes] = ['sign', new Uint8Array(32)];
-  const headers: readonly Plain[] = [
+  const headers: readonly PlainData[] = [
     {
       kind: 'hello',
       operation,

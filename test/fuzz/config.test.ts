@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import fc from 'fast-check';
+import { signCsrs } from '#src/certificates/csr.js';
 import { readCertificate, readPrivateKey } from '#src/certificates/files.js';
 import { loadIdentity } from '#src/certificates/identity.js';
-import { signRequests } from '#src/certificates/requests.js';
 import { makeAuthorityAlone } from '#src/certificates/trial-ca.js';
 import { loadCluster } from '#src/config/cluster.js';
 import { MAX_DURATION_MILLIS, parseDuration } from '#src/core/duration.js';
@@ -199,7 +199,7 @@ test('a spoiled certificate request is refused with CERTIFICATE, or gets a certi
       const out = join(folder, 'signed.pem');
       rmSync(out, { force: true });
       try {
-        await signRequests(config, [path], { out });
+        await signCsrs(config, [path], { out });
       } catch (error) {
         assert.ok(refusalWith('CERTIFICATE')(error), error as Error);
         assert.equal(existsSync(out), false);

@@ -24,7 +24,7 @@ import {
   serializeTransaction,
 } from 'viem';
 import { hashAuthorization } from 'viem/utils';
-import { issueAuthority, issueParty, issueRequest } from '#src/certificates/issue.js';
+import { createCsrPem, issueAuthority, issueParty } from '#src/certificates/issue.js';
 import type { ClusterParty } from '#src/config/cluster.js';
 import { decodeMessage, describe, MESSAGE_TYPES, type MessageTypeName } from '#src/content/content.js';
 import type { Context, DecodedMessage } from '#src/content/message-type.js';
@@ -163,7 +163,7 @@ test('certificates and requests, beside OpenSSL', async () => {
         name,
       );
   });
-  await fuzz('certificate-request', context, [signedPart(await issueRequest('alice', privateKey))]);
+  await fuzz('certificate-request', context, [signedPart(await createCsrPem('alice', privateKey))]);
 });
 
 /** An IPv6 address in its one short form; any other text as it is. */

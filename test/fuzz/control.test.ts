@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import fc from 'fast-check';
 import { fromHex, randomBytes } from '#src/core/bytes.js';
-import { decode, encode, type Plain, UndecodableError } from '#src/core/codec.js';
+import { decode, encode, type PlainData, UndecodableError } from '#src/core/codec.js';
 import {
   type ControlBody,
   decodeControl,
@@ -35,12 +35,12 @@ for (const [subject, honest] of MESSAGES)
   });
 
 /** Copies of `value`, each with a byte string in the place of one of its maps. */
-function withBytesForMap(value: Plain): Plain[] {
+function withBytesForMap(value: PlainData): PlainData[] {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return [];
   if (Array.isArray(value))
     return value.flatMap((item, at) => withBytesForMap(item).map((other) => value.with(at, other)));
   const inner = Object.entries(value).flatMap(([key, item]) =>
-    withBytesForMap(item).map((other) => ({ ...value, [key]: other }) as Plain),
+    withBytesForMap(item).map((other) => ({ ...value, [key]: other }) as PlainData),
   );
   return [new Uint8Array(1000), ...inner];
 }
@@ -55,7 +55,7 @@ test('no byte string is parsed as a map, at any place of any message', () => {
 });
 
 /** Spoiled data may hold what has no encoding. */
-function encodeOrNothing(plain: Plain): Uint8Array {
+function encodeOrNothing(plain: PlainData): Uint8Array {
   try {
     return encode(plain);
   } catch {

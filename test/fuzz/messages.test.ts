@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import fc from 'fast-check';
-import { decode, decodeAs, encode, encodeAs, type Plain, UndecodableError } from '#src/core/codec.js';
+import { decode, decodeAs, encode, encodeAs, type PlainData, UndecodableError } from '#src/core/codec.js';
 import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { agreeOnSharing, agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
@@ -122,7 +122,7 @@ for (const round of ROUNDS) {
 }
 
 /** Spoiled data may hold what has no encoding: fractions, say. */
-function encodeOrNothing(plain: Plain): Uint8Array {
+function encodeOrNothing(plain: PlainData): Uint8Array {
   try {
     return encode(plain);
   } catch {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { encode, type Plain } from '#src/core/codec.js';
+import { encode, type PlainData } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
 import { allocatedBy, keptBy, plainData, refusalWith, spoiled, spoiledData } from '../support/input/fuzz.js';
 
@@ -16,7 +16,7 @@ test('most of what is spoiled differs from what it was, and some does not', () =
 });
 
 test('data is spoiled in its shape, too', () => {
-  const honest: Plain = { a: [1, 2], b: { c: new Uint8Array(4) } };
+  const honest: PlainData = { a: [1, 2], b: { c: new Uint8Array(4) } };
   const sample = fc.sample(spoiledData(fc.constant(honest), plainData), 1000);
   const shapes = new Set(sample.map((data) => JSON.stringify(data)));
   assert.ok(shapes.size > 100, `${shapes.size} of 1000`);

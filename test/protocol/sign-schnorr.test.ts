@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { ED25519_TORSION_SUBGROUP, ed25519 } from '@noble/curves/ed25519.js';
 import { schnorr } from '@noble/curves/secp256k1.js';
 import { fromHex, randomBytes, Secret, toHex } from '#src/core/bytes.js';
-import { decode, encode, type Plain } from '#src/core/codec.js';
+import { decode, encode, type PlainData } from '#src/core/codec.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
@@ -43,13 +43,13 @@ const changing =
     return isHit ? [encodeFrame({ ...frame, ...change(frame) })] : undefined;
   };
 
-const edited = <T>(bytes: Uint8Array | null | undefined, edit: (value: T) => Plain): Uint8Array =>
+const edited = <T>(bytes: Uint8Array | null | undefined, edit: (value: T) => PlainData): Uint8Array =>
   encode(edit(decode(bytes!, 1 << 16) as T));
 
 type Nonces = { D: Uint8Array; E: Uint8Array }[];
-const withNonces = (edit: (list: Nonces) => Plain, victims?: PartyName[]): Intercept =>
+const withNonces = (edit: (list: Nonces) => PlainData, victims?: PartyName[]): Intercept =>
   changing('nonces', ({ broadcast }) => ({ broadcast: edited(broadcast, edit) }), victims);
-const withShares = (edit: (z: Uint8Array[]) => Plain): Intercept =>
+const withShares = (edit: (z: Uint8Array[]) => PlainData): Intercept =>
   changing('partial signature', ({ direct }) => ({
     direct: edited<{ z: Uint8Array[] }>(direct, ({ z }) => ({ z: edit(z) })),
   }));

@@ -8,7 +8,7 @@ import { firstDraft, nextDraft } from '../../approvals/draft.js';
 import { setAt } from '../../approvals/json-edits.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
-import { usualConsole } from '../../config/settings.js';
+import { defaultConsole } from '../../config/settings.js';
 import type { CommandResult } from '../../service/schemas.js';
 import { askDaemon, findDaemon } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
@@ -45,7 +45,7 @@ export function newDraft(options: SharedOptions, known: Known | undefined): stri
   const cluster = loadCluster(options.config);
   const parties = partiesOf(cluster);
   const consoles = new Map(
-    parties.map((party) => [party, known?.consoles[party] ?? usualConsole(parties, party).origin]),
+    parties.map((party) => [party, known?.consoles[party] ?? defaultConsole(parties, party).origin]),
   );
   if (inForce === undefined) return firstDraft(consoles, cluster);
   const isForEnrolment = inForce.people.size + inForce.rules.length === 0;

@@ -11,7 +11,7 @@ import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
 import { show } from '../../config/json-file.js';
-import { usualConsole } from '../../config/settings.js';
+import { defaultConsole } from '../../config/settings.js';
 import type { Token } from '../../content/catalog.js';
 import { describe } from '../../content/content.js';
 import { MpcError } from '../../core/errors.js';
@@ -74,7 +74,7 @@ const hasPolicy = (options: SharedOptions): boolean =>
 
 /** Builds the command handler for an edit that needs no data from the daemon. */
 const commandOf =
-  <C>(edit: edits.Edit<C>) =>
+  <C>(edit: edits.PolicyTextEdit<C>) =>
   (what: C, options: EditOptions, context: CommandContext): Promise<void> =>
     change(options, context, (text) => edit(text, what, 'draft'));
 
@@ -142,7 +142,7 @@ export const addParty = (
     const told = known && (await askDaemon('offered-approvals', { peer: name }, options, context)).console;
     const parties = partiesOf(loadCluster(options.config));
     const { consoles } = parseAcceptedPolicy(text, APPROVALS_FILE);
-    const usual = parties.includes(name) ? usualConsole(parties, name).origin : undefined;
+    const usual = parties.includes(name) ? defaultConsole(parties, name).origin : undefined;
     const origin = given ?? consoles.get(name) ?? told ?? usual;
     if (origin !== undefined) return edits.addParty(text, { name, console: origin }, 'draft');
     throw new MpcError(

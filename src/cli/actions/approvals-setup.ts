@@ -11,7 +11,13 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { checkChosen, fingerprintsIn, type Offer, passkeysOf, sortOffers } from '../../approvals/adoption.js';
+import {
+  checkChosen,
+  classifyOffers,
+  fingerprintsIn,
+  type PolicyOffer,
+  passkeysOf,
+} from '../../approvals/adoption.js';
 import { passkeyDomain, unusableConsole } from '../../approvals/console-addresses.js';
 import { enrolmentDraft } from '../../approvals/draft.js';
 import { addApprover } from '../../approvals/edits.js';
@@ -199,7 +205,7 @@ class Setup {
       text = setAt(text, ['consoles', party], origin);
     for (const { person, passkey } of enrolled)
       text = addApprover(text, { name: person, passkeys: [passkey], groups }, 'draft');
-    const { fit, doubts } = sortOffers([{ peer: this.#self, text }], known.enrolments);
+    const { fit, doubts } = classifyOffers([{ peer: this.#self, text }], known.enrolments);
     if (fit[0] !== undefined) return fit[0];
     throw new MpcError('USAGE', doubts.join(), {
       hint: 'remove the approver from the draft, and name them in this command',
@@ -208,15 +214,15 @@ class Setup {
 
   /** Waits until a peer offers an acceptable policy, and returns that policy. */
   #awaitOffer(): Promise<ApprovalPolicy> {
-    let [last, sorted] = ['', sortOffers([], [])];
+    let [last, sorted] = ['', classifyOffers([], [])];
     return this.#until(async ({ peers, enrolments }) => {
-      const offers: Offer[] = [];
+      const offers: PolicyOffer[] = [];
       for (const { peer, hash } of peers)
         offers.push({ peer, hash, text: (await this.#ask('offered-approvals', { peer })).text });
       // Evaluate the offers again only if something has changed, because running the tests of a policy can
       // take a second.
       const now = JSON.stringify([offers, enrolments]);
-      if (now !== last) [last, sorted] = [now, sortOffers(offers, enrolments)];
+      if (now !== last) [last, sorted] = [now, classifyOffers(offers, enrolments)];
       const { fit, doubts } = sorted;
       for (const doubt of doubts) this.#printOnce(`not yet: ${doubt}`);
       const wanted = fit.find(({ hash }) => hash === this.options.hash);

@@ -322,8 +322,8 @@ function byClaimToName({ manifest: a }: KeyBackups, { manifest: b }: KeyBackups)
  */
 async function requestCertificate(cluster: ClusterConfig, self: PartyName): Promise<string | undefined> {
   if (exists(clusterParty(cluster, self).keyPath)) return undefined;
-  const { makeRequest } = await import('../../certificates/requests.js');
-  return displayPath((await makeRequest(cluster, self)).request);
+  const { createCsr } = await import('../../certificates/csr.js');
+  return displayPath((await createCsr(cluster, self)).request);
 }
 
 /** The maximum number of skipped files to print. */

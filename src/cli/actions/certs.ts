@@ -7,13 +7,13 @@ import {
   isBundle,
   makeBundles,
 } from '../../certificates/bundle.js';
+import { createCsr, signCsrs } from '../../certificates/csr.js';
 import { readCertificate } from '../../certificates/files.js';
 import {
   checkOwnCertificate,
   type InstalledCertificate,
   installCertificate,
 } from '../../certificates/install.js';
-import { makeRequest, signRequests } from '../../certificates/requests.js';
 import { type CertificateFile, makeAuthorityAlone, makeCertificates } from '../../certificates/trial-ca.js';
 import { loadCluster } from '../../config/cluster.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -62,7 +62,7 @@ interface RequestOptions extends SharedOptions {
 export async function request(options: RequestOptions): Promise<void> {
   const self = partyOf(options, 'request');
   const { out, newKey } = options;
-  const made = await makeRequest(loadCluster(options.config), self, {
+  const made = await createCsr(loadCluster(options.config), self, {
     out,
     newKey,
   });
@@ -100,7 +100,7 @@ export async function sign(files: readonly string[], options: SignOptions): Prom
       hint: 'sign the CSRs one by one, or leave the option out',
     });
   const cluster = loadCluster(options.config);
-  const signed = await signRequests(cluster, files, { out, days, publicKey });
+  const signed = await signCsrs(cluster, files, { out, days, publicKey });
   // Create no bundles with --out. Bundles hold the certificates at the paths in the cluster file, so they
   // would not contain the new one.
   const { bundles = [], missing = [], clusterHash = '' } = out === undefined ? makeBundles(cluster) : {};

@@ -10,7 +10,7 @@ import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
 import { consoleSchema } from '../../config/endpoint-settings.js';
-import { type ConsoleAddress, SETTINGS_FILE, usualConsole } from '../../config/settings.js';
+import { type ConsoleAddress, defaultConsole, SETTINGS_FILE } from '../../config/settings.js';
 import { MpcError } from '../../core/errors.js';
 import { exists, readText } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
@@ -37,7 +37,7 @@ export function planConsole(
 ): ConsoleAddress {
   const self = requireSelf(options);
   const { consoleCert: cert, consoleKey: key, consoleListen } = options;
-  const usual = usualConsole(partiesOf(cluster), self);
+  const usual = defaultConsole(partiesOf(cluster), self);
   const origin = url === undefined ? undefined : consoleOrigin(self, url);
   const { protocol, hostname, port } = new URL(origin ?? usual.origin);
   const direct = `${hostname === 'localhost' ? '127.0.0.1' : '0.0.0.0'}:${port || (cert ? 443 : 80)}`;

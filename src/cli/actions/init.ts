@@ -1,7 +1,7 @@
 /** `ecdsa-mpc init`: creates the files of a new party, except for its certificate, which the CA must sign. */
 
 import { dirname, join } from 'node:path';
-import { makeRequest } from '../../certificates/requests.js';
+import { createCsr } from '../../certificates/csr.js';
 import {
   type ClusterConfig,
   type ClusterParty,
@@ -11,7 +11,7 @@ import {
   parseCluster,
   partiesOf,
 } from '../../config/cluster.js';
-import { SETTINGS_FILE, usualConsole } from '../../config/settings.js';
+import { defaultConsole, SETTINGS_FILE } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { isPartyName, leaves, type Policy } from '../../crypto/access/policy.js';
 import { displayPath, exists, PUBLIC, SECRET, writeNewFile } from '../../storage/files/files.js';
@@ -202,7 +202,7 @@ function clusterText(
 
 /** Creates the party's TLS key and a CSR for it. */
 async function makeKey(cluster: ClusterConfig, { name }: ClusterParty, made: Made): Promise<void> {
-  const { request, key } = await makeRequest(cluster, name);
+  const { request, key } = await createCsr(cluster, name);
   made(key.path);
   made(request);
 }
@@ -214,7 +214,7 @@ async function makeKey(cluster: ClusterConfig, { name }: ClusterParty, made: Mad
 function makeSettings(folder: string, cluster: ClusterConfig, self: PartyName, made: Made): void {
   const path = join(folder, SETTINGS_FILE);
   if (exists(path)) return;
-  const { address } = usualConsole(partiesOf(cluster), self);
+  const { address } = defaultConsole(partiesOf(cluster), self);
   const settings = { approval: 'manual', console: { address, signIn: true }, audit: { facts: true } };
   writeNewFile(path, `${JSON.stringify(settings, null, 2)}\n`, SECRET);
   made(path);

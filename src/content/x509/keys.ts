@@ -2,7 +2,7 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import type { SubjectPublicKeyInfo } from '@peculiar/asn1-x509';
 import { equalBytes, toHex } from '../../core/bytes.js';
-import { soundKey } from '../../core/sound-key.js';
+import { validatedKey } from '../../core/validated-key.js';
 import { type Context, publicKeyOf, refusal, sha256 } from '../message-type.js';
 import type { Asn1 } from './asn1.js';
 
@@ -34,7 +34,7 @@ const MAX_KEY_BYTES = 16 * 1024;
 /** Parses a SubjectPublicKeyInfo. */
 function readKey(der: Uint8Array): KeyObject {
   try {
-    return soundKey(createPublicKey({ key: Buffer.from(der), type: 'spki', format: 'der' }));
+    return validatedKey(createPublicKey({ key: Buffer.from(der), type: 'spki', format: 'der' }));
   } catch (error) {
     throw refusal("the holder's key cannot be read", 'create a P-256 or RSA key', error);
   }

@@ -8,7 +8,7 @@
  * - text for users: `Threshold(2, Leaf(alice), And(Leaf(bob), Leaf(carol)))`
  */
 
-import { encode, type Plain, UndecodableError } from '../../core/codec.js';
+import { encode, type PlainData, UndecodableError } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { didYouMean } from '../../core/similar.js';
 
@@ -61,7 +61,7 @@ export const parseTrusteePolicy = (json: unknown): Policy => parse(json, true).p
 export const allOf = (parties: readonly PartyName[]): Policy => parsePolicy({ and: parties }, parties);
 
 /** The policy in `plain`, of a key or of trustees. Throws {@link UndecodableError} when there is none. */
-export function policyFromPlain(plain: Plain, ofTrustees = false): Policy {
+export function policyFromPlain(plain: PlainData, ofTrustees = false): Policy {
   try {
     return parse(jsonOfPlain(plain), ofTrustees).policy;
   } catch (error) {
@@ -71,8 +71,8 @@ export function policyFromPlain(plain: Plain, ofTrustees = false): Policy {
 }
 
 /** The plain form: a name for a leaf; for a gate a list of its kind, its threshold (only if the kind is that), its children. */
-export function policyToPlain(policy: Policy): Plain {
-  const plainOf = (node: PolicyNode): Plain => {
+export function policyToPlain(policy: Policy): PlainData {
+  const plainOf = (node: PolicyNode): PlainData => {
     if (node.kind === 'leaf') return node.name;
     const children = node.children.map(plainOf);
     return node.kind === 'threshold' ? [node.kind, node.threshold, ...children] : [node.kind, ...children];
@@ -134,9 +134,9 @@ const refusal = (path: string, problem: string, hint: string): MpcError =>
   new MpcError('CONFIG', `${path} ${problem}`, { hint });
 
 /** The JSON form of a policy's plain form; `undefined`, which is no policy, for anything else. */
-function jsonOfPlain(plain: Plain): unknown {
+function jsonOfPlain(plain: PlainData): unknown {
   if (typeof plain === 'string') return plain;
-  const [kind, ...rest]: readonly Plain[] = Array.isArray(plain) ? plain : [];
+  const [kind, ...rest]: readonly PlainData[] = Array.isArray(plain) ? plain : [];
   if (kind === 'threshold') return { threshold: rest[0], of: rest.slice(1).map(jsonOfPlain) };
   return kind === 'and' || kind === 'or' ? { [kind]: rest.map(jsonOfPlain) } : undefined;
 }

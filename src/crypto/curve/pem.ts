@@ -2,7 +2,7 @@
 import { createPrivateKey, createPublicKey, type JsonWebKey, type KeyObject } from 'node:crypto';
 import { Secret } from '../../core/bytes.js';
 import { invariant, MpcError } from '../../core/errors.js';
-import { soundKey } from '../../core/sound-key.js';
+import { validatedKey } from '../../core/validated-key.js';
 import { type Curve, curveByName, type Point } from './curve.js';
 import { CURVE_NAMES, type CurveName } from './names.js';
 import { compressed } from './public-key.js';
@@ -53,7 +53,7 @@ export function publicKeyFromPem(pem: string): { curve: Curve; point: Point } {
 function readPublicKey(pem: string): JsonWebKey | undefined {
   if (!/^\s*-----BEGIN PUBLIC KEY-----/.test(pem)) return undefined;
   try {
-    return soundKey(createPublicKey(pem)).export({ format: 'jwk' });
+    return validatedKey(createPublicKey(pem)).export({ format: 'jwk' });
   } catch {
     return undefined;
   }

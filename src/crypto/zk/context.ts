@@ -3,7 +3,7 @@
  * on one curve, and for one prover and verifier, so it cannot be replayed elsewhere.
  */
 import type { PartyName } from '../../core/errors.js';
-import type { Field } from '../../core/transcript.js';
+import type { HashField } from '../../core/transcript.js';
 import type { Curve, CurveName } from '../curve/curve.js';
 
 export interface ProofContext {
@@ -29,7 +29,7 @@ export const proofContext = (
 ): ProofContext => ({ sid, step, curve: curve.name, prover, verifier, extra });
 
 /** The first fields of every proof's hash. */
-export const contextFields = (ctx: ProofContext): readonly Field[] => [
+export const contextFields = (ctx: ProofContext): readonly HashField[] => [
   ctx.sid,
   ctx.step,
   ctx.curve,

@@ -18,7 +18,7 @@
  */
 
 import { type ApproveAlsoValue, isBatchOperation, ruleOperationOf } from '../../config/operations.js';
-import type { ApprovalCommand, ApprovalRule } from '../../config/settings.js';
+import type { ApprovalCommand, ApprovalMode } from '../../config/settings.js';
 import { RISK_FLAG_NAMES, riskFlagsOf } from '../../content/risk-flags.js';
 import { Semaphore } from '../../core/condition.js';
 import { formatDuration } from '../../core/duration.js';
@@ -57,7 +57,7 @@ export interface ApprovalOptions {
  * For example, a requester who can get raw digests signed can get any message signed, and a requester who can
  * reshare a key to other holders can steal it.
  */
-export function approvalOf(rule: ApprovalRule, options: ApprovalOptions): Approval {
+export function approvalOf(rule: ApprovalMode, options: ApprovalOptions): Approval {
   const decide = deciderOf(rule, options);
   if (rule.by === 'manual' || rule.by === 'policy') return decide;
   const allowed = new Set<string>(options.also);
@@ -118,7 +118,7 @@ export const withBasicFacts = (request: ApprovalRequest): ApprovalRequest => ({
 });
 
 function deciderOf(
-  rule: ApprovalRule,
+  rule: ApprovalMode,
   { manualApprovals, policyApprovals, environment, maxCommands }: ApprovalOptions,
 ): Approval {
   switch (rule.by) {

@@ -5,13 +5,13 @@
  */
 
 import { changesOf, describeChange, newWarnings } from '../../approvals/changes.js';
-import type { SumName } from '../../approvals/condition.js';
+import type { TotalName } from '../../approvals/condition.js';
 import { Enrolments, type FirstUse } from '../../approvals/enrolments.js';
 import { type KeyNames, namesOf } from '../../approvals/key-names.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { storedGroupSchema } from '../../approvals/replacements.js';
 import type { PolicyEvaluation } from '../../approvals/rules.js';
-import { type Counted, Spending } from '../../approvals/spending.js';
+import { type CountedSpend, Spending } from '../../approvals/spending.js';
 import { isForApproversOnly } from '../../config/operations.js';
 import { type Catalog, catalogOf } from '../../content/catalog.js';
 import { fromHex } from '../../core/bytes.js';
@@ -38,7 +38,7 @@ export type StateFolder = Pick<SecretFolder, 'path' | 'read' | 'replace'>;
 export interface Admission extends Disposable {
   readonly judgements: readonly PolicyEvaluation[];
   /** Adds the amounts to the spend totals on disk, and releases the reservation. */
-  readonly count: () => Counted;
+  readonly count: () => CountedSpend;
 }
 
 export class PolicyApprovals {
@@ -65,7 +65,7 @@ export class PolicyApprovals {
     this.file = new PolicyFile(context, folder);
     this.people = new Enrolments(context, folder);
     // The policy file may have been changed while the daemon was not running.
-    if (this.file.policy !== undefined) this.people.begin(this.file.policy);
+    if (this.file.policy !== undefined) this.people.applyPolicy(this.file.policy);
     this.#spending = new Spending(
       folder,
       (id) => context.audit.unfinished().get(id)?.hasBegun === false,
@@ -200,7 +200,7 @@ export class PolicyApprovals {
   }
 
   /** Returns the spend total that counts against a daily limit of `rule`, as a decimal number. */
-  spent(rule: string, sum: SumName): string {
+  spent(rule: string, sum: TotalName): string {
     return this.#spending.spent(this.#policy(), rule, this.#context.clock.now(), sum);
   }
 
@@ -329,7 +329,7 @@ export class PolicyApprovals {
 
   /** Updates all state that depends on the approval policy, after a different policy has come into force. */
   #begin(): void {
-    this.people.begin(this.#policy());
+    this.people.applyPolicy(this.#policy());
     this.#changes.forget();
     this.#context.statements().policyChanged();
     for (const watcher of this.watchers) watcher();

@@ -6,11 +6,11 @@ import type { PasskeyApproval } from '../../approvals/assertion.js';
 import type { KeyNames } from '../../approvals/key-names.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import {
-  type Circumstances,
+  type EvaluationInputs,
   evaluatePolicy,
-  type Given,
   type PolicyEvaluation,
   type RuleRequest,
+  type VerifiedApproval,
 } from '../../approvals/rules.js';
 import { judgeBatchOperation } from '../batch-operations/judge.js';
 import type { ApprovalRequest } from './approval-request.js';
@@ -22,17 +22,17 @@ export interface VerdictInputs {
   /** Whether this party may have missed a successor of `policy`. */
   readonly isBehind: boolean;
   readonly key: KeyNames;
-  readonly approvals: readonly Given[];
+  readonly approvals: readonly VerifiedApproval[];
   readonly rejection: PasskeyApproval | undefined;
   readonly suspended: ReadonlySet<string>;
-  readonly spent: Circumstances['spent'];
-  readonly replaced?: Circumstances['replaced'];
+  readonly spent: EvaluationInputs['spent'];
+  readonly replaced?: EvaluationInputs['replaced'];
   /**
    * Like `spent`, but also counts the amounts that other requests have reserved, and amounts that have
    * expired only according to a time that the peers have not confirmed. Undefined if the result would be the
    * same as `spent`.
    */
-  readonly spentOrReserved: Circumstances['spent'] | undefined;
+  readonly spentOrReserved: EvaluationInputs['spent'] | undefined;
   readonly now: Date;
 }
 
@@ -56,7 +56,7 @@ export type Verdict = { readonly judgement: PolicyEvaluation } & (
 export function verdictOf(inputs: VerdictInputs): Verdict {
   const { request, policy, key, approvals, rejection, suspended, spent, spentOrReserved, replaced, now } =
     inputs;
-  const judgeWith = (circumstances: Circumstances): PolicyEvaluation => {
+  const judgeWith = (circumstances: EvaluationInputs): PolicyEvaluation => {
     const judgeOne = (one: RuleRequest): PolicyEvaluation =>
       evaluatePolicy(policy, one, approvals, circumstances);
     return request.keys ? judgeBatchOperation(request, judgeOne) : judgeOne({ ...request, ...key });

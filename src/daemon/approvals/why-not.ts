@@ -7,7 +7,7 @@ import { z } from 'zod';
 import type { PasskeyApproval } from '../../approvals/assertion.js';
 import { approverField } from '../../approvals/enrolments.js';
 import { title } from '../../approvals/fields.js';
-import type { Failure } from '../../approvals/refusals.js';
+import type { ConditionFailure } from '../../approvals/refusals.js';
 import type { PolicyEvaluation } from '../../approvals/rules.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { legible, quotedText } from '../../core/untrusted.js';
@@ -23,7 +23,7 @@ const each = <F extends string>(remedy: string, ...fields: F[]): Record<F, strin
   Object.fromEntries(fields.map((field) => [field, remedy])) as Record<F, string>;
 
 /** For each field of a rule, the hint that the requester gets when that condition fails. */
-const REMEDIES: Readonly<Record<Failure['field'], string>> = {
+const REMEDIES: Readonly<Record<ConditionFailure['field'], string>> = {
   ...each('ask as a party and client that the rule names', 'from', 'client'),
   ...each('ask again during the hours of the rule', 'hours'),
   ...each('check the recipient', 'to'),
@@ -46,7 +46,7 @@ const reason = z.string().max(MAX_TEXT);
 /** The patterns are strict because both values are inserted into a command that the hint suggests. */
 const payee = z.strictObject({ address: z.string().regex(/^[0-9A-Za-z]{1,100}$/), list: approverField });
 const failure = z.strictObject({
-  field: z.enum(Object.keys(REMEDIES) as Failure['field'][]),
+  field: z.enum(Object.keys(REMEDIES) as ConditionFailure['field'][]),
   reason,
   payee: payee.exactOptional(),
 });

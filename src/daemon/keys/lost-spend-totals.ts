@@ -3,7 +3,7 @@
  * limits. Every request that the party signed was also signed by other parties, and is included in their
  * spend totals. Their totals therefore give an upper bound.
  */
-import type { Entry } from '../../approvals/spend-entries.js';
+import type { SpendEntry } from '../../approvals/spend-entries.js';
 import { DIGITS, decimal, unitsOf } from '../../content/amount.js';
 import type { PartyName } from '../../core/errors.js';
 import { isSatisfied, type PolicyNode } from '../../crypto/access/policy.js';
@@ -25,7 +25,7 @@ function fewestOf(node: PolicyNode): number {
 }
 
 export interface LostSpendTotals {
-  readonly entries: readonly Entry[];
+  readonly entries: readonly SpendEntry[];
   /**
    * The peers that have not sent their spend totals yet, if they could have formed a quorum with this party
    * without any peer that has.

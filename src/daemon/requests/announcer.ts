@@ -5,7 +5,7 @@
  */
 
 import type { PartyName } from '../../core/errors.js';
-import { fullestShare, type Usage } from '../../core/usage.js';
+import { type ResourceUsage, usageOfLargestUser } from '../../core/usage.js';
 import { fitsClientQuota, fitsQuota, type Load, MAX_OPEN, MAX_OPEN_BYTES } from '../control-messages.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
 
@@ -73,8 +73,8 @@ class Quota {
     if (own.count === 0) this.#requesters.delete(open.requester);
   }
 
-  usage(by: keyof Load, limit: number): Usage {
-    return fullestShare(
+  usage(by: keyof Load, limit: number): ResourceUsage {
+    return usageOfLargestUser(
       Array.from(this.#requesters.values(), (own) => own[by]),
       limit - RESERVE[by],
     );
@@ -124,7 +124,7 @@ export class Announcer {
     if (found === 'full') quota.isFull = true;
   }
 
-  usage(): Record<string, Usage> {
+  usage(): Record<string, ResourceUsage> {
     return Object.fromEntries(
       [...this.#quotas].flatMap(([peer, quota]) => [
         [`requests_at:${peer}`, quota.usage('count', MAX_OPEN)],

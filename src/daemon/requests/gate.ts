@@ -3,7 +3,7 @@
  * current rules allow it, nobody has rejected or cancelled it, and its key is not frozen. The gate then adds
  * its amount to the spend totals, writes an audit record, and waits until that record is on disk.
  */
-import type { Counted } from '../../approvals/spending.js';
+import type { CountedSpend } from '../../approvals/spending.js';
 import { toHex } from '../../core/bytes.js';
 import type { ErrorCode, MpcError } from '../../core/errors.js';
 import { checkUnfrozen } from '../../party/freezes/check.js';
@@ -67,7 +67,7 @@ export class AttemptGate implements Disposable {
    */
   readonly #isRepeated: boolean;
   #admission: Admission | undefined;
-  #counted: Counted | undefined;
+  #counted: CountedSpend | undefined;
 
   /**
    * Runs the gate's checks in advance, and throws if they fail. The error is a {@link BusyError} if a later

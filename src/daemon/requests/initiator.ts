@@ -21,7 +21,7 @@ import { whenAborted } from '../../core/abort-signal.js';
 import { Condition } from '../../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
-import type { Usage } from '../../core/usage.js';
+import type { ResourceUsage } from '../../core/usage.js';
 import type { PartyEvent } from '../../party/events.js';
 import type { Outcome } from '../../party/operations/operation.js';
 import type { Request } from '../../party/operations/table.js';
@@ -115,7 +115,7 @@ export class Initiator {
     return this.#context.locks.takenBy(request.facts.key, request.id)?.id;
   }
 
-  usage(): Record<string, Usage> {
+  usage(): Record<string, ResourceUsage> {
     return this.#announcer.usage();
   }
 

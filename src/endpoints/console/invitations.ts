@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import { type Enrolment, enrolmentId, firstUse } from '../../approvals/enrolments.js';
 import { consoleAt, consoleMismatch } from '../../approvals/own-console.js';
-import type { ApprovalPolicy, Passkey, Site } from '../../approvals/policy.js';
+import type { ApprovalPolicy, Passkey, PasskeySite } from '../../approvals/policy.js';
 import type { Settings } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { APPROVAL_COMMANDS } from '../../service/approval-schemas.js';
@@ -20,7 +20,7 @@ import type { Invitation, Sessions } from './sessions.js';
  * Returns the domain and consoles at which new passkeys are created. While the consoles are moving to another
  * domain, these are the new ones.
  */
-const enrolmentSite = (policy: ApprovalPolicy): Site =>
+const enrolmentSite = (policy: ApprovalPolicy): PasskeySite =>
   policy.next === undefined || policy.next.rpId === policy.rpId ? policy : policy.next;
 
 /**

@@ -4,7 +4,7 @@
  */
 import { approversOf, consolesOf } from '../../approvals/checks.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
-import { independent, type RuleRequest } from '../../approvals/rules.js';
+import { countIndependentApprovals, type RuleRequest } from '../../approvals/rules.js';
 import type { PartyName } from '../../core/errors.js';
 import type { CommandResult } from '../../service/schemas.js';
 
@@ -41,7 +41,7 @@ export function progressOf(
     const isWanted = (party: PartyName): boolean =>
       used.size < consoles
         ? used.has(self) && !used.has(party)
-        : missing === undefined && independent(counted) < Math.min(needed, consoles);
+        : missing === undefined && countIndependentApprovals(counted) < Math.min(needed, consoles);
     const elsewhere = Array.from(policy.consoles, ([party, origin]) => ({ party, origin })).filter(
       ({ party }) => party !== self && (parties?.includes(party) ?? true) && isWanted(party),
     );

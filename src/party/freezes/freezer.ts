@@ -5,9 +5,9 @@
  */
 import {
   type ApproverFreeze,
+  type FreezeLifting,
   type FreezeName,
   freezeRecord,
-  type Lifting,
   liftingRecord,
 } from '../../approvals/freeze.js';
 import { fromHex } from '../../core/bytes.js';
@@ -75,7 +75,7 @@ export class Freezer {
    * Lifts an approver's freeze, after the caller has checked that the request to lift it was approved. If
    * this party did not take part in that request, `parties` lists the parties that reported it.
    */
-  lift(lifting: Lifting, parties?: readonly PartyName[]): void {
+  lift(lifting: FreezeLifting, parties?: readonly PartyName[]): void {
     const freezes = freezesOf(this.#store);
     if (freezes.isLifted(lifting)) return;
     this.#record([liftingRecord(lifting, parties)]);

@@ -7,9 +7,9 @@
 import { z } from 'zod';
 import {
   approverFreezeSchema,
+  type FreezeLifting,
   type FreezeName,
   freezeNameSchema,
-  type Lifting,
   liftingSchema,
   textOfName,
 } from '../../approvals/freeze.js';
@@ -81,7 +81,7 @@ export class Freezes {
   readonly #standing = new Map<string, readonly StandingFreeze[]>();
   /** The lifted freezes, indexed by `textOfName`. */
   readonly #lifted: Map<string, FreezeName>;
-  #proofs: readonly Lifting[];
+  #proofs: readonly FreezeLifting[];
 
   /** Throws `FILE` when the file cannot be read. */
   constructor(store: Store) {
@@ -162,7 +162,7 @@ export class Freezes {
   }
 
   /** The proofs of the latest liftings. */
-  get proofs(): readonly Lifting[] {
+  get proofs(): readonly FreezeLifting[] {
     return this.#proofs;
   }
 
@@ -200,7 +200,7 @@ export class Freezes {
   }
 
   /** Lifts a freeze permanently, even if this party has not yet received that freeze. */
-  lift({ key, person, id }: FreezeName, proof?: Lifting): void {
+  lift({ key, person, id }: FreezeName, proof?: FreezeLifting): void {
     const name = { key, person, id };
     const rest = this.byApprovers(key).filter(({ freeze }) => textOfName(freeze) !== textOfName(name));
     if (rest.length === 0) this.#standing.delete(key);
@@ -237,7 +237,7 @@ export const freezesOf = memoized((store: Store) => new Freezes(store));
  * Returns the latest `liftings` that together have at most {@link MAX_KEPT_APPROVALS} approvals, and at most
  * as many gate records.
  */
-export function latestOf(liftings: readonly Lifting[]): readonly Lifting[] {
+export function latestOf(liftings: readonly FreezeLifting[]): readonly FreezeLifting[] {
   let approvals = 0;
   const tooOld = liftings.findLastIndex((each) => {
     approvals += Math.max(each.approvals.length, each.gateRecords?.length ?? 0);

@@ -9,7 +9,7 @@
  */
 import type { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';
-import type { OperationName, RowOf } from '../../config/operations.js';
+import type { OperationName, OperationRowOf } from '../../config/operations.js';
 import type { DecodedMessage } from '../../content/message-type.js';
 import type { Random, Secret } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
@@ -60,7 +60,7 @@ export interface Operation<
    * Whether `"auto"` and the approval hook may approve a request even if `approveAlso` does not list the
    * operation.
    */
-  readonly autoMayApprove: Not<RowOf<Request['operation']>['needsPerson']>;
+  readonly autoMayApprove: Not<OperationRowOf<Request['operation']>['needsPerson']>;
   /**
    * Whether a run creates new shares and, if so, which event reports them. Every daemon shows that event,
    * regardless of the initiator.
@@ -89,7 +89,7 @@ export interface Operation<
    * Returns the name that the request gives its key. Returns null if the key then has no name, and undefined
    * if the request changes no name.
    */
-  nameAfter(request: Request): NameAfter[RowOf<Request['operation']>['keyName']];
+  nameAfter(request: Request): NameAfter[OperationRowOf<Request['operation']>['keyName']];
   /**
    * Decodes the messages of the request for the approver. Throws `CONTENT` unless every part of them can be
    * decoded.

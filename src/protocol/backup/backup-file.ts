@@ -10,7 +10,14 @@ import { createPublicKey } from 'node:crypto';
 import { z } from 'zod';
 import { onNetwork } from '../../core/bitcoin-networks.js';
 import { equalBytes, toHex } from '../../core/bytes.js';
-import { bytesField, decode, decodeAs, encodeAs, type Plain, UndecodableError } from '../../core/codec.js';
+import {
+  bytesField,
+  decode,
+  decodeAs,
+  encodeAs,
+  type PlainData,
+  UndecodableError,
+} from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedHex, unwrapped } from '../../core/saved-text.js';
 import {
@@ -67,7 +74,7 @@ const VERSION_MAX_BYTES = 160 * 1024;
 
 type Scheme = Recipient['scheme'];
 
-const policyField = z.codec(z.custom<Plain>(), z.custom<Policy>(), {
+const policyField = z.codec(z.custom<PlainData>(), z.custom<Policy>(), {
   decode: (plain, context) => {
     try {
       return policyFromPlain(plain);
@@ -249,7 +256,7 @@ const kindSchema = z.tuple([z.enum(CURVE_NAMES), z.enum([...SCHEMES, ...TRUSTEE_
 /** The fields of a file of any version. */
 function decodeFields(bytes: Uint8Array): z.output<FileSchema> {
   const plain = decode(bytes, MAX_BYTES);
-  const { format, version, curve, scheme } = (plain ?? {}) as { readonly [key: string]: Plain };
+  const { format, version, curve, scheme } = (plain ?? {}) as { readonly [key: string]: PlainData };
   if (format !== FORMAT || typeof version !== 'number') throw new UndecodableError('another format');
   if (version > FORMAT_VERSION)
     throw new MpcError(

@@ -11,7 +11,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { bytesToBigint, concatBytes, type Random, Secret } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
-import { type Field, hash } from '../../core/transcript.js';
+import { type HashField, hash } from '../../core/transcript.js';
 import { type Curve, curveByName, POINT_BYTES, type Point, SCALAR_BYTES } from '../../crypto/curve/curve.js';
 import { defineJob } from '../compute/job.js';
 import type { Recipient, RecipientPrivateKey } from './recipient.js';
@@ -42,7 +42,7 @@ export interface Statement {
   readonly Q: Point;
   readonly recipient: Recipient;
   /** The key and sharing that x belongs to, as fields of a hash. */
-  readonly subject: readonly Field[];
+  readonly subject: readonly HashField[];
 }
 
 /** The answer of a closed instance j: c_j = Encrypt(r_j) and z_j = x + r_j mod q. */

@@ -23,8 +23,8 @@ import { bytesToBigint, concatBytes, equalBytes, fromHex, Secret } from '../../c
 import { invariant, MpcError } from '../../core/errors.js';
 import { savedPem } from '../../core/saved-pem.js';
 import { savedBytes, savedText } from '../../core/saved-text.js';
-import { soundKey } from '../../core/sound-key.js';
 import { hash } from '../../core/transcript.js';
+import { validatedKey } from '../../core/validated-key.js';
 import type { Curve } from '../../crypto/curve/curve.js';
 import { ephemeralKey, keyScheduleContext, NENC, NT, open, seal } from './hpke.js';
 
@@ -282,7 +282,7 @@ export function recipientFromPem(text: string): RecoveryKeyRecipient {
   }
   let key: KeyObject;
   try {
-    key = soundKey(createPublicKey(pem));
+    key = validatedKey(createPublicKey(pem));
   } catch (cause) {
     throw new MpcError('FILE', 'the public key cannot be read', { hint: KEY_HINT, cause });
   }
@@ -296,7 +296,7 @@ export function recipientFromPem(text: string): RecoveryKeyRecipient {
 export function privateKeyFromPem(pem: Uint8Array, passphrase?: string): RecipientPrivateKey {
   let key: KeyObject;
   try {
-    key = soundKey(openPem(pem, passphrase));
+    key = validatedKey(openPem(pem, passphrase));
   } catch {
     // No cause: OpenSSL's error could quote the private key.
     throw new MpcError('FILE', 'not a private key in PEM, or its passphrase is missing or wrong', {

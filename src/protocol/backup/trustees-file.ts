@@ -5,7 +5,7 @@ import { equalBytes } from '../../core/bytes.js';
 import { decode, encode, UndecodableError } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
-import { jsonSlip } from '../../core/json-slips.js';
+import { describeJsonMistake } from '../../core/json-mistakes.js';
 import {
   leaves,
   type Policy,
@@ -47,7 +47,7 @@ export function parseTrusteesFile(
   try {
     return trusteesFileSchema.parse(json);
   } catch {
-    const slip = json === undefined ? jsonSlip(text) : undefined;
+    const slip = json === undefined ? describeJsonMistake(text) : undefined;
     throw refusal(
       `the list of trustees is not JSON with the fields "policy" and "keys"${slip ? `: ${slip}` : ''}`,
       'write {"policy": {"threshold": 3, "of": ["ann", …]}, "keys": {"ann": "ann.pub.pem", …}}',

@@ -10,7 +10,7 @@
  */
 import { concatBytes } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
-import { type Field, hash } from '../../core/transcript.js';
+import { type HashField, hash } from '../../core/transcript.js';
 import {
   type Curve,
   type CurveName,
@@ -36,7 +36,7 @@ export interface OtContext {
 const text = new TextEncoder();
 
 /** The first fields of every hash. Texts are encoded here, once, because they are hashed hundreds of times. */
-export const otFields = ({ sid, step, curve, receiver, sender }: OtContext): readonly Field[] => [
+export const otFields = ({ sid, step, curve, receiver, sender }: OtContext): readonly HashField[] => [
   sid,
   ...[step, curve, receiver, sender].map((field) => text.encode(field)),
 ];

@@ -14,7 +14,7 @@ import { TEST_NETWORKS } from '../../core/bitcoin-networks.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { compiled } from '../../core/codec.js';
 import { invariant, type PartyName } from '../../core/errors.js';
-import { fieldName, fieldTwice } from '../../core/json.js';
+import { fieldName, findDuplicateField } from '../../core/json.js';
 import { hash } from '../../core/transcript.js';
 import { asciiJson } from '../../core/untrusted.js';
 import {
@@ -482,7 +482,7 @@ export function readRecord(line: Uint8Array): AuditRecord | string {
   if (!parsed.success) return `is no record: ${problemOf(parsed.error)}`;
   const { data } = parsed;
   if (textOf(data) !== text) {
-    const twice = fieldTwice(text);
+    const twice = findDuplicateField(text);
     const what = twice === undefined ? '' : `: the field ${recordable(fieldName(twice))} stands twice`;
     return `is no record as this program writes it${what}`;
   }

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Usage } from '../../core/usage.js';
+import type { ResourceUsage } from '../../core/usage.js';
 
 const WAIT_MILLIS = 2_000;
 
@@ -11,7 +11,7 @@ const WAIT_MILLIS = 2_000;
  * The running measurement of each folder. Callers share it, so that a hanging mount blocks only one worker
  * thread.
  */
-const running = new Map<string, Promise<Record<string, Usage>>>();
+const running = new Map<string, Promise<Record<string, ResourceUsage>>>();
 
 /**
  * Measures the bytes and inodes used on the disk of `folder`, and the sizes of the files named in `limits`.
@@ -19,7 +19,7 @@ const running = new Map<string, Promise<Record<string, Usage>>>();
 export function folderUsage(
   folder: string,
   limits: Record<string, number> = {},
-): Promise<Record<string, Usage>> {
+): Promise<Record<string, ResourceUsage>> {
   const measured =
     running.get(folder) ??
     measure(folder, limits)
@@ -29,10 +29,13 @@ export function folderUsage(
   return Promise.race([measured, sleep(WAIT_MILLIS, {}, { ref: false })]);
 }
 
-async function measure(folder: string, limits: Record<string, number>): Promise<Record<string, Usage>> {
+async function measure(
+  folder: string,
+  limits: Record<string, number>,
+): Promise<Record<string, ResourceUsage>> {
   const { bsize, blocks, bfree, bavail, files, ffree } = await statfs(folder);
   const used = bsize * (blocks - bfree);
-  const usage: Record<string, Usage> = {
+  const usage: Record<string, ResourceUsage> = {
     disk: { used, limit: used + bsize * bavail },
     inodes: { used: files - ffree, limit: files },
   };
@@ -45,7 +48,7 @@ async function measure(folder: string, limits: Record<string, number>): Promise<
  * Returns the number of open file descriptors and their limit. Works only on Linux, and returns undefined
  * elsewhere.
  */
-export function descriptorUsage(): Usage | undefined {
+export function descriptorUsage(): ResourceUsage | undefined {
   try {
     const limit = Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))![1]);
     return { used: readdirSync('/proc/self/fd').length, limit };

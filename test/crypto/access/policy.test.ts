@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
-import { decode, encode, type Plain, UndecodableError } from '#src/core/codec.js';
+import { decode, encode, type PlainData, UndecodableError } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
 import {
   allOf,
@@ -228,7 +228,7 @@ test('a policy of fewer than two parties is refused', () => {
 });
 
 test('plain data that is no policy throws UndecodableError', () => {
-  const refused: readonly Plain[] = [
+  const refused: readonly PlainData[] = [
     null,
     'alice',
     2,
@@ -261,13 +261,16 @@ test('plain data that is no policy throws UndecodableError', () => {
 });
 
 test('random plain data gives a policy with this plain form, or throws UndecodableError', () => {
-  const { tree } = fc.letrec<{ tree: Plain }>((tie) => ({
+  const { tree } = fc.letrec<{ tree: PlainData }>((tie) => ({
     tree: fc.oneof(
       { maxDepth: 4 },
-      fc.constantFrom<Plain>('alice', 'bob', 'charlie', 'dave', 'and', 'or', 'threshold', 1, 2, null),
+      fc.constantFrom<PlainData>('alice', 'bob', 'charlie', 'dave', 'and', 'or', 'threshold', 1, 2, null),
       fc
-        .tuple(fc.constantFrom<Plain>('and', 'or', 'threshold', 2), fc.array(tie('tree'), { maxLength: 4 }))
-        .map(([kind, rest]): Plain => [kind, ...rest]),
+        .tuple(
+          fc.constantFrom<PlainData>('and', 'or', 'threshold', 2),
+          fc.array(tie('tree'), { maxLength: 4 }),
+        )
+        .map(([kind, rest]): PlainData => [kind, ...rest]),
     ),
   }));
   let accepted = 0;

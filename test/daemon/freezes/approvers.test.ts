@@ -5,9 +5,9 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import {
+  type FreezeLifting,
   freezeChallenge,
   freezeRecord,
-  type Lifting,
   liftingRecord,
   requestIdOf,
 } from '#src/approvals/freeze.js';
@@ -208,7 +208,7 @@ test('limits the number of freezes per approver, and a lifting frees quota', asy
   assert.equal(freezes.whyFull(elsewhere('bea')), undefined);
   fill('cleo', MOST.inAll);
   assert.match(freezes.whyFull(elsewhere('bea'))!, /^2048 freezes by approvers are/);
-  const liftings = Array<Lifting>(MAX_KEPT_APPROVALS).fill(freezes.proofs[0]!);
+  const liftings = Array<FreezeLifting>(MAX_KEPT_APPROVALS).fill(freezes.proofs[0]!);
   assert.equal(latestOf(liftings).length, MAX_KEPT_APPROVALS / 2);
 });
 
@@ -219,7 +219,7 @@ test('limits the number of freezes per approver, and a lifting frees quota', asy
 async function away() {
   const { key, first: charlie, freeze } = await start('charlie');
   giveFreeze(charlie, freeze);
-  const bring = (lifting: Lifting) => (peer: string) => {
+  const bring = (lifting: FreezeLifting) => (peer: string) => {
     relay(peer, charlie, { type: 'unfreeze', lifting });
     return isFrozen(charlie, key) ? 'frozen' : 'lifted';
   };

@@ -9,7 +9,7 @@ import { before, test } from 'node:test';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { HDKey } from '@scure/bip32';
 import { crypto, networks, Psbt, payments, Transaction } from 'bitcoinjs-lib';
-import { decode, encode, type Plain } from '#src/core/codec.js';
+import { decode, encode, type PlainData } from '#src/core/codec.js';
 import { connect } from '#src/library/connect.js';
 import { freePorts } from '#src/network/free-ports.js';
 import { parseBackup } from '#src/protocol/backup/backup-file.js';
@@ -66,8 +66,8 @@ function fileWith(name: string, text: string): string {
 
 /** Asserts that the backup of a regtest key becomes invalid if its network is changed. */
 function assertBound(file: string): void {
-  const fields = decode(Buffer.from(backupIn(file).trim(), 'hex'), 2 ** 20) as Record<string, Plain>;
-  const { network: _network, ...main } = fields.history as Record<string, Plain>;
+  const fields = decode(Buffer.from(backupIn(file).trim(), 'hex'), 2 ** 20) as Record<string, PlainData>;
+  const { network: _network, ...main } = fields.history as Record<string, PlainData>;
   assert.equal(parseBackup(encode(fields)).version, 3);
   for (const [version, history] of [
     [2, main],

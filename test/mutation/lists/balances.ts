@@ -23,7 +23,7 @@ export const mutants: readonly Mutant[] = [
       "...(value > 0n && { asset: 'ETH', amount: coinAmount(value) }), ...movementFacts(movement),",
     ],
     ['transferFrom counts for its caller', 'content/ethereum/call', 'owner === account', 'true'],
-    ['a rule for a token allows attached coin', 'approvals/sum-conditions', 'hasCoin(facts)', 'false'],
+    ['a rule for a token allows attached coin', 'approvals/limit-conditions', 'hasCoin(facts)', 'false'],
     [
       'only the first amount of a list counts',
       'content/ethereum/listed-call',

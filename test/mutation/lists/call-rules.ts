@@ -46,14 +46,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a call that meets no rule is passed over',
-    file: 'approvals/division',
+    file: 'approvals/call-assignment',
     edits: [['if (rule === undefined)', 'if (rule === undefined) continue; if (false)']],
     test: 'approvals/calls',
     named: 'each must meet one',
   },
   {
     name: 'the calls of one rule do not add up',
-    file: 'approvals/division',
+    file: 'approvals/call-assignment',
     edits: [['own.tally.add(part);', '']],
     test: 'approvals/calls',
     named: 'that meet one rule add up',
@@ -95,7 +95,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a rule for a token allows attached coin',
-    file: 'approvals/sum-conditions',
+    file: 'approvals/limit-conditions',
     edits: [['facts.asset === rule.asset && hasCoin(facts)', 'false']],
     test: 'approvals/calls',
     named: 'only up to its value',

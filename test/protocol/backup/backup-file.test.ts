@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { before, test } from 'node:test';
 import fc from 'fast-check';
 import { randomBytes, Secret, toHex } from '#src/core/bytes.js';
-import { decode, encode, type Plain } from '#src/core/codec.js';
+import { decode, encode, type PlainData } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
 import { savedText } from '#src/core/saved-text.js';
 import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
@@ -169,11 +169,11 @@ test('a wrong recovery key and a damaged backup give different errors', async ()
 
 // Altered files
 
-type Fields = Record<string, Plain>;
+type Fields = Record<string, PlainData>;
 const fieldsOf = (file: Uint8Array): Fields => ({ ...(decode(file, 1 << 20) as Fields) });
 const altered = ({ file }: Example, change: (fields: Fields) => object): Uint8Array => {
   const fields = fieldsOf(file);
-  return encode({ ...fields, ...change(fields) } as Plain);
+  return encode({ ...fields, ...change(fields) } as PlainData);
 };
 type RowFields = { c: Uint8Array; z: Uint8Array };
 const rowsOf = (fields: Fields) => fields.rows as unknown as RowFields[];
@@ -263,7 +263,7 @@ test('not well-formed: refused when read', () => {
     'a short shid': [() => ({ shid: new Uint8Array(31) }), /shid/],
     'a key that is no point': [() => ({ publicKey: new Uint8Array(33) }), /publicKey/],
     'a share too few': [
-      ({ publicShares }) => ({ publicShares: (publicShares as Plain[]).slice(1) }),
+      ({ publicShares }) => ({ publicShares: (publicShares as PlainData[]).slice(1) }),
       /publicShares/,
     ],
     'a policy that one party satisfies': [() => ({ policy: ['or', ...PARTIES] }), /act alone/],
@@ -355,7 +355,7 @@ test('only the one canonical encoding is read', () => {
 
 // Any file is either read or refused with BACKUP
 
-const plain = fc.letrec<{ value: Plain }>((tie) => ({
+const plain = fc.letrec<{ value: PlainData }>((tie) => ({
   value: fc.oneof(
     { depthSize: 'small' },
     fc.constant(null),

@@ -3,7 +3,7 @@ import { constants, createPrivateKey, privateDecrypt } from 'node:crypto';
 import { before, test } from 'node:test';
 import { Aes256Gcm, CipherSuite, DhkemP256HkdfSha256, HkdfSha256 } from '@hpke/core';
 import { bytesToBigint, randomBytes, Secret, toHex } from '#src/core/bytes.js';
-import { decode, encode, type Plain } from '#src/core/codec.js';
+import { decode, encode, type PlainData } from '#src/core/codec.js';
 import { hash } from '#src/core/transcript.js';
 import { parseTrusteePolicy } from '#src/crypto/access/policy.js';
 import { coefficients } from '#src/crypto/access/sharing.js';
@@ -216,7 +216,7 @@ test('an answer counts for its trustee and its request only', async () => {
 test('a repeated key is refused by who makes a backup and by who reads one', () => {
   const repeated = [...p256.slice(0, 4), p256[0]!];
   assert.throws(() => trusteesWith(repeated), /two trustees have the same key/);
-  const [policy, ...keys] = decode(backup.recipient.encoded, 16_384) as Plain[];
+  const [policy, ...keys] = decode(backup.recipient.encoded, 16_384) as PlainData[];
   const encoded = encode([policy!, ...keys.slice(0, 4), keys[0]!]);
   assert.throws(() => recipientFromBytes('trustees', encoded), /a key is repeated/);
   assert.throws(

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { encode, type Plain, UndecodableError } from '#src/core/codec.js';
+import { encode, type PlainData, UndecodableError } from '#src/core/codec.js';
 import { MAX_MESSAGE_BYTES } from '#src/network/limits.js';
 import {
   type ControlFrame,
@@ -100,7 +100,7 @@ test('random bytes decode to UndecodableError, and never to another failure', ()
   );
 });
 
-const framed = (value: Plain): Uint8Array => {
+const framed = (value: PlainData): Uint8Array => {
   const head = encode(value);
   return Uint8Array.from([0, 0, head.length >> 8, head.length & 255, ...head]);
 };

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { z } from 'zod';
 import { fromHex, toHex } from '#src/core/bytes.js';
 import { pause } from '#src/core/clock.js';
-import { decodeAs, encode, encodeAs, type Plain } from '#src/core/codec.js';
+import { decodeAs, encode, encodeAs, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { allOf, type Policy, parsePolicy, policyBytes } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
@@ -165,7 +165,7 @@ export class DishonestParty implements Distortion {
   }
 
   /** A message that was seen and is changed, or one that is made up. */
-  forge(to: PartyName, subject: Subject): Plain {
+  forge(to: PartyName, subject: Subject): PlainData {
     const { dice } = this.#around.world;
     const schema = CONTROL_SCHEMAS[subject];
     const seen =
@@ -176,11 +176,11 @@ export class DishonestParty implements Distortion {
   }
 
   /** The liar mostly tries a forgery out before it sends it, with the checks that it can run itself. */
-  #mostly(passes: (forged: Plain) => boolean): (forged: Plain) => boolean {
+  #mostly(passes: (forged: PlainData) => boolean): (forged: PlainData) => boolean {
     return this.#around.world.dice.oneIn(4) ? () => true : passes;
   }
 
-  #forgeBody(to: PartyName, subject: Subject, body: Plain): Plain {
+  #forgeBody(to: PartyName, subject: Subject, body: PlainData): PlainData {
     const isAwaited = subject === 'certificate' && this.requesters.has(to);
     const found = isAwaited ? this.#falseConfirmation(to, body) : undefined;
     return found ?? this.forger.change(CONTROL_SCHEMAS[subject], body, subject);
@@ -190,7 +190,7 @@ export class DishonestParty implements Distortion {
    * Goes from one confirmation that verifies to the next, until one has a new record without `to`. A confirmation with the
    * receiver's own proof would tell it nothing false.
    */
-  #falseConfirmation(to: PartyName, first: Plain): Plain | undefined {
+  #falseConfirmation(to: PartyName, first: PlainData): PlainData | undefined {
     for (let tries = 0, last = first; tries < CONFIRMATION_TRIES; tries += 1) {
       const forged = this.forger.vary(CONTROL_SCHEMAS.certificate, last, 'certificate');
       const holders = provedHolders('certificate', forged);
@@ -205,12 +205,12 @@ export class DishonestParty implements Distortion {
     return undefined;
   }
 
-  #frame(to: PartyName, subject: Subject, body: Plain): Uint8Array {
+  #frame(to: PartyName, subject: Subject, body: PlainData): Uint8Array {
     this.#tell(() => `tells ${to} ${subject} ${show(body)}`);
     return encodeFrame({ kind: 'control', subject, body: encode(body) });
   }
 
-  #send(to: PartyName, subject: Subject, body: Plain): void {
+  #send(to: PartyName, subject: Subject, body: PlainData): void {
     const { wires, plan } = this.#around;
     if (fits(CONTROL_SCHEMAS[subject], body)) this.#seen.note(subject, body);
     wires.sendUndistorted(plan.liar, to, this.#frame(to, subject, body));
@@ -220,7 +220,7 @@ export class DishonestParty implements Distortion {
   async ask(honest: Request, isForged: boolean): Promise<void> {
     const { context } = this.#around.machine.life!;
     const { self, clock, signal } = context;
-    const tellAll = (subject: Subject, body: Plain): void => {
+    const tellAll = (subject: Subject, body: PlainData): void => {
       for (const peer of this.#peers) this.#send(peer, subject, body);
     };
     const operation = operationOf(honest.operation);
@@ -352,7 +352,7 @@ export class DishonestParty implements Distortion {
 }
 
 /** The holders that a message proves, if it is a confirmation that verifies. */
-function provedHolders(subject: Subject, body: Plain): readonly PartyName[] | undefined {
+function provedHolders(subject: Subject, body: PlainData): readonly PartyName[] | undefined {
   const told =
     subject === 'certificate' ? unlessRefused(() => CONTROL_SCHEMAS.certificate.parse(body)) : undefined;
   return told && verifyConfirmation(told.sharing, told.certificate) ? told.sharing.parties : undefined;
@@ -376,7 +376,7 @@ function policiesOf(parties: readonly PartyName[]): Policy[] {
 }
 
 /** Plain data in one line, with short byte strings and the data that they encode. */
-const show = (value: Plain): string =>
-  JSON.stringify(value, (_, part: Plain) =>
+const show = (value: PlainData): string =>
+  JSON.stringify(value, (_, part: PlainData) =>
     part instanceof Uint8Array ? (encodedIn(part) ?? toHex(part.subarray(0, 4))) : part,
   ).replaceAll('"', '');

@@ -4,7 +4,7 @@
  */
 
 import type { z } from 'zod';
-import { encode, type Plain } from '#src/core/codec.js';
+import { encode, type PlainData } from '#src/core/codec.js';
 import { entryBytes } from '#src/party/batch-operations/entry.js';
 import { REQUESTS } from '../../support/daemons/control-messages.js';
 import type { Dice } from '../world.js';
@@ -19,7 +19,7 @@ type Node =
   | { readonly kind: 'union'; readonly options: readonly Schema[] }
   /** A nullable or optional schema, or the wire side of a codec. */
   | { readonly kind: 'wrapped'; readonly inner: Schema }
-  | { readonly kind: 'leaf'; readonly samples: readonly Plain[] };
+  | { readonly kind: 'leaf'; readonly samples: readonly PlainData[] };
 
 /** Where a value stands. Values are replayed by the name of their field. */
 interface FieldLocation {
@@ -78,7 +78,7 @@ function nodeOf(schema: Schema): Node {
     case 'enum':
       return { kind: 'leaf', samples: Object.values(def.entries) };
     case 'literal':
-      return { kind: 'leaf', samples: def.values as Plain[] };
+      return { kind: 'leaf', samples: def.values as PlainData[] };
     case 'boolean':
       return { kind: 'leaf', samples: [false, true] };
     case 'null':
@@ -92,7 +92,7 @@ function nodeOf(schema: Schema): Node {
   }
 }
 
-function nodeOfValue(value: Plain): Node {
+function nodeOfValue(value: PlainData): Node {
   if (Array.isArray(value)) return { kind: 'list', item: undefined };
   if (isFields(value)) return { kind: 'object', fields: {} };
   if (typeof value === 'number') return { kind: 'leaf', samples: [0, MAX_UINT32 - 1, MAX_UINT32] };
@@ -109,7 +109,7 @@ export function checkKnown(schema: Schema): void {
   else if (node.kind !== 'leaf') checkKnown(node.item!);
 }
 
-export function fits(schema: Schema | undefined, value: Plain): boolean {
+export function fits(schema: Schema | undefined, value: PlainData): boolean {
   try {
     return schema === undefined || (schema as z.ZodType).safeParse(value).success;
   } catch {
@@ -141,13 +141,13 @@ export class Forger {
   }
 
   /** The value with some of its parts changed, whether it fits the schema then or not. */
-  vary(schema: Schema, value: Plain, name: string): Plain {
+  vary(schema: Schema, value: PlainData, name: string): PlainData {
     return this.#change({ schema, name }, value);
   }
 
   /** Another value. If the forger finds one, it fits the schema and `isGood`. */
-  change(schema: Schema, value: Plain, name: string, isGood = (_value: Plain) => true): Plain {
-    let best: Plain | undefined;
+  change(schema: Schema, value: PlainData, name: string, isGood = (_value: PlainData) => true): PlainData {
+    let best: PlainData | undefined;
     let last = value;
     for (let tries = 1; ; tries += 1) {
       // Lies add up.
@@ -162,7 +162,7 @@ export class Forger {
   }
 
   /** A value of the schema, put together from what was seen. Throws if nothing fits one of its fields. */
-  make(schema: Schema, name: string): Plain {
+  make(schema: Schema, name: string): PlainData {
     for (let tries = 0; tries < 4 * TRIES; tries += 1) {
       const made = this.#make(schema, name);
       if (fits(schema, made)) return made;
@@ -174,7 +174,7 @@ export class Forger {
     return found;
   }
 
-  #make(schema: Schema, name: string): Plain {
+  #make(schema: Schema, name: string): PlainData {
     const dice = this.#dice;
     const node = nodeOf(schema);
     switch (node.kind) {
@@ -200,7 +200,7 @@ export class Forger {
   }
 
   /** A value of one of the schemas. For some, such as the request for a lot, chance seldom finds one. */
-  #oneOf(options: readonly Schema[], name: string): Plain {
+  #oneOf(options: readonly Schema[], name: string): PlainData {
     const picked = this.#dice.pick(options);
     try {
       return this.make(picked, name);
@@ -214,7 +214,7 @@ export class Forger {
   }
 
   /** An optional field, half of the time and if the forger finds a value. */
-  #perhaps(schema: Schema, name: string): (readonly [string, Plain])[] {
+  #perhaps(schema: Schema, name: string): (readonly [string, PlainData])[] {
     if (this.#dice.oneIn(2)) return [];
     try {
       return [[name, this.make(schema, name)]];
@@ -240,12 +240,12 @@ export class Forger {
     return this.#dice.oneIn(2) ? choices[this.#habit(place) % choices.length]! : this.#dice.pick(choices);
   }
 
-  #change(place: FieldLocation, value: Plain): Plain {
+  #change(place: FieldLocation, value: PlainData): PlainData {
     const { schema, name } = place;
     const dice = this.#dice;
-    const replayed = (): Plain => dice.pick(this.#seen.named(name)) ?? value;
+    const replayed = (): PlainData => dice.pick(this.#seen.named(name)) ?? value;
     if (value === null) return schema === undefined ? replayed() : this.make(schema, name);
-    const changed = (): Plain => this.#changeInside(place, value);
+    const changed = (): PlainData => this.#changeInside(place, value);
     const nulls = fits(schema, null) && (schema !== undefined || isFields(value)) ? [() => null] : [];
     // A small value is replaced more often than a large one.
     const changes = Array.from(
@@ -255,7 +255,7 @@ export class Forger {
     return this.#choose(`${name} whole`, [...changes, replayed, ...nulls])();
   }
 
-  #changeInside({ schema, name }: FieldLocation, value: Plain): Plain {
+  #changeInside({ schema, name }: FieldLocation, value: PlainData): PlainData {
     const node = schema === undefined ? nodeOfValue(value) : nodeOf(schema);
     switch (node.kind) {
       case 'wrapped':
@@ -272,13 +272,13 @@ export class Forger {
       case 'record':
         return this.#changeFields(value as Fields, () => node.item);
       case 'list':
-        return this.#changeList({ schema: node.item, name: itemOf(name) }, value as readonly Plain[]);
+        return this.#changeList({ schema: node.item, name: itemOf(name) }, value as readonly PlainData[]);
       case 'leaf':
         return this.#changeLeaf(name, value, node.samples);
     }
   }
 
-  #changeFields(value: Fields, schemaOf: (key: string) => Schema | undefined): Plain {
+  #changeFields(value: Fields, schemaOf: (key: string) => Schema | undefined): PlainData {
     const dice = this.#dice;
     // A field that has one value only tells what kind of message this is.
     const keys = Object.keys(value).filter((key) => !isFixed(schemaOf(key)));
@@ -294,13 +294,13 @@ export class Forger {
     return this.#mend({ ...value, ...Object.fromEntries(changes) }, value);
   }
 
-  #changeList(item: FieldLocation, list: readonly Plain[]): Plain {
+  #changeList(item: FieldLocation, list: readonly PlainData[]): PlainData {
     const dice = this.#dice;
     // Without a schema nothing tells what an empty list holds. Most lists hold names.
     if (list.length === 0)
       return [item.schema ? this.make(item.schema, item.name) : (dice.pick(this.#seen.like('')) ?? '')];
     const at = dice.below(list.length);
-    const other = (): Plain => this.#change(item, list[at]!);
+    const other = (): PlainData => this.#change(item, list[at]!);
     return this.#choose(item.name, [
       () => list.with(at, other()),
       () => [other(), ...list],
@@ -310,7 +310,7 @@ export class Forger {
     ])();
   }
 
-  #changeLeaf(name: string, value: Plain, samples: readonly Plain[]): Plain {
+  #changeLeaf(name: string, value: PlainData, samples: readonly PlainData[]): PlainData {
     const dice = this.#dice;
     const encoded = encodedIn(value);
     if (encoded !== undefined && !dice.oneIn(16))
@@ -323,7 +323,7 @@ export class Forger {
 }
 
 /** How many fields a value has, at any depth. A list counts as its first item. */
-function partsOf(value: Plain): number {
+function partsOf(value: PlainData): number {
   const inner = encodedIn(value) ?? value;
   if (Array.isArray(inner)) return 1 + (inner.length > 0 ? partsOf(inner[0]) : 0);
   return isFields(inner) ? Object.values(inner).reduce((sum: number, part) => sum + partsOf(part), 1) : 1;

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { z } from 'zod';
-import { encode, type Plain } from '#src/core/codec.js';
+import { encode, type PlainData } from '#src/core/codec.js';
 import { CONTROL_SCHEMAS, type Subject } from '#src/daemon/control-messages.js';
 import { Recorder } from '#src/daemon/recorder.js';
 import { refused } from '#src/party/operations/fields.js';
@@ -32,7 +32,7 @@ describe('the forger', () => {
   const forger = new Forger(new Dice(1), seen, (changed) => changed);
 
   /** The encoded value of each field, by its path. Of a list, the first item counts. */
-  function* fieldsOf(value: Plain, path: string): Iterable<readonly [string, string]> {
+  function* fieldsOf(value: PlainData, path: string): Iterable<readonly [string, string]> {
     yield [path, Buffer.from(encode(value)).toString('hex')];
     const inner = encodedIn(value) ?? value;
     const parts = Array.isArray(inner)

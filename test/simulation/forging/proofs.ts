@@ -4,7 +4,7 @@
  * would allow that.
  */
 import { concatBytes, equalBytes, toHex } from '#src/core/bytes.js';
-import type { Plain } from '#src/core/codec.js';
+import type { PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
 import { leaves, policyFromPlain } from '#src/crypto/access/policy.js';
@@ -74,7 +74,7 @@ export class Proofs {
   }
 
   /** Keeps the proof in a round's message, if it has one. */
-  readRound(party: PartyName, { sid }: RoundFrame, message: Plain): void {
+  readRound(party: PartyName, { sid }: RoundFrame, message: PlainData): void {
     if (!isFields(message) || !isFields(message.proof) || !(message.digest instanceof Uint8Array)) return;
     const bytes = concatBytes(message.proof.A as Uint8Array, message.proof.z as Uint8Array);
     this.#proofs.push({ sid, digest: message.digest, party, bytes });
@@ -116,7 +116,7 @@ export class Proofs {
   }
 
   /** The best confirmation that this party has for the record. */
-  #prove(record: Fields): Plain {
+  #prove(record: Fields): PlainData {
     const [curve, dice] = [this.#curve, this.#dice];
     const shid = record.shid as Uint8Array;
     const digest = digestOf(shid);

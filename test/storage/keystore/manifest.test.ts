@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { randomBytes, toHex } from '#src/core/bytes.js';
-import { decode, encode, type Plain, UndecodableError } from '#src/core/codec.js';
+import { decode, encode, type PlainData, UndecodableError } from '#src/core/codec.js';
 import {
   decodeManifest,
   emptyManifest,
@@ -78,24 +78,24 @@ test('refuses inconsistent parties, pairwise setups and other fields', () => {
     encodeManifest({ ...manifest, sharings: [{ ...info, setups: [{ ...setup.info, parties }] }] });
   refused(withSetup(['bob', 'charlie']));
   refused(withSetup(['alice', 'dave']));
-  const plain = decode(encodeManifest(manifest), 100_000) as { sharings: { [key: string]: Plain }[] };
-  const withFields = (fields: { [key: string]: Plain }) =>
-    encode({ ...plain, sharings: [{ ...plain.sharings[0]!, ...fields }] } as unknown as Plain);
+  const plain = decode(encodeManifest(manifest), 100_000) as { sharings: { [key: string]: PlainData }[] };
+  const withFields = (fields: { [key: string]: PlainData }) =>
+    encode({ ...plain, sharings: [{ ...plain.sharings[0]!, ...fields }] } as unknown as PlainData);
   decodeManifest(withFields({}), FILE_VERSION, keyId, 'alice');
   refused(withFields({ parties: ['alice', 'bob'] }));
   refused(withFields({ parties: ['alice', 'bob', 'bob'] }));
   refused(withFields({ parties: ['alice', 'bob', 'dave'] }));
   refused(withFields({ policy: encode('alice') }));
   refused(withFields({ policy: randomBytes(9000) }));
-  refused(withFields({ publicShares: (plain.sharings[0]!.publicShares as Plain[]).slice(1) }));
+  refused(withFields({ publicShares: (plain.sharings[0]!.publicShares as PlainData[]).slice(1) }));
   refused(withFields({ epoch: -1 }));
   refused(withFields({ epoch: 2 }));
-  const history = plain.sharings[0]!.history as { [key: string]: Plain };
+  const history = plain.sharings[0]!.history as { [key: string]: PlainData };
   refused(withFields({ history: { ...history, chainCode: randomBytes(32) } }));
   refused(withFields({ origin: 'thin air' }));
   refused(withFields({ more: 1 }));
   for (const fields of [{ curve: 'P-384' }, { curve: 'secp256k1' }, { more: 1 }])
-    refused(encode({ ...plain, ...fields } as unknown as Plain));
+    refused(encode({ ...plain, ...fields } as unknown as PlainData));
 });
 
 test('only unused secret files of the same key can be listed as condemned', () => {
@@ -110,7 +110,7 @@ test('only unused secret files of the same key can be listed as condemned', () =
 test('truncates an overlong date stored by version 0.3.0 to milliseconds', () => {
   const date = '2999-01-01T00:00:00.999Z';
   const long = date.replace('Z', `${'9'.repeat(2 ** 20)}Z`);
-  const plain = decode(encodeManifest(manifest), 100_000) as { sharings: Record<string, Plain>[] };
+  const plain = decode(encodeManifest(manifest), 100_000) as { sharings: Record<string, PlainData>[] };
   const attributes = { ...manifest.terms, deletedAt: long };
   const bytes = encode({ ...plain, terms: attributes, sharings: [{ ...plain.sharings[0], madeAt: long }] });
   for (const read of [decodeManifest(bytes, 3, keyId, 'alice'), listManifest(bytes, 3, keyId)])

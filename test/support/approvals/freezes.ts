@@ -3,9 +3,9 @@
 import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import {
   type ApproverFreeze,
+  type FreezeLifting,
   type FreezeName,
   freezeChallenge,
-  type Lifting,
   requestIdOf,
 } from '#src/approvals/freeze.js';
 import { randomBytes, toHex } from '#src/core/bytes.js';
@@ -44,7 +44,7 @@ export function liftingOf(
   { key, person, id }: FreezeName,
   decided: Partial<PasskeyApproval> = {},
   people: readonly Approver[] = ['bea', 'cleo'],
-): Lifting {
+): FreezeLifting {
   const nonce = toHex(newNonce({ clock: systemClock, random: randomBytes }));
   const asked = { key, person, id, from: 'alice', nonce, client: null, noteHash: null, approvals: [] };
   const approvals = people.map((each, at) =>

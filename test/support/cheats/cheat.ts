@@ -3,7 +3,7 @@
  * is changed for all alike, and the echoes that would give it away, in both directions, are made to fit. What catches
  * it then is the check that the changed part is there for.
  */
-import { decode, encode, type Plain } from '#src/core/codec.js';
+import { decode, encode, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
 import { decodeFrame, encodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
@@ -76,7 +76,7 @@ export function forge(parties: readonly PartyName[], forgery: Forgery): Cheat {
     const ridden = ridesOn[keyOf(frame)];
     const echo = ridden === undefined ? undefined : echoOf(views, frame, ridden);
     if (!echo) return frame;
-    const body = decode(direct, MESSAGE_LIMIT) as { readonly [key: string]: Plain };
+    const body = decode(direct, MESSAGE_LIMIT) as { readonly [key: string]: PlainData };
     return { ...frame, direct: encode({ ...body, echo }) };
   };
 

@@ -2,7 +2,7 @@
 
 import { decodeAs } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
-import { type Field, hash } from '#src/core/transcript.js';
+import { type HashField, hash } from '#src/core/transcript.js';
 import type { Point } from '#src/crypto/curve/curve.js';
 import type * as dlog from '#src/crypto/zk/dlog.js';
 import { type DealingParams, dealingRounds } from '#src/protocol/dealing.js';
@@ -27,7 +27,7 @@ export function commitmentTo(
   { F, proof, rid, blind }: Opening,
   { sid, step, dealer }: { readonly sid: Uint8Array; readonly step: string; readonly dealer: PartyName },
 ): Uint8Array {
-  const proofs: Field[] = proof.flatMap(({ A, z }) => [A.toBytes(), z]);
+  const proofs: HashField[] = proof.flatMap(({ A, z }) => [A.toBytes(), z]);
   return hash('dkg commit', [sid, step, dealer, F.map((point) => point.toBytes()), proofs, rid, blind]);
 }
 

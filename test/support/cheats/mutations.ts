@@ -4,19 +4,19 @@
  * it would pass for one.
  */
 import { concatBytes, randomBytes } from '#src/core/bytes.js';
-import type { Plain } from '#src/core/codec.js';
+import type { PlainData } from '#src/core/codec.js';
 import { ABSENT, type Absent, isList, isMap } from './plain.js';
 
 export interface Mutation {
   readonly name: string;
-  readonly value: Plain | Absent;
+  readonly value: PlainData | Absent;
 }
 
 /** What stands in the same place of other messages. */
-export type Elsewhere = Readonly<Record<string, Plain | Absent>>;
+export type Elsewhere = Readonly<Record<string, PlainData | Absent>>;
 
 /** Whether the schema takes this value in this place. */
-type Fits = (value: Plain) => boolean;
+type Fits = (value: PlainData) => boolean;
 
 const ATTEMPTS = 200;
 
@@ -61,7 +61,7 @@ function tooLong(honest: Uint8Array, fits: Fits): Uint8Array {
   return longer;
 }
 
-const ofBytes = (honest: Uint8Array, fits: Fits): Record<string, Plain | Absent> => ({
+const ofBytes = (honest: Uint8Array, fits: Fits): Record<string, PlainData | Absent> => ({
   'last bit turned over': flipped(honest, honest.length - 1),
   'first bit turned over': flipped(honest, 0),
   zero: zeroOf(honest, fits),
@@ -78,7 +78,7 @@ const ofBytes = (honest: Uint8Array, fits: Fits): Record<string, Plain | Absent>
   'a number': 1,
 });
 
-const ofNumber = (honest: number): Record<string, Plain | Absent> => ({
+const ofNumber = (honest: number): Record<string, PlainData | Absent> => ({
   'turned over': honest === 0 ? 1 : 0,
   'one more': honest + 1,
   negative: -1,
@@ -88,14 +88,14 @@ const ofNumber = (honest: number): Record<string, Plain | Absent> => ({
   text: String(honest),
 });
 
-const ofBoolean = (honest: boolean): Record<string, Plain | Absent> => ({
+const ofBoolean = (honest: boolean): Record<string, PlainData | Absent> => ({
   'turned over': !honest,
   zero: 0,
   one: 1,
   text: String(honest),
 });
 
-const ofText = (honest: string): Record<string, Plain | Absent> => ({
+const ofText = (honest: string): Record<string, PlainData | Absent> => ({
   'last letter changed': `${honest.slice(0, -1)}${honest.endsWith('~') ? '}' : '~'}`,
   'a letter more': `${honest}x`,
   'a control character': `${honest}\u0007`,
@@ -105,7 +105,7 @@ const ofText = (honest: string): Record<string, Plain | Absent> => ({
   'a number': 0,
 });
 
-const ofList = (honest: readonly Plain[]): Record<string, Plain | Absent> => ({
+const ofList = (honest: readonly PlainData[]): Record<string, PlainData | Absent> => ({
   'turned round': honest.toReversed(),
   'an item fewer': honest.slice(0, -1),
   'an item more': [...honest, honest[0] ?? new Uint8Array(32)],
@@ -114,14 +114,14 @@ const ofList = (honest: readonly Plain[]): Record<string, Plain | Absent> => ({
   'its first item alone': honest[0] ?? ABSENT,
 });
 
-const ofMap = (honest: { readonly [key: string]: Plain }): Record<string, Plain | Absent> => ({
+const ofMap = (honest: { readonly [key: string]: PlainData }): Record<string, PlainData | Absent> => ({
   'a field more': { ...honest, more: 1 },
   'no fields': {},
   'a list of its fields': Object.values(honest),
   bytes: new Uint8Array(32),
 });
 
-function shapesOf(honest: Plain, fits: Fits): Record<string, Plain | Absent> {
+function shapesOf(honest: PlainData, fits: Fits): Record<string, PlainData | Absent> {
   if (honest instanceof Uint8Array) return ofBytes(honest, fits);
   if (typeof honest === 'number') return ofNumber(honest);
   if (typeof honest === 'boolean') return ofBoolean(honest);
@@ -133,8 +133,8 @@ function shapesOf(honest: Plain, fits: Fits): Record<string, Plain | Absent> {
 }
 
 /** What has no value in a place: the honest one changed, another kind, nothing, and what stands there elsewhere. */
-export function mutationsOf(honest: Plain, elsewhere: Elsewhere, fits: Fits): readonly Mutation[] {
-  const values: Record<string, Plain | Absent> = {
+export function mutationsOf(honest: PlainData, elsewhere: Elsewhere, fits: Fits): readonly Mutation[] {
+  const values: Record<string, PlainData | Absent> = {
     ...shapesOf(honest, fits),
     nothing: null,
     'left out': ABSENT,

@@ -1,12 +1,12 @@
 /** Frames taken apart and put together again without asking whether they are right: src/protocol/session/frames.ts. */
 import { concatBytes } from '#src/core/bytes.js';
-import { decode, encode, type Plain } from '#src/core/codec.js';
+import { decode, encode, type PlainData } from '#src/core/codec.js';
 
 const LENGTH_BYTES = 4;
 const LIMIT = 1 << 24;
 
 export interface RawFrame {
-  readonly header: Plain;
+  readonly header: PlainData;
   /** The encoded parts of a round's message, one after the other. */
   readonly parts: Uint8Array;
 }

@@ -1,5 +1,5 @@
 /** What an honest run sends, message by message, for cheats to take from and for rows to be made of. */
-import { decode, type Plain } from '#src/core/codec.js';
+import { decode, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { decodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
 import type { Intercept } from '../protocol/memory-network.js';
@@ -31,7 +31,7 @@ export class Recording {
   }
 
   /** The decoded part of a message; undefined where there is no such message or part. */
-  part(place: MessagePlace, part: Part, from: PartyName, to: PartyName): Plain | undefined {
+  part(place: MessagePlace, part: Part, from: PartyName, to: PartyName): PlainData | undefined {
     const body = this.find(place, from, to)?.frame[part];
     return body ? decode(body, MESSAGE_LIMIT) : undefined;
   }

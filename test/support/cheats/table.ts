@@ -3,7 +3,7 @@
  * it, in what goes to all or to one, and what must come of it; for every message, what can be done to it as a whole.
  */
 import { z } from 'zod';
-import { decode, encode, type Plain } from '#src/core/codec.js';
+import { decode, encode, type PlainData } from '#src/core/codec.js';
 import type { ErrorCode, PartyName } from '#src/core/errors.js';
 import { curveByName, POINT_BYTES } from '#src/crypto/curve/curve.js';
 import { encodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
@@ -76,7 +76,7 @@ const CLAIMS =
 const BASE_TRANSFERS = /^ot\/(choose|transfer)\.direct\b/;
 
 /** Whether a part of a message is nothing but points, one after the other. */
-function isPoints(part: Plain | Absent): boolean {
+function isPoints(part: PlainData | Absent): boolean {
   const [points] = Object.values(part as object);
   if (!(points instanceof Uint8Array) || points.length === 0) return false;
   const point = (k: number) => curve.point(points.subarray(POINT_BYTES * k, POINT_BYTES * (k + 1)));
@@ -98,14 +98,14 @@ export interface Row {
 }
 
 interface Falsified {
-  readonly value: Plain | Absent;
+  readonly value: PlainData | Absent;
   readonly fits: boolean;
   readonly changed: boolean;
   readonly nobody: boolean;
 }
 
 /** Whether only checks that name nobody see the difference. */
-function namesNobody(field: Field, honest: Plain, forged: Plain | Absent): boolean {
+function namesNobody(field: Field, honest: PlainData, forged: PlainData | Absent): boolean {
   if (forged === ABSENT) return false;
   const differing = leafPaths(honest).filter((path) => !samePlain(at(honest, path), at(forged, path)));
   const names = differing.map((path) => printField({ ...field, path }));
@@ -118,7 +118,7 @@ const FREE = [/\.blind$/, /^(refresh|reshare)\/open\.broadcast\.rid$/, /^setup\/
 /** What is behind a commitment and shows where views are compared. */
 const COMPARED = [/^keygen\/open\.broadcast\.rid$/];
 
-function codesBehindCommitment(field: Field, honest: Plain, forged: Plain): readonly ErrorCode[] {
+function codesBehindCommitment(field: Field, honest: PlainData, forged: PlainData): readonly ErrorCode[] {
   const differing = leafPaths(honest)
     .filter((path) => !samePlain(at(honest, path), at(forged, path)))
     .map((path) => printField({ ...field, path }));
@@ -129,11 +129,11 @@ function codesBehindCommitment(field: Field, honest: Plain, forged: Plain): read
 }
 
 const withPart =
-  (part: Part, value: Plain | Absent) =>
+  (part: Part, value: PlainData | Absent) =>
   (frame: RoundFrame): RoundFrame => ({ ...frame, [part]: value === ABSENT ? null : encode(value) });
 
 const withField =
-  (part: Part, path: FieldPath, value: Plain | Absent) =>
+  (part: Part, path: FieldPath, value: PlainData | Absent) =>
   (frame: RoundFrame): RoundFrame =>
     withPart(part, withAt(decode(frame[part]!, MESSAGE_LIMIT), path, value))(frame);
 
@@ -205,8 +205,8 @@ export class Table {
     const honest = this.#recording.part(field, field.part, CHEAT, to)!;
     const leaf = at(honest, field.path);
     if (leaf === ABSENT) return new Map();
-    const put = (value: Plain | Absent) => withAt(honest, field.path, value);
-    const fits = (value: Plain | Absent): boolean => {
+    const put = (value: PlainData | Absent) => withAt(honest, field.path, value);
+    const fits = (value: PlainData | Absent): boolean => {
       const part = put(value);
       return part !== ABSENT && z.safeDecode(field.schema, part as never).success;
     };
@@ -220,14 +220,14 @@ export class Table {
   }
 
   /** What stands in this place of other messages. */
-  #elsewhere(field: Field, to: PartyName): Record<string, Plain | Absent> {
+  #elsewhere(field: Field, to: PartyName): Record<string, PlainData | Absent> {
     const { parties } = this.#scenario;
-    const valueIn = (recording: Recording, from: PartyName, receiver: PartyName): Plain | Absent => {
+    const valueIn = (recording: Recording, from: PartyName, receiver: PartyName): PlainData | Absent => {
       const message = recording.part(field, field.part, from, receiver);
       return message === undefined ? ABSENT : at(message, field.path);
     };
     const third = parties.find((party) => party !== CHEAT && party !== to);
-    const found: Record<string, Plain | Absent> = {
+    const found: Record<string, PlainData | Absent> = {
       "another session's": valueIn(this.#other, CHEAT, to),
       "its receiver's": valueIn(this.#recording, to, CHEAT),
       ...(third !== undefined && {
@@ -291,11 +291,11 @@ export class Table {
         fits && changed && !name.endsWith("party's") && !name.endsWith("receiver's"),
     );
     return candidates.map(([name, { value }]) => {
-      const put = at(value as Plain, path);
+      const put = at(value as PlainData, path);
       const parts = new Map(
         receivers.map((to) => [
           to,
-          withAt(this.#recording.part(field, part, CHEAT, to)!, path, put) as Plain,
+          withAt(this.#recording.part(field, part, CHEAT, to)!, path, put) as PlainData,
         ]),
       );
       const { sid } = this.#recording.find(field, CHEAT, first)!.frame;
@@ -314,7 +314,11 @@ export class Table {
         receivers,
         messages: 2 * receivers.length,
         kind: 'committed',
-        codes: codesBehindCommitment(field, this.#recording.part(field, part, CHEAT, first)!, value as Plain),
+        codes: codesBehindCommitment(
+          field,
+          this.#recording.part(field, part, CHEAT, first)!,
+          value as PlainData,
+        ),
       };
     });
   }
@@ -359,7 +363,7 @@ export class Table {
   }
 }
 
-function flippedLeaf(leaf: Plain | Absent): Plain {
+function flippedLeaf(leaf: PlainData | Absent): PlainData {
   if (typeof leaf === 'boolean') return !leaf;
   if (typeof leaf === 'number') return leaf ^ 1;
   return (leaf as Uint8Array).map((byte) => byte ^ 1);
@@ -370,7 +374,7 @@ function alteredPart({ broadcast, direct }: RoundFrame): Partial<RoundFrame> {
   const altered = (part: Uint8Array) => {
     const value = decode(part, MESSAGE_LIMIT);
     const [path = []] = leafPaths(value);
-    return encode(withAt(value, path, flippedLeaf(at(value, path))) as Plain);
+    return encode(withAt(value, path, flippedLeaf(at(value, path))) as PlainData);
   };
   return direct ? { direct: altered(direct) } : { broadcast: altered(broadcast!) };
 }

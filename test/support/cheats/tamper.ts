@@ -1,5 +1,5 @@
 /** A cheat: takes a party's outgoing frames apart and changes, drops, repeats, holds back or replaces them. */
-import { decode, encode, type Plain } from '#src/core/codec.js';
+import { decode, encode, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { decodeFrame, encodeFrame, type Frame, type SentFrame } from '#src/protocol/session/frames.js';
 import type { Intercept } from '../protocol/memory-network.js';
@@ -85,7 +85,7 @@ export function delay(behind: number): Action {
 }
 
 /** A frame as plain data that may be changed: its fields, and of a round's message the decoded parts. */
-export type Editable = { [field: string]: Plain };
+export type Editable = { [field: string]: PlainData };
 
 /** Changes the frame by `edit`; of a round's message, `broadcast` and `direct` are the decoded parts. */
 export const editFrame =
@@ -97,11 +97,14 @@ export const editFrame =
   };
 
 /** Puts `value`, or what it makes of the old value, where `path` leads: 'direct.opening.0', 'descriptor.curve'. */
-export const setField = (path: string, value: Plain | ((old: Plain, context: Context) => Plain)): Action =>
+export const setField = (
+  path: string,
+  value: PlainData | ((old: PlainData, context: Context) => PlainData),
+): Action =>
   editFrame((frame, context) => {
     const keys = path.split('.');
     const last = keys.pop() as string;
-    const holder = keys.reduce<Plain>((at, key) => child(at, key, path), frame) as Editable;
+    const holder = keys.reduce<PlainData>((at, key) => child(at, key, path), frame) as Editable;
     const old = child(holder, last, path);
     holder[last] = typeof value === 'function' ? value(old, context) : value;
   });
@@ -115,7 +118,7 @@ export const flipBit = (path: string): Action =>
     return changed;
   });
 
-function child(holder: Plain, key: string, path: string): Plain {
+function child(holder: PlainData, key: string, path: string): PlainData {
   const value = (holder as Editable)[key];
   if (value === undefined) throw new Error(`nothing at ${key} of ${path}`);
   return value;
@@ -132,6 +135,7 @@ const opened = (frame: Frame): Editable => {
 
 const closed = (frame: Editable): SentFrame => {
   if (frame.kind !== 'round') return frame as unknown as SentFrame;
-  const part = (value: Plain | undefined) => (value === null || value === undefined ? null : encode(value));
+  const part = (value: PlainData | undefined) =>
+    value === null || value === undefined ? null : encode(value);
   return { ...frame, broadcast: part(frame.broadcast), direct: part(frame.direct) } as unknown as SentFrame;
 };

@@ -2,7 +2,7 @@
  * A cheat that broadcasts one thing to a victim and another to the rest, and covers it up: each hears from it the echo
  * that it expects. What gives it away are the honest parties' echoes to each other.
  */
-import { decode, encode, type Plain } from '#src/core/codec.js';
+import { decode, encode, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
 import { decodeFrame, encodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
@@ -34,7 +34,7 @@ export function twoFaced(parties: readonly PartyName[], { cheat, victim, lie }: 
     if (round.endsWith(ECHO))
       return { ...frame, direct: encode(echoFor(to, frame, round.slice(0, -ECHO.length))) };
     if (`${step}/${round}` !== 'presign/open') return frame;
-    const body = decode(direct, LIMIT) as { readonly [key: string]: Plain };
+    const body = decode(direct, LIMIT) as { readonly [key: string]: PlainData };
     return { ...frame, direct: encode({ ...body, echo: echoFor(to, frame, 'commit') }) };
   };
   return (from, to, bytes) => {

@@ -1,11 +1,11 @@
 /** Steps in at a daemon's gate. */
-import type { Counted } from '#src/approvals/spending.js';
+import type { CountedSpend } from '#src/approvals/spending.js';
 import type { TestDaemon } from './daemons.js';
 
 /** Runs `instead` where the gate would count the amounts, just before its records. */
 export function atCounting(
   { context: { policyApprovals } }: TestDaemon,
-  instead: (count: () => Counted) => Counted,
+  instead: (count: () => CountedSpend) => CountedSpend,
 ): void {
   const admit = policyApprovals.admit.bind(policyApprovals);
   policyApprovals.admit = (requests) => {

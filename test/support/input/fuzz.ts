@@ -10,7 +10,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { concatBytes } from '#src/core/bytes.js';
-import type { Plain } from '#src/core/codec.js';
+import type { PlainData } from '#src/core/codec.js';
 import { type ErrorCode, MpcError } from '#src/core/errors.js';
 
 /** Parameters of a fuzz test: FUZZ_RUNS cases, but not fewer than the `brief` ones of the short form. */
@@ -139,7 +139,7 @@ const key = fc.oneof(
 );
 
 /** Plain data of the codec, also deeper than it allows. */
-export const plainData: fc.Arbitrary<Plain> = fc.letrec<{ plain: Plain }>((tie) => ({
+export const plainData: fc.Arbitrary<PlainData> = fc.letrec<{ plain: PlainData }>((tie) => ({
   plain: fc.oneof(
     { maxDepth: 10, depthSize: 'medium' },
     fc.constant(null),

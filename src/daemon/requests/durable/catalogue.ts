@@ -4,7 +4,7 @@
  * the journal, so that the index can be rebuilt at startup without reading any request.
  */
 import { MpcError } from '../../../core/errors.js';
-import { fullestShare, type Usage } from '../../../core/usage.js';
+import { type ResourceUsage, usageOfLargestUser } from '../../../core/usage.js';
 import type { RequestState } from '../states.js';
 
 export interface Entry {
@@ -180,10 +180,10 @@ export class Catalogue {
     }
   }
 
-  usage(): Record<string, Usage> {
+  usage(): Record<string, ResourceUsage> {
     this.#sweep();
-    const of = (kind: keyof Limits, by: keyof Use): Usage =>
-      fullestShare(
+    const of = (kind: keyof Limits, by: keyof Use): ResourceUsage =>
+      usageOfLargestUser(
         Array.from(this.#owners.values(), (own) => own[kind][by]),
         this.#limits[kind][by],
       );

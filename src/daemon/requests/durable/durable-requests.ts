@@ -12,7 +12,7 @@ import { whenAborted } from '../../../core/abort-signal.js';
 import { boundsOf } from '../../../core/clock.js';
 import { Semaphore } from '../../../core/condition.js';
 import { asMpcError, invariant, MpcError } from '../../../core/errors.js';
-import type { Usage } from '../../../core/usage.js';
+import type { ResourceUsage } from '../../../core/usage.js';
 import type { KeyMaker } from '../../../party/operations/operation.js';
 import { type OperationName, operationOf } from '../../../party/operations/table.js';
 import { riskFlagsIn } from '../../approvals/approval-request.js';
@@ -191,7 +191,7 @@ export class DurableRequests {
     return ended === undefined ? Math.max(0, boundsOf(clock).earliest - at) : clock.millis() - ended;
   }
 
-  usage(): Record<string, Usage> {
+  usage(): Record<string, ResourceUsage> {
     return this.#store.catalogue.usage();
   }
 

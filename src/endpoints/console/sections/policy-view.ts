@@ -1,10 +1,10 @@
 /** Prepares the approval policy in force for display on the "Approvers and rules" page. */
 import { namedLists } from '../../../approvals/changes.js';
-import type { SumName } from '../../../approvals/condition.js';
+import type { TotalName } from '../../../approvals/condition.js';
 import { payeeLists } from '../../../approvals/edits.js';
 import { enrolmentId } from '../../../approvals/enrolments.js';
 import type { ApprovalPolicy, Rule } from '../../../approvals/policy.js';
-import { type RuleWords, unitOf, wordsOfRule } from '../../../approvals/sentences.js';
+import { type RuleDescription, unitOf, wordsOfRule } from '../../../approvals/sentences.js';
 import { rulesOf } from '../../../approvals/summary.js';
 import { warningsOf } from '../../../approvals/warnings.js';
 import { separated } from '../../../approvals/wording.js';
@@ -19,7 +19,7 @@ import type { PublicContext } from '../../../daemon/context.js';
  * A daily limit and its use, according to this party's spend totals. The amounts have thousands separators.
  */
 export interface Limit {
-  readonly sum: SumName;
+  readonly sum: TotalName;
   readonly unit: string;
   readonly most: string;
   readonly spent: string;
@@ -28,7 +28,7 @@ export interface Limit {
   readonly share: number;
 }
 
-export interface RuleView extends RuleWords, Pick<Rule, 'name' | 'approvals'> {
+export interface RuleView extends RuleDescription, Pick<Rule, 'name' | 'approvals'> {
   readonly limits: readonly Limit[];
 }
 
@@ -81,7 +81,7 @@ export const viewOf = (policy: ApprovalPolicy, context: PublicContext): PolicyVi
   })),
 });
 
-function limitOf(rule: Rule, sum: SumName, policy: ApprovalPolicy, context: PublicContext): Limit[] {
+function limitOf(rule: Rule, sum: TotalName, policy: ApprovalPolicy, context: PublicContext): Limit[] {
   const most = sum === 'fee' ? rule.feesPerDay : rule.perDay;
   if (most === undefined) return [];
   const spent = context.policyApprovals.spent(rule.name, sum);

@@ -1,10 +1,10 @@
 /** The conditions that limit amounts, fees and attached coin, either per request or per day. */
 import { DIGITS, decimal, unitsOf } from '../content/amount.js';
-import { type ConditionContext, condition, ofEach, type SumName } from './condition.js';
+import { type ConditionContext, condition, ofEach, type TotalName } from './condition.js';
 import { amount } from './fields.js';
-import { hasCoin, isForCoin, type Summed } from './parts.js';
+import { hasCoin, isForCoin, type SummedField } from './parts.js';
 
-const TITLES: Readonly<Record<Summed, string>> = {
+const TITLES: Readonly<Record<SummedField, string>> = {
   amount: 'amount',
   fee: 'fee',
   value: 'attached coin',
@@ -13,7 +13,11 @@ const TITLES: Readonly<Record<Summed, string>> = {
 const coversAmount = (wide: string | undefined, narrow: string | undefined): boolean =>
   wide === undefined || (narrow !== undefined && unitsOf(narrow) <= unitsOf(wide));
 
-function* mustNotExceed(fact: Summed, most: string | undefined, judged: ConditionContext): Generator<string> {
+function* mustNotExceed(
+  fact: SummedField,
+  most: string | undefined,
+  judged: ConditionContext,
+): Generator<string> {
   if (most === undefined) return;
   const sum = judged.totals()[fact];
   if (sum === undefined) yield `the ${TITLES[fact]} is not known`;
@@ -21,7 +25,7 @@ function* mustNotExceed(fact: Summed, most: string | undefined, judged: Conditio
 }
 
 /** Defines a condition that limits the total amount or fee of one request. */
-export const limitedSum = <K extends SumName>(fact: K, description: string) => ({
+export const limitedSum = <K extends TotalName>(fact: K, description: string) => ({
   fact,
   example: amount.optional(),
   ...condition({
@@ -32,7 +36,7 @@ export const limitedSum = <K extends SumName>(fact: K, description: string) => (
 });
 
 /** Defines a condition that limits the total amount or fee over 24 hours. */
-export const dailySum = (fact: SumName, description: string) =>
+export const dailySum = (fact: TotalName, description: string) =>
   condition({
     schema: amount.optional().describe(description),
     *refusals(most, { rule, totals, spent }) {

@@ -21,10 +21,10 @@ import {
   writeNewFile,
 } from '../storage/files/files.js';
 import {
-  type CertificateFacts,
+  type CertificateDetails,
   caKeyPath,
+  certificateDetails,
   certificateError,
-  certificateFacts,
   checkAuthority,
   checkKeyMatches,
   invocation,
@@ -32,16 +32,16 @@ import {
   readPrivateKey,
 } from './files.js';
 import {
+  type CaSigner,
+  createCsrPem,
   DAY_MILLIS,
   isIpAddress,
   isP256,
   isPlainP256,
   issueParty,
-  issueRequest,
   keyFingerprint,
   loadX509,
   nameExtension,
-  type Signer,
   type X509Library,
 } from './issue.js';
 import { newKey } from './trial-ca.js';
@@ -54,14 +54,14 @@ import { newKey } from './trial-ca.js';
  */
 export const nextKeyPath = (party: ClusterParty): string => `${party.keyPath}.new`;
 
-export interface RequestOptions {
+export interface CsrOptions {
   /** The path to which the CSR is written. The default is NAME.csr next to the certificate. */
   readonly out?: string | undefined;
   /** Whether to create a new key for the CSR. The current key stays in use until `certs install` is run. */
   readonly newKey?: boolean | undefined;
 }
 
-export interface MadeRequest {
+export interface CreatedCsr {
   readonly party: PartyName;
   readonly request: string;
   readonly key: { readonly path: string; readonly outcome: 'made' | 'kept' };
@@ -73,18 +73,18 @@ export interface MadeRequest {
  * Creates a CSR for the party `self`, and also its key if there is none. It replaces an earlier CSR, but
  * never any other file. Throws `CERTIFICATE` for an invalid key, `FILE`, or `USAGE`.
  */
-export async function makeRequest(
+export async function createCsr(
   cluster: ClusterConfig,
   self: PartyName,
-  options: RequestOptions = {},
-): Promise<MadeRequest> {
+  options: CsrOptions = {},
+): Promise<CreatedCsr> {
   const party = clusterParty(cluster, self);
   const path = resolve(options.out ?? join(dirname(party.certPath), `${self}.csr`));
-  const replaces = holds(path, 'CERTIFICATE REQUEST');
+  const replaces = hasPemFile(path, 'CERTIFICATE REQUEST');
   const keyPath = options.newKey && exists(party.keyPath) ? nextKeyPath(party) : party.keyPath;
   const outcome = exists(keyPath) ? 'kept' : 'made';
   const key = outcome === 'made' ? newKey(keyPath) : readOwnKey(cluster, party, keyPath);
-  const pem = await issueRequest(self, key);
+  const pem = await createCsrPem(self, key);
   makeFolder(dirname(path));
   if (replaces) putInPlace(path, pem, PUBLIC);
   else writeNewFile(path, pem, PUBLIC);
@@ -111,7 +111,7 @@ const BEGIN = {
 } as const;
 
 /** Whether there is a PEM file of this type at `path`. Throws `FILE` if a different file is there. */
-function holds(path: string, kind: keyof typeof BEGIN): boolean {
+function hasPemFile(path: string, kind: keyof typeof BEGIN): boolean {
   if (!exists(path)) return false;
   if (BEGIN[kind].test(readPem(path))) return true;
   throw new MpcError('FILE', `${displayPath(path)} exists, and is not a ${kind.toLowerCase()}`, {
@@ -121,7 +121,7 @@ function holds(path: string, kind: keyof typeof BEGIN): boolean {
 
 // The steps on the CA's machine
 
-export interface SignOptions {
+export interface SignCsrOptions {
   /** Where to write the certificate. Default: the party's `cert` in the cluster file. */
   readonly out?: string | undefined;
   readonly days?: number | undefined;
@@ -129,7 +129,7 @@ export interface SignOptions {
   readonly publicKey?: string | undefined;
 }
 
-export interface SignedCertificate extends CertificateFacts {
+export interface SignedCertificate extends CertificateDetails {
   /** The outcome is `kept` if a suitable certificate already existed, and no new one was issued. */
   readonly outcome: 'made' | 'kept';
   /** The path to which the replaced certificate was moved. */
@@ -151,14 +151,14 @@ const RENEWED_DAYS = 60;
  * Throws `CERTIFICATE` and writes nothing if a CSR or the CA is invalid. Throws `FILE` if a file cannot be
  * read or written.
  */
-export async function signRequests(
+export async function signCsrs(
   cluster: ClusterConfig,
   files: readonly string[],
-  options: SignOptions = {},
+  options: SignCsrOptions = {},
   now = new Date(),
 ): Promise<SignedCertificate[]> {
   const signer = loadSigner(cluster, now);
-  const requests = new Map<PartyName, PartyRequest>();
+  const requests = new Map<PartyName, PartyCsr>();
   for (const file of files) {
     const request = await readCsr(cluster, file);
     const { party, key } = request;
@@ -176,9 +176,9 @@ export async function signRequests(
 }
 
 async function sign(
-  { party, key }: PartyRequest,
-  signer: Signer,
-  options: SignOptions,
+  { party, key }: PartyCsr,
+  signer: CaSigner,
+  options: SignCsrOptions,
   now: Date,
 ): Promise<SignedCertificate> {
   const publicKey = keyFingerprint(key);
@@ -186,14 +186,18 @@ async function sign(
   const present =
     options.out === undefined && options.days === undefined && certificateFor(party, key, signer, now);
   if (present)
-    return { ...certificateFacts(party.name, path, present, signer.certificate), outcome: 'kept', publicKey };
-  const kept = holds(path, 'CERTIFICATE') ? asidePath(path, now) : undefined;
+    return {
+      ...certificateDetails(party.name, path, present, signer.certificate),
+      outcome: 'kept',
+      publicKey,
+    };
+  const kept = hasPemFile(path, 'CERTIFICATE') ? asidePath(path, now) : undefined;
   const pem = await issueParty(party, key, signer, { now, days: options.days });
   makeFolder(dirname(path));
   if (kept === undefined) writeNewFile(path, pem, PUBLIC);
   else putInPlace(path, pem, PUBLIC, kept);
   return {
-    ...certificateFacts(party.name, path, new X509Certificate(pem), signer.certificate),
+    ...certificateDetails(party.name, path, new X509Certificate(pem), signer.certificate),
     outcome: 'made',
     kept,
     publicKey,
@@ -204,10 +208,10 @@ async function sign(
 function certificateFor(
   { certPath, host }: ClusterParty,
   key: KeyObject,
-  { certificate }: Signer,
+  { certificate }: CaSigner,
   now: Date,
 ): X509Certificate | undefined {
-  if (!holds(certPath, 'CERTIFICATE')) return undefined;
+  if (!hasPemFile(certPath, 'CERTIFICATE')) return undefined;
   const present = new X509Certificate(readPem(certPath));
   const isFor =
     keyFingerprint(present.publicKey) === keyFingerprint(key) &&
@@ -234,7 +238,7 @@ export function asidePath(path: string, now: Date): string {
  * Loads the certificate and key of the cluster's CA. Throws `CERTIFICATE` unless the CA is valid at `now` and
  * can sign.
  */
-function loadSigner(cluster: ClusterConfig, now: Date): Signer {
+function loadSigner(cluster: ClusterConfig, now: Date): CaSigner {
   const certPath = cluster.caCertPath;
   const keyPath = caKeyPath(cluster);
   if (!exists(certPath))
@@ -267,7 +271,7 @@ function checkKey(
   cluster: ClusterConfig,
   file: string,
   key: KeyObject,
-  { certificate }: Signer,
+  { certificate }: CaSigner,
   expectedFingerprint: string | undefined,
 ): void {
   const shown = displayPath(resolve(file));
@@ -285,13 +289,13 @@ function checkKey(
 }
 
 /** The party and the public key of a verified CSR. */
-interface PartyRequest {
+interface PartyCsr {
   readonly party: ClusterParty;
   readonly key: KeyObject;
 }
 
 /** Reads the CSR in `file`, and verifies its signature, which proves possession of the key. */
-async function readCsr(cluster: ClusterConfig, file: string): Promise<PartyRequest> {
+async function readCsr(cluster: ClusterConfig, file: string): Promise<PartyCsr> {
   const path = resolve(file);
   const shown = displayPath(path);
   const pem = readPem(path);
@@ -301,11 +305,11 @@ async function readCsr(cluster: ClusterConfig, file: string): Promise<PartyReque
   const x509 = await loadX509();
   let request: Pkcs10CertificateRequest;
   let key: KeyObject;
-  let wish: Wish;
+  let requested: RequestedNames;
   try {
     request = new x509.Pkcs10CertificateRequest(pem);
     key = createPublicKey({ key: Buffer.from(request.publicKey.rawData), type: 'spki', format: 'der' });
-    wish = wishOf(request, cluster, x509);
+    requested = requestedNamesOf(request, cluster, x509);
   } catch (error) {
     throw certificateError(`${shown} is not a valid CSR`, again, error);
   }
@@ -314,17 +318,17 @@ async function readCsr(cluster: ClusterConfig, file: string): Promise<PartyReque
       `the key of ${shown} is not a P-256 key in the format that ecdsa-mpc generates`,
       again,
     );
-  if (!isSignedRequest(new Uint8Array(request.rawData), key))
+  if (!isSignedCsr(new Uint8Array(request.rawData), key))
     throw certificateError(
       `${shown} is not signed by ECDSA with the key that it asks a certificate for`,
       again,
     );
-  if (wish.party === undefined)
+  if (requested.party === undefined)
     throw certificateError(
-      `${shown} asks for ${wish.names}, not for one party of ${displayPath(cluster.path)} and nothing else`,
+      `${shown} asks for ${requested.names}, not for one party of ${displayPath(cluster.path)} and nothing else`,
       `${again}; it must have the party's name as its only alternative name, and no other as common name`,
     );
-  return { party: wish.party, key };
+  return { party: requested.party, key };
 }
 
 /**
@@ -338,7 +342,7 @@ const HASHES: Readonly<Record<number, string>> = { 2: 'sha256', 3: 'sha384', 4: 
  * Whether a CSR (RFC 2986 §4.2) has a valid ECDSA signature by `key`, and is strict DER up to its last byte.
  * The library's own check is not used, because it misses altered tags and lengths, and trailing bytes.
  */
-export function isSignedRequest(request: Uint8Array, key: KeyObject): boolean {
+export function isSignedCsr(request: Uint8Array, key: KeyObject): boolean {
   const [info, algorithm, bits, ...more] = sequenceOf(request) ?? [];
   if (info === undefined || algorithm === undefined || bits === undefined || more.length > 0) return false;
   // The signature must be a BIT STRING without unused bits.
@@ -349,13 +353,17 @@ export function isSignedRequest(request: Uint8Array, key: KeyObject): boolean {
 }
 
 /** The names that a CSR asks for, and the party that they identify, if any. */
-interface Wish {
+interface RequestedNames {
   /** The names in the CSR, formatted for error messages. They are untrusted. */
   readonly names: string;
   readonly party: ClusterParty | undefined;
 }
 
-function wishOf(request: Pkcs10CertificateRequest, cluster: ClusterConfig, x509: X509Library): Wish {
+function requestedNamesOf(
+  request: Pkcs10CertificateRequest,
+  cluster: ClusterConfig,
+  x509: X509Library,
+): RequestedNames {
   const alternatives = request.attributes
     .flatMap((attribute) => (attribute instanceof x509.ExtensionsAttribute ? attribute.items : []))
     .filter((extension) => extension instanceof x509.SubjectAlternativeNameExtension);
@@ -367,12 +375,12 @@ function wishOf(request: Pkcs10CertificateRequest, cluster: ClusterConfig, x509:
     ...commonNames.map((name) => `common name ${quoted(name, 80)}`),
   ];
   // Compare the raw DER, because the library might ignore some of the names.
-  const isWished = ({ name }: ClusterParty): boolean =>
+  const isRequested = ({ name }: ClusterParty): boolean =>
     alternatives.length === 1 &&
     equalBytes(new Uint8Array(alternatives[0]!.value), new Uint8Array(nameExtension(name, x509).value)) &&
     commonNames.every((commonName) => commonName === name);
   return {
     names: names.length === 0 ? 'no name' : names.slice(0, 5).join(', '),
-    party: cluster.parties.find(isWished),
+    party: cluster.parties.find(isRequested),
   };
 }

@@ -6,7 +6,7 @@ import type { KeyObject } from 'node:crypto';
  * parses them: the point at infinity, and a private scalar that is too long for its curve. Reading the
  * details or the JWK of such a key would crash the process.
  */
-export function soundKey(key: KeyObject): KeyObject {
+export function validatedKey(key: KeyObject): KeyObject {
   key.export({ type: key.type === 'private' ? 'pkcs8' : 'spki', format: 'der' }).fill(0);
   return key;
 }

@@ -5,26 +5,28 @@
  */
 import type { ConditionContext } from './condition.js';
 import { CONTENT_ROWS } from './conditions.js';
-import { type Part, partsOf, Tally, type Totals, totalsOf } from './parts.js';
+import { PartTally, type PartTotals, partsOf, type RequestPart, totalsOf } from './parts.js';
 import type { Rule } from './policy.js';
-import { contentRefusals, type Failure, isEmpty } from './refusals.js';
+import { type ConditionFailure, contentRefusals, isEmpty } from './refusals.js';
 
 /** The input of an evaluation that is the same for all rules. */
-export type Setting = Omit<ConditionContext, 'rule' | 'parts' | 'totals'>;
+export type EvaluationContext = Omit<ConditionContext, 'rule' | 'parts' | 'totals'>;
 
-export interface Division {
+export interface CallAssignment {
   /** The parts that are assigned to each rule. */
-  readonly shares: ReadonlyMap<Rule, readonly Part[]>;
+  readonly shares: ReadonlyMap<Rule, readonly RequestPart[]>;
   /**
    * The first part that could not be assigned to any rule, with a function that returns each rule's reasons.
    */
-  readonly left?: { readonly part: Part; readonly reasons: (rule: Rule) => Iterable<Failure> } | undefined;
+  readonly left?:
+    | { readonly part: RequestPart; readonly reasons: (rule: Rule) => Iterable<ConditionFailure> }
+    | undefined;
 }
 
 /** Builds the input for evaluating one rule against all parts of a request. */
-export function conditionContextOf(rule: Rule, setting: Setting): ConditionContext {
+export function conditionContextOf(rule: Rule, setting: EvaluationContext): ConditionContext {
   const parts = partsOf(setting.request.messages, rule);
-  let totals: Totals | undefined;
+  let totals: PartTotals | undefined;
   return { ...setting, rule, parts, totals: () => (totals ??= totalsOf(parts, rule, setting)) };
 }
 
@@ -37,10 +39,10 @@ const hasLimit = (rule: Rule): boolean =>
  * Assigns the parts of one request to rules. It finds the rules that match each part once, and can then try
  * different subsets of the rules.
  */
-export class Divider {
-  readonly #parts: readonly Part[];
+export class CallAssigner {
+  readonly #parts: readonly RequestPart[];
   /** For each part, the rules that would allow it if it were the only part. */
-  readonly #takers: ReadonlyMap<Part, readonly Rule[]>;
+  readonly #matchingRules: ReadonlyMap<RequestPart, readonly Rule[]>;
   /**
    * For each rule, the conditions that fail for all parts together. Only these must be checked again, because
    * the other conditions also hold for any subset of the parts.
@@ -52,7 +54,7 @@ export class Divider {
    */
   constructor(
     rules: readonly Rule[],
-    private readonly setting: Setting,
+    private readonly setting: EvaluationContext,
   ) {
     // Prefer rules without limits, so that the limits of other rules are not used up. Ties are broken by
     // name, because the order of rules in the file must not matter.
@@ -66,24 +68,29 @@ export class Divider {
         CONTENT_ROWS.filter(({ field, refusals }) => !isEmpty(refusals(rule[field], judged))),
       );
     }
-    const takes = (rule: Rule, part: Part): boolean =>
-      isEmpty(this.#refusals(rule, part, new Tally(rule, setting)));
-    this.#takers = new Map(this.#parts.map((part) => [part, sorted.filter((rule) => takes(rule, part))]));
+    const takes = (rule: Rule, part: RequestPart): boolean =>
+      isEmpty(this.#refusals(rule, part, new PartTally(rule, setting)));
+    this.#matchingRules = new Map(
+      this.#parts.map((part) => [part, sorted.filter((rule) => takes(rule, part))]),
+    );
   }
 
   /**
    * Assigns the parts to the rules for which `wanted` returns true. Parts with the fewest matching rules are
    * assigned first.
    */
-  among(wanted: (rule: Rule) => boolean): Division {
+  assignTo(wanted: (rule: Rule) => boolean): CallAssignment {
     const choices = this.#parts
-      .map((part) => ({ part, rules: this.#takers.get(part)!.filter(wanted) }))
+      .map((part) => ({ part, rules: this.#matchingRules.get(part)!.filter(wanted) }))
       .toSorted((a, b) => a.rules.length - b.rules.length);
-    const taken = new Map<Rule, { readonly parts: Part[]; readonly tally: Tally }>();
-    const takenBy = (rule: Rule) => taken.get(rule) ?? { parts: [], tally: new Tally(rule, this.setting) };
-    const shares = (): Division['shares'] => new Map(Array.from(taken, ([rule, { parts }]) => [rule, parts]));
+    const taken = new Map<Rule, { readonly parts: RequestPart[]; readonly tally: PartTally }>();
+    const takenBy = (rule: Rule) =>
+      taken.get(rule) ?? { parts: [], tally: new PartTally(rule, this.setting) };
+    const shares = (): CallAssignment['shares'] =>
+      new Map(Array.from(taken, ([rule, { parts }]) => [rule, parts]));
     for (const { part, rules } of choices) {
-      const reasons = (rule: Rule): Iterable<Failure> => this.#refusals(rule, part, takenBy(rule).tally);
+      const reasons = (rule: Rule): Iterable<ConditionFailure> =>
+        this.#refusals(rule, part, takenBy(rule).tally);
       const rule = rules.find((each) => isEmpty(reasons(each)));
       if (rule === undefined) return { shares: shares(), left: { part, reasons } };
       const own = takenBy(rule);
@@ -95,11 +102,11 @@ export class Divider {
   }
 
   /** Returns the parts that `rule` would allow if each were the only part. */
-  partsFor(rule: Rule): readonly Part[] {
-    return this.#parts.filter((part) => this.#takers.get(part)!.includes(rule));
+  partsFor(rule: Rule): readonly RequestPart[] {
+    return this.#parts.filter((part) => this.#matchingRules.get(part)!.includes(rule));
   }
 
-  #refusals(rule: Rule, part: Part, tally: Tally): Iterable<Failure> {
+  #refusals(rule: Rule, part: RequestPart, tally: PartTally): Iterable<ConditionFailure> {
     const { request, lists, chains, now, spent } = this.setting;
     const judged = {
       request,

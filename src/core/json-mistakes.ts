@@ -9,7 +9,7 @@
  */
 const TOKEN = /"(?:[^"\\\n]|\\.)*("?)|\/[/*]|#|['‘’“”„]|,\s*[}\]]|[\0\ufffd]|\u00a0/g;
 
-const SLIPS: readonly (readonly [RegExp, string])[] = [
+const MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/^"/, 'a string that does not end: its line was wrapped, or a quote is missing'],
   [/^[/#]/, 'a comment, and JSON allows none'],
   [/^,/, 'a comma before a closing bracket'],
@@ -22,10 +22,10 @@ const SLIPS: readonly (readonly [RegExp, string])[] = [
  * Describes the first common mistake in `text`, such as "line 3 has a comment, and JSON allows none". Returns
  * undefined if it finds none.
  */
-export function jsonSlip(text: string): string | undefined {
+export function describeJsonMistake(text: string): string | undefined {
   for (const { 0: token, 1: end, index } of text.matchAll(TOKEN)) {
     if (end === '"') continue;
-    const [, slip] = SLIPS.find(([mark]) => mark.test(token))!;
+    const [, slip] = MISTAKES.find(([mark]) => mark.test(token))!;
     return `line ${text.slice(0, index).split('\n').length} has ${slip}`;
   }
   return undefined;
