@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LINE_VERSION, type Line, textOf } from '#src/storage/history/entry.js';
+import { type HistoryLine, LINE_VERSION, textOf } from '#src/storage/history/entry.js';
 import { historyFolder, monthFile } from '#src/storage/history/months.js';
 import { command } from '#test/support/processes/command.js';
 import { duration, middle, printTable, QUICK, type Row, rounded } from './measure.js';
@@ -16,7 +16,7 @@ const hexOf = (n: number): string => createHash('sha512').update(String(n)).dige
 const payeeOf = (n: number): string => `0x${hexOf(n).slice(44, 84)}`;
 
 /** Only the first request has another key, person and state. */
-function lineOf(n: number): Line {
+function lineOf(n: number): HistoryLine {
   const [hex, payee, isFirst] = [hexOf(n), payeeOf(n), n === 1];
   const time = new Date(Date.UTC(2026, 0, 1) + n * 2000).toISOString();
   const facts = {

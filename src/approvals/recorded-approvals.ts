@@ -9,7 +9,7 @@ import { isBatchOperation, isForApproversOnly, ruleOperationOf } from '../config
 import { asMpcError, type PartyName } from '../core/errors.js';
 import { isInBatchOperation } from '../storage/audit/batch-merkle-tree.js';
 import type { AuditEventOf, AuditRecord } from '../storage/audit/record.js';
-import { RecordedIds } from '../storage/audit/recorded-ids.js';
+import { RequestIdChecker } from '../storage/audit/recorded-ids.js';
 import { checkPasskeyApproval, checkRejection, liftingsIn, type PasskeyApproval } from './assertion.js';
 import { guardedNames } from './key-names.js';
 import { parseAcceptedPolicy } from './parse.js';
@@ -64,7 +64,7 @@ export class RecordedApprovals {
   #policy: ApprovalPolicy | undefined;
   readonly #policies = new Map<string, ApprovalPolicy>();
   #settings: Partial<Pick<AuditEventOf<'opened'>, 'approval' | 'facts'>> = {};
-  readonly #ids = new RecordedIds();
+  readonly #ids = new RequestIdChecker();
   readonly #open = new Map<string, OpenAuditedRequest>();
   /**
    * For each approver and party, the latest lifting of a suspension since the daemon started. Liftings from

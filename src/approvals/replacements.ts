@@ -12,7 +12,7 @@
 import { z } from 'zod';
 import { unitsOf } from '../content/amount.js';
 import { MpcError } from '../core/errors.js';
-import type { Table } from '../storage/journal/journal.js';
+import type { JournalTable } from '../storage/journal/journal.js';
 import { DAY_MILLIS, entrySchema, isSameAccount, type SpendEntry } from './spend-entries.js';
 
 /**
@@ -42,7 +42,7 @@ export type ReplacementGroup = z.output<typeof groupSchema>;
  * group is stored.
  */
 export const storedGroupSchema = z.union([groupSchema, z.string()]);
-export type ReplacementGroupTable = Pick<Table<ReplacementGroup | string>, 'get' | 'put'>;
+export type ReplacementGroupTable = Pick<JournalTable<ReplacementGroup | string>, 'get' | 'put'>;
 
 /**
  * Returns the entries that a group adds to the spend totals: for each rule and asset, the largest amount with

@@ -6,7 +6,7 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { validatedKey } from '../core/validated-key.js';
 import { evaluateCertificate, fingerprintOf, isWeak } from '../network/certificate.js';
 import { displayPath, readPem } from '../storage/files/files.js';
-import { closingHint, isOpenToOthers } from '../storage/files/private.js';
+import { isOpenToOthers, permissionsHint } from '../storage/files/private.js';
 
 export const certificateError = (message: string, hint: string, cause?: unknown): MpcError =>
   new MpcError('CERTIFICATE', message, { hint, cause });
@@ -187,7 +187,7 @@ export function readPrivateKey(
     hint: `run ${invocation(cluster, 'certs')}, or copy the key here from the machine that created it`,
   });
   const shown = displayPath(path);
-  if (isOpenToOthers(path)) throw certificateError(`${shown} is open to other users`, closingHint(path));
+  if (isOpenToOthers(path)) throw certificateError(`${shown} is open to other users`, permissionsHint(path));
   try {
     return validatedKey(createPrivateKey(pem));
   } catch (error) {

@@ -3,7 +3,7 @@
 import { MpcError } from '../core/errors.js';
 import { severalRequests } from '../core/several-requests.js';
 import { MAX_IDS } from '../service/waiting-schemas.js';
-import type { Entry } from '../storage/history/entry.js';
+import type { StoredHistoryEntry } from '../storage/history/entry.js';
 import { search } from '../storage/history/search.js';
 import { askDaemon } from './daemon.js';
 import { wholeLines } from './history-text.js';
@@ -15,7 +15,7 @@ import { printJson, printLine } from './ui.js';
 export interface FoundRequest {
   readonly id: string;
   /** The history entry, if the request has finished and was looked up by an id prefix. */
-  readonly ended?: Entry | undefined;
+  readonly ended?: StoredHistoryEntry | undefined;
   /**
    * Whether the daemon still has the request, because it is open or is a durable request that is still
    * retained.
@@ -54,9 +54,9 @@ export async function endedRequests(
   digits: string,
   options: SharedOptions,
   { signal }: CommandContext,
-): Promise<Entry[]> {
+): Promise<StoredHistoryEntry[]> {
   const folder = partyFolder(options, requireSelf(options));
-  const found: Entry[] = [];
+  const found: StoredHistoryEntry[] = [];
   try {
     for await (const entry of search({ id: digits }, { folder, signal, warn: () => {} }))
       if (found.push(entry) === MAX_IDS || entry.id === digits) break;
@@ -67,7 +67,7 @@ export async function endedRequests(
 }
 
 /** Prints a finished request in the same way as `history ID`. */
-export function printEnded(entry: Entry, { json }: SharedOptions): void {
+export function printEnded(entry: StoredHistoryEntry, { json }: SharedOptions): void {
   if (json) printJson({ event: 'history-entry', ...entry });
   else wholeLines(entry).forEach(printLine);
 }

@@ -1,8 +1,8 @@
 /** `history --merge`: verifies the logs of several parties, and reads them into a ledger. */
 import { loadCluster, partiesOf } from '../config/cluster.js';
 import { MpcError, type PartyName } from '../core/errors.js';
-import type { Ledger } from '../storage/history/ledger.js';
 import { ClusterCheck, logFilesOf } from '../storage/history/log-set.js';
+import type { MergedHistory } from '../storage/history/merged-history.js';
 import { locationOf, verifyFiles } from './actions/audit.js';
 
 /**
@@ -10,7 +10,7 @@ import { locationOf, verifyFiles } from './actions/audit.js';
  * Throws `FILE` if the logs are invalid or belong to several clusters.
  */
 export async function readLedger(
-  ledger: Ledger,
+  ledger: MergedHistory,
   given: readonly string[],
   config: string,
   signal: AbortSignal,

@@ -7,18 +7,18 @@ import { countOf } from '../content/message-type.js';
 import { riskFlagLines } from '../content/risk-flag-words.js';
 import { transactionLines } from '../core/sent-transaction.js';
 import { folded, legible, printable, quotedText } from '../core/untrusted.js';
-import type { Entry } from '../storage/history/entry.js';
-import type { Comparison } from '../storage/history/merged-entry.js';
 import {
   actionText,
-  type Facts,
   firstOf,
-  LISTED,
-  type Message,
+  MAX_LISTED_PARTS,
   namedValues,
   payeesOf,
+  type RecordedDecodedFields,
+  type RecordedMessage,
   statesText,
-} from '../storage/history/words.js';
+} from '../storage/history/describe-message.js';
+import type { StoredHistoryEntry } from '../storage/history/entry.js';
+import type { PartyComparison } from '../storage/history/merged-entry.js';
 import { requesterOf } from './ui.js';
 
 const WIDTH = 120;
@@ -26,10 +26,10 @@ const WHOLE = Number.POSITIVE_INFINITY;
 
 const indented = (text: string, indent = '  '): string[] => folded(text, indent, `${indent}  > `, WIDTH);
 
-const factsText = (title: string, facts: Facts): string =>
+const factsText = (title: string, facts: RecordedDecodedFields): string =>
   printable([title, ...namedValues(facts).map((each) => each.join(' '))].join('; '));
 
-function messageText({ kind, hash, bytes, facts = {} }: Message, payee: string | undefined): string {
+function messageText({ kind, hash, bytes, facts = {} }: RecordedMessage, payee: string | undefined): string {
   if (kind === 'lot') return countOf(bytes, 'key');
   if (kind === 'unfreeze' && facts.freeze !== undefined)
     return printable(`the freeze ${facts.freeze} by ${facts.person}`);
@@ -38,27 +38,32 @@ function messageText({ kind, hash, bytes, facts = {} }: Message, payee: string |
   );
 }
 
-const pays = ({ facts, calls = [] }: Pick<Message, 'facts' | 'calls'>, payee: string | undefined): boolean =>
+const pays = (
+  { facts, calls = [] }: Pick<RecordedMessage, 'facts' | 'calls'>,
+  payee: string | undefined,
+): boolean =>
   payeesOf(facts).some((each) => each.toLowerCase() === payee) || calls.some((call) => pays(call, payee));
 
 /**
  * Formats a message for a list. If the message contains inner calls, they are shown instead of the message.
  */
-function messageTexts(message: Message, payee: string | undefined): string[] {
+function messageTexts(message: RecordedMessage, payee: string | undefined): string[] {
   const { calls } = message;
   if (calls === undefined) return [messageText(message, payee)];
   return [
     ...firstOf(calls, (call) => pays(call, payee)).map(
       ({ facts }) => actionText(facts, payee) ?? factsText('a call', facts),
     ),
-    ...(calls.length > LISTED ? [`and ${countOf(calls.length - LISTED, 'more call')}`] : []),
+    ...(calls.length > MAX_LISTED_PARTS
+      ? [`and ${countOf(calls.length - MAX_LISTED_PARTS, 'more call')}`]
+      : []),
   ];
 }
 
-const factLines = (facts: Facts, indent: string): string[] =>
+const factLines = (facts: RecordedDecodedFields, indent: string): string[] =>
   namedValues(facts).flatMap(([name, value]) => indented(printable(`${name}: ${value}`, WHOLE), indent));
 
-function decisionsText({ people = [], rule, rules, lot: batchOperation }: Entry): string {
+function decisionsText({ people = [], rule, rules, lot: batchOperation }: StoredHistoryEntry): string {
   const names = (wanted: string): string =>
     people.flatMap(({ person, decision }) => (decision === wanted ? [person] : [])).join(', ');
   const [approved, rejected] = [names('approved'), names('rejected')];
@@ -79,7 +84,7 @@ const comparisonLines = ({
   states = {},
   disagreements,
   missingLogs,
-}: Entry & Partial<Comparison>): string[] =>
+}: StoredHistoryEntry & Partial<PartyComparison>): string[] =>
   [
     disagreements?.includes('state') && `! the logs disagree: ${statesText(states)}`,
     disagreements?.includes('amount') &&
@@ -88,7 +93,7 @@ const comparisonLines = ({
   ].flatMap((text) => (text ? indented(text) : []));
 
 /** Formats a request for a list. `payee` is the recipient that the user searched for, in lower case. */
-export function listedLines(entry: Entry, payee?: string): string[] {
+export function listedLines(entry: StoredHistoryEntry, payee?: string): string[] {
   const { time, id, state, operation, key, keyName = key, messages = [], note, code, reason } = entry;
   const what =
     keyName === undefined ? operation : `${operation} ${operation === 'sign' ? 'with ' : ''}${keyName}`;
@@ -96,7 +101,7 @@ export function listedLines(entry: Entry, payee?: string): string[] {
   const details = [
     riskFlags.size > 0 && printable(`risk flags: ${[...riskFlags].join(', ')}`),
     ...firstOf(messages, (each) => pays(each, payee)).flatMap((each) => messageTexts(each, payee)),
-    messages.length > LISTED && `and ${messages.length - LISTED} more messages`,
+    messages.length > MAX_LISTED_PARTS && `and ${messages.length - MAX_LISTED_PARTS} more messages`,
     note !== undefined && `requester's note: ${quotedText(note)}`,
     decisionsText(entry),
     ...(entry.transaction ? transactionLines(entry.transaction) : []),
@@ -118,7 +123,7 @@ const DECIDERS: Readonly<Record<string, string>> = {
 };
 
 /** Formats everything that the history has recorded about a request. */
-export function wholeLines(entry: Entry): string[] {
+export function wholeLines(entry: StoredHistoryEntry): string[] {
   const { key, keyName, code, reason, people = [], note, messages = [], signatures = [] } = entry;
   const fields: readonly (readonly [name: string, value: string | undefined])[] = [
     ['State', entry.unneeded ? `${entry.state}, without this party` : entry.state],

@@ -5,7 +5,7 @@ import { clusterParty, loadCluster } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
 import { terminalSafe } from '../core/untrusted.js';
 import { displayPath } from '../storage/files/files.js';
-import { isDue, nameOf } from '../storage/keystore/attributes.js';
+import { isDeletionDue, nameOf } from '../storage/keystore/attributes.js';
 import { checkStateFolder, isStateFolder, Keystore } from '../storage/keystore/keystore.js';
 import { readPassphrase } from '../storage/keystore/passphrase.js';
 import type { CommandContext, SharedOptions } from './options.js';
@@ -63,7 +63,7 @@ export async function withKeystore<T>(
   using keystore = await Keystore.open({ folder, party: self, passphrase, create });
   if (isNew) process.stderr.write(`made the state folder ${terminalSafe(displayPath(folder))}\n`);
   const due = tellsDue
-    ? keystore.list().filter(({ terms: attributes }) => isDue(attributes, new Date()))
+    ? keystore.list().filter(({ terms: attributes }) => isDeletionDue(attributes, new Date()))
     : [];
   for (const name of due.map(nameOf))
     process.stderr.write(

@@ -14,7 +14,7 @@ import type { EventSink } from '../party/events.js';
 import type { KeyRing } from '../party/key-ring.js';
 import type { KeyKind, SessionContext } from '../party/session.js';
 import type { Compute } from '../protocol/session/run.js';
-import type { Journal, Table } from '../storage/journal/journal.js';
+import type { Journal, JournalTable } from '../storage/journal/journal.js';
 import type { Keystore, PublicStore } from '../storage/keystore/keystore.js';
 import type { PolicyApprovals } from './approvals/policy-approvals.js';
 import type { ControlBody, Subject } from './control-messages.js';
@@ -101,7 +101,7 @@ export interface PublicContext
     > {
   readonly store: PublicStore;
   readonly journal: {
-    readonly table: <S extends z.ZodType>(name: EndpointTable, schema: S) => Table<z.output<S>>;
+    readonly table: <S extends z.ZodType>(name: EndpointTable, schema: S) => JournalTable<z.output<S>>;
   };
 }
 

@@ -11,7 +11,7 @@ import { displayPath, makeFolder, moveInPlace } from '../storage/files/files.js'
 import { folderOnDisk } from '../storage/files/folder.js';
 import { growingFolderOnDisk } from '../storage/files/growing-folder.js';
 import { checkPrivateFolder } from '../storage/files/private.js';
-import { Seals } from '../storage/journal/format.js';
+import { JournalCipher } from '../storage/journal/format.js';
 import { resealJournal } from '../storage/journal/reseal.js';
 import { DEFAULT_COST, HEADER_FILE, newHeader } from '../storage/keystore/header.js';
 import { hintFor, KeyFiles } from '../storage/keystore/key-files.js';
@@ -94,7 +94,7 @@ function* resealed(
     using content = opened.content;
     yield [file, seal(newKey, identity, content.bytes, opened.version)];
   }
-  using from = new Seals((purpose) => oldFiles.deriveKey(purpose));
-  using to = new Seals((purpose) => newFiles.deriveKey(purpose));
+  using from = new JournalCipher((purpose) => oldFiles.deriveKey(purpose));
+  using to = new JournalCipher((purpose) => newFiles.deriveKey(purpose));
   yield* resealJournal(growingFolderOnDisk(folder), from, to);
 }

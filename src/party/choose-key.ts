@@ -6,7 +6,7 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 import { displayPath } from '../storage/files/files.js';
-import { isDue, nameOf } from '../storage/keystore/attributes.js';
+import { isDeletionDue, nameOf } from '../storage/keystore/attributes.js';
 import type { PublicStore, StoredKey } from '../storage/keystore/keystore.js';
 import { isPending, newestOf } from './sharings.js';
 
@@ -97,7 +97,7 @@ const UNUSED = {
 
 /** Throws `USAGE` unless the key is deleted and its waiting period is over. */
 export function checkDue(key: StoredKey, now: Date): void {
-  if (isDue(key.terms, now)) return;
+  if (isDeletionDue(key.terms, now)) return;
   const [name, { deletedAt }] = [nameOf(key), key.terms];
   if (deletedAt === null)
     throw new MpcError('USAGE', `the key ${name} is not to be deleted`, {

@@ -6,7 +6,7 @@
 import { basename, join } from 'node:path';
 import { toHex } from '../core/bytes.js';
 import { AUDIT_FILE, auditFiles } from '../storage/audit/log.js';
-import { forEachLine, writtenAt } from '../storage/files/traces.js';
+import { forEachLine, writtenAt } from '../storage/files/best-effort.js';
 import type { ListedKey } from '../storage/keystore/keystore.js';
 import { shareFile } from '../storage/keystore/manifest.js';
 

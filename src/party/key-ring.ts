@@ -339,7 +339,7 @@ export class KeyRing {
     // because another operation may already have started to use it.
     using share = this.store.loadShare(keyId, shid);
     using made = await openSession(session, plan, (run) => confirmedSetup(run, multiplication, share, store));
-    this.store.keepSetup(keyId, shid, made.sid);
+    this.store.eraseSupersededSetups(keyId, shid, made.sid);
     emit({ event: 'setup', party: this.self, peers: parties.length - 1 });
     return this.#setups.use(session, sharing, made.sid);
   }

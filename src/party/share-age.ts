@@ -3,7 +3,7 @@
  * recovery does not.
  */
 import { join } from 'node:path';
-import { writtenAtSync } from '../storage/files/traces.js';
+import { writtenAtSync } from '../storage/files/best-effort.js';
 import type { Keystore, ListedKey } from '../storage/keystore/keystore.js';
 import { shareFile } from '../storage/keystore/manifest.js';
 import { inForce } from './sharings.js';

@@ -1,6 +1,6 @@
 /** Implements the commands for requests that have ended. */
 import { MpcError } from '../core/errors.js';
-import type { Entry } from '../storage/history/entry.js';
+import type { StoredHistoryEntry } from '../storage/history/entry.js';
 import { filterOf } from '../storage/history/filter.js';
 import { search } from '../storage/history/search.js';
 import type { ServiceParts, User } from './parts.js';
@@ -14,7 +14,7 @@ export async function searchHistory(
   { signal }: User,
 ): Promise<CommandResult<'history'>> {
   const filter = filterOf(written, context.clock.now());
-  const requests: Entry[] = [];
+  const requests: StoredHistoryEntry[] = [];
   const warnings: string[] = [];
   let [isOnPage, more] = [after === undefined, false];
   await context.synced();

@@ -11,7 +11,7 @@ import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import { auditFiles } from '#src/storage/audit/log.js';
 import { type AuditEvent, type AuditEventOf, FORMAT_VERSION } from '#src/storage/audit/record.js';
-import { hashOfContent, madeOf, requestId } from '#src/storage/audit/request-id.js';
+import { creationTimeOf, hashOfContent, requestId } from '#src/storage/audit/request-id.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
 import { CONSOLES, PAYEE, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 import {
@@ -62,7 +62,7 @@ const identity = {
   ...{ items: [`ethereum ${sessionId(1)} 50`], noteHash: hashOfContent(NOTE) },
 };
 const id = requestId(identity);
-const request = { id, made: madeOf(nonce), ...identity, keyName: 'treasury' };
+const request = { id, made: creationTimeOf(nonce), ...identity, keyName: 'treasury' };
 
 function decisionOf(person: keyof typeof PEOPLE, more: Partial<PasskeyApproval> = {}): PasskeyApproval {
   const decided = { person, decision: 'approved', until: 2 ** 45, policy: POLICY.policy, ...more } as const;

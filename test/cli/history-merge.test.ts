@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { auditFiles } from '#src/storage/audit/log.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
-import { Sorter } from '#src/storage/files/sorter.js';
-import type { Entry } from '#src/storage/history/entry.js';
-import type { Comparison } from '#src/storage/history/merged-entry.js';
+import { ExternalSorter } from '#src/storage/files/sorter.js';
+import type { StoredHistoryEntry } from '#src/storage/history/entry.js';
+import type { PartyComparison } from '#src/storage/history/merged-entry.js';
 import { command, REPOSITORY, unfolded } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import {
@@ -52,7 +52,7 @@ async function run(status: number, ...args: string[]) {
   return ended;
 }
 
-async function merged(logs: string[], ...args: string[]): Promise<(Entry & Comparison)[]> {
+async function merged(logs: string[], ...args: string[]): Promise<(StoredHistoryEntry & PartyComparison)[]> {
   const { stdout } = await run(0, ...args, '--json', '--merge', ...logs);
   return stdout
     .split('\n')
@@ -181,7 +181,7 @@ test('lines that do not fit into memory are sorted on disk', () => {
     { length: 3_000 },
     (_, at) => `${(at * 7919) % 1009} ${'x'.repeat(at % 500 ? 90 : 70_000)}`,
   );
-  using sorter = new Sorter(100_000);
+  using sorter = new ExternalSorter(100_000);
   for (const line of lines) sorter.add(line);
   assert.deepEqual([...sorter.descending()], lines.sort().reverse());
 });

@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import { before, test } from 'node:test';
 import { listedLines, wholeLines } from '#src/cli/history-text.js';
 import { csvRows, numberCell, textCell } from '#src/storage/history/csv.js';
-import { Ends } from '#src/storage/history/ends.js';
+import { HistoryLineBuilder } from '#src/storage/history/line-builder.js';
 import { command, startCommand } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { requestId, sessionId } from '../support/storage/audit-logs.js';
@@ -181,7 +181,7 @@ test('does not report a request as unknown if a filter merely hides it', async (
 test('an unfreeze names its key and its freeze', () => {
   const [id, key, freeze] = [ID, 'ab'.repeat(16), 'cd'.repeat(16)];
   const items = [`unfreeze ${'0'.repeat(64)} 69`];
-  const ends = new Ends();
+  const ends = new HistoryLineBuilder();
   const lines = [
     {
       event: 'requested',

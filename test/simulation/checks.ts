@@ -1,7 +1,7 @@
 /** What must hold after every run. */
 import { z } from 'zod';
 import { MpcError, type PartyName } from '#src/core/errors.js';
-import { Agreement } from '#src/storage/audit/agreement.js';
+import { LogComparison } from '#src/storage/audit/log-comparison.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { RequestTracker } from '#src/storage/audit/request-tracker.js';
 import { NEEDED } from './approvers.js';
@@ -86,7 +86,7 @@ function* repeated({ witness: { shares }, users, plan }: Run): Iterable<string> 
 function* disagreements({ honest, witness }: Run): Iterable<string> {
   // An old image lacks records, and may tell another end.
   if (witness.hasOldImage()) return;
-  const agreement = new Agreement();
+  const agreement = new LogComparison();
   for (const { self, disk } of honest) {
     const tracker = new RequestTracker();
     for (const [line, event] of disk.log.entries()) {

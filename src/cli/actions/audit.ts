@@ -9,15 +9,15 @@ import { RecordedApprovals } from '../../approvals/recorded-approvals.js';
 import { MpcError } from '../../core/errors.js';
 import { severalRequests } from '../../core/several-requests.js';
 import { printable, withLetters } from '../../core/untrusted.js';
-import { Chain, readLog } from '../../storage/audit/chain.js';
+import { HashChainChecker, readLog } from '../../storage/audit/chain.js';
 import { auditFiles } from '../../storage/audit/log.js';
 import type { AuditEventOf, AuditRecord } from '../../storage/audit/record.js';
 import {
-  type Approved,
+  type ApprovalCount,
   type ApproverChecker,
+  type AuditVerification,
   type LogProblem,
   type LogReport,
-  type Verdict,
   verifyLogs,
 } from '../../storage/audit/verify.js';
 import { displayPath, exists } from '../../storage/files/files.js';
@@ -97,7 +97,7 @@ function printVerdict({
   missing,
   signatures,
   policyDifferences = [],
-}: Verdict): void {
+}: AuditVerification): void {
   for (const log of logs) {
     printLine(displayPath(log.file));
     for (const [name, value] of factsOf(log)) printLine(`  ${`${name}:`.padEnd(12)} ${value}`);
@@ -123,9 +123,9 @@ const DECIDERS = {
   rule: '"approval": "auto"',
   command: 'the approval hook',
   policy: 'the approval policy',
-} satisfies Record<NonNullable<Approved['by']>, string>;
+} satisfies Record<NonNullable<ApprovalCount['by']>, string>;
 
-function deciderOf({ by, rule, rules }: Approved): string {
+function deciderOf({ by, rule, rules }: ApprovalCount): string {
   if (by === 'policy' && rules !== undefined)
     return `the rules ${rules.map((name) => JSON.stringify(name)).join(' and ')}`;
   if (by === 'policy' && rule !== undefined) return `the rule ${JSON.stringify(rule)}`;
@@ -205,7 +205,7 @@ async function eachRecord(
   take: (record: AuditRecord) => void,
 ): Promise<void> {
   for (const path of paths) {
-    for await (const { number, record, fault: problem } of readLog(path, new Chain(), signal)) {
+    for await (const { number, record, fault: problem } of readLog(path, new HashChainChecker(), signal)) {
       if (problem !== undefined)
         throw new MpcError('FILE', `${displayPath(path)}, line ${number}: ${problem}`, {
           hint: `see all errors with \`ecdsa-mpc audit verify ${displayPath(path)}\``,

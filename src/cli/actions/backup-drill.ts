@@ -17,7 +17,7 @@ import { inlineCompute } from '../../protocol/compute/inline.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { isSameSharing, recordOf } from '../../protocol/stored-sharing.js';
 import { displayPath } from '../../storage/files/files.js';
-import { isDue } from '../../storage/keystore/attributes.js';
+import { isDeletionDue } from '../../storage/keystore/attributes.js';
 import { printJson, printLine } from '../ui.js';
 import {
   allOf,
@@ -195,7 +195,7 @@ function whyUnused(newest: BackupManifest, { files, manifests }: FoundKey): stri
   // party's manifest is not enough, and manifests signed with old shares do not count.
   const current = manifests.filter(({ sharing }) => isSameSharing(sharing, newest.sharing));
   const isDeleted = ({ attributes }: BackupManifest): boolean =>
-    attributes !== null && isDue(attributes, new Date());
+    attributes !== null && isDeletionDue(attributes, new Date());
   const witnesses = new Set(current.filter(isDeleted).map(({ party }) => party));
   if (isDeleted(newest) && isSatisfied(newest.sharing.policy, witnesses))
     return `the manifest of ${newest.written} says that the key is deleted`;

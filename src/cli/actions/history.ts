@@ -10,10 +10,14 @@ import { asciiJson, terminalSafe } from '../../core/untrusted.js';
 import { auditFiles } from '../../storage/audit/log.js';
 import { displayPath, exists } from '../../storage/files/files.js';
 import { CSV_HEAD, csvRows, MERGED_CSV_HEAD } from '../../storage/history/csv.js';
-import { END_STATES, type Entry } from '../../storage/history/entry.js';
-import { type Filter, filterOf, type WrittenFilter } from '../../storage/history/filter.js';
-import { Ledger } from '../../storage/history/ledger.js';
+import { END_STATES, type StoredHistoryEntry } from '../../storage/history/entry.js';
+import {
+  filterOf,
+  type RawHistoryFilter,
+  type ValidatedHistoryFilter,
+} from '../../storage/history/filter.js';
 import { firstRecord } from '../../storage/history/log-set.js';
+import { MergedHistory } from '../../storage/history/merged-history.js';
 import { historyFolder } from '../../storage/history/months.js';
 import { search } from '../../storage/history/search.js';
 import { listedLines, wholeLines } from '../history-text.js';
@@ -22,7 +26,7 @@ import { requireSelf } from '../party-command.js';
 import { partyFolder } from '../party-files.js';
 import { printToStandardError } from '../standard-error.js';
 
-interface HistoryOptions extends SharedOptions, Omit<WrittenFilter, 'id' | 'state'> {
+interface HistoryOptions extends SharedOptions, Omit<RawHistoryFilter, 'id' | 'state'> {
   readonly limit?: number;
   readonly merge?: readonly string[];
   readonly csv?: boolean;
@@ -63,7 +67,7 @@ function folderOf(options: SharedOptions): string {
 }
 
 export async function history(
-  { id, state }: Pick<WrittenFilter, 'id' | 'state'>,
+  { id, state }: Pick<RawHistoryFilter, 'id' | 'state'>,
   options: HistoryOptions,
   { signal }: CommandContext,
 ): Promise<void> {
@@ -88,7 +92,7 @@ export async function history(
   // --state is either a request state or a state folder. Validate it here too: a misspelled request state
   // would otherwise be taken for a folder, and silently filter nothing.
   if (options.state !== undefined) folderOf(options);
-  using ledger = new Ledger();
+  using ledger = new MergedHistory();
   const { readLedger } = await import('../history-merge.js');
   (await readLedger(ledger, options.merge, options.config, signal)).forEach(printWarning);
   await print(filter, { find: (wanted, warn) => ledger.search(wanted, { signal, warn }) }, options, signal);
@@ -97,13 +101,16 @@ export async function history(
 interface Source {
   /** The state folder, or undefined if logs are merged. */
   readonly folder?: string;
-  readonly find: (filter: Filter, warn: (warning: string) => void) => AsyncIterable<Entry>;
+  readonly find: (
+    filter: ValidatedHistoryFilter,
+    warn: (warning: string) => void,
+  ) => AsyncIterable<StoredHistoryEntry>;
 }
 
 const csvHead = ({ merge }: HistoryOptions): string => (merge ? MERGED_CSV_HEAD : CSV_HEAD);
 
 async function print(
-  filter: Filter,
+  filter: ValidatedHistoryFilter,
   { folder, find }: Source,
   options: HistoryOptions,
   signal: AbortSignal,
@@ -118,7 +125,11 @@ async function print(
     throw notFound(filter.id, isFiltered ? await onlyOne(all, filter.id) : undefined);
   }
   const { limit = json || csv ? Number.POSITIVE_INFINITY : LISTED_ENDS } = options;
-  const format = csv ? csvRows : json ? jsonOf : (entry: Entry) => textOf(listedLines(entry, filter.payee));
+  const format = csv
+    ? csvRows
+    : json
+      ? jsonOf
+      : (entry: StoredHistoryEntry) => textOf(listedLines(entry, filter.payee));
   if (csv) await write(csvHead(options));
   let count = 0;
   for await (const entry of found) {
@@ -134,8 +145,11 @@ async function print(
 
 const MAX_CANDIDATES = 10;
 
-async function onlyOne(found: AsyncIterable<Entry>, id: string): Promise<Entry | undefined> {
-  const all = new Map<string, Entry>();
+async function onlyOne(
+  found: AsyncIterable<StoredHistoryEntry>,
+  id: string,
+): Promise<StoredHistoryEntry | undefined> {
+  const all = new Map<string, StoredHistoryEntry>();
   for await (const entry of found) {
     if (entry.id === id) return entry;
     if (!all.has(entry.id) && all.set(entry.id, entry).size === MAX_CANDIDATES) break;
@@ -148,7 +162,7 @@ async function onlyOne(found: AsyncIterable<Entry>, id: string): Promise<Entry |
  * Returns the error for a request that was not found. `hidden` is the request with that id, if it exists but
  * the filters exclude it.
  */
-function notFound(id: string, hidden: Entry | undefined): MpcError {
+function notFound(id: string, hidden: StoredHistoryEntry | undefined): MpcError {
   if (hidden !== undefined)
     return new MpcError(
       'USAGE',
@@ -163,7 +177,7 @@ function notFound(id: string, hidden: Entry | undefined): MpcError {
 }
 
 async function showOne(
-  entry: Entry,
+  entry: StoredHistoryEntry,
   folder: string | undefined,
   options: HistoryOptions,
   signal: AbortSignal,

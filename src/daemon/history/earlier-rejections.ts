@@ -3,7 +3,7 @@
  * approvers unnoticed.
  */
 import { z } from 'zod';
-import type { Journal, Table } from '../../storage/journal/journal.js';
+import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 
 /** The maximum number of rejected messages that are remembered. The oldest are dropped first. */
 export const MAX_REJECTED_MESSAGES = 20_000;
@@ -38,7 +38,7 @@ const tableKeys = ({ key, items = [] }: Messages): string[] =>
   items.map((item) => `${key} ${item.split(' ')[1]}`);
 
 export class EarlierRejections {
-  readonly #table: Table<EarlierRejection>;
+  readonly #table: JournalTable<EarlierRejection>;
   /** The keys of the table, oldest first. */
   readonly #keys: Set<string>;
 

@@ -12,9 +12,9 @@ import type { Clock } from '../../core/clock.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { appendLines, sizeOf } from '../../storage/files/blocks.js';
 import { makeFolder } from '../../storage/files/files.js';
-import type { KeyNames } from '../../storage/history/ends.js';
 import { checkedTextOf } from '../../storage/history/entry.js';
-import { LogFollower, type NewLine } from '../../storage/history/from-logs.js';
+import { LogFollower, type NewHistoryLine } from '../../storage/history/from-logs.js';
+import type { KeyNames } from '../../storage/history/line-builder.js';
 import { historyFolder, monthFile, monthOf, newestLine } from '../../storage/history/months.js';
 
 /** How long the writer waits after a new audit record, so that it can process several records at once. */
@@ -107,7 +107,7 @@ export class HistoryWriter {
     return { follower: new LogFollower(folder, newest, nameOf), n: newest?.n ?? 0 };
   }
 
-  #append(lines: readonly NewLine[], position: HistoryPosition): void {
+  #append(lines: readonly NewHistoryLine[], position: HistoryPosition): void {
     const { folder } = this.#options;
     for (let start = 0, end = 0; start < lines.length; start = end) {
       const month = monthOf(lines[start]!.time);
@@ -123,7 +123,7 @@ export class HistoryWriter {
    * Returns the text of a line. An invalid line is reported and skipped, so that it does not block the later
    * ones.
    */
-  #textOf(line: NewLine, position: HistoryPosition): string {
+  #textOf(line: NewHistoryLine, position: HistoryPosition): string {
     const text = checkedTextOf({ ...line, n: position.n + 1 });
     if (text !== undefined) position.n += 1;
     else

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { markSchema } from '../../content/mark-schema.js';
 import type { Clock } from '../../core/clock.js';
 import { boundsOf } from '../../core/clock.js';
-import type { Journal, Table } from '../../storage/journal/journal.js';
+import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import { describeDecoded } from '../approvals/approval-request.js';
 import type { ValidRequest } from '../requests/validate-request.js';
 
@@ -47,7 +47,7 @@ const tableKey = (id: string, since: number): string => `${id} ${since}`;
 export class KeptRequests implements Disposable {
   readonly #clock: Clock;
   readonly #setting: () => number | undefined;
-  readonly #table: Table<KeptRequest>;
+  readonly #table: JournalTable<KeptRequest>;
   /** The time at which each request was stored, by request id. */
   readonly #since = new Map<string, number>();
   #timer: Disposable | undefined;

@@ -11,7 +11,7 @@ import { lossesOf } from '../../party/backups/losses.js';
 import { checkDue } from '../../party/choose-key.js';
 import { inForce } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
-import { isDue, nameOf } from '../../storage/keystore/attributes.js';
+import { isDeletionDue, nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
@@ -77,7 +77,7 @@ export class Deletions implements Disposable {
     const now = clock.now();
     // A damaged key is not listed. So if any key is damaged, it may be the one that the peer asks about.
     const isUnknown = stored === undefined && store.faults.length > 0;
-    const isOver = now.getTime() >= at && (stored === undefined || isDue(stored.terms, now));
+    const isOver = now.getTime() >= at && (stored === undefined || isDeletionDue(stored.terms, now));
     const isKept = isUnknown || (stored !== undefined && !isDeleted(stored));
     post(from, 'deletion-answer', { id, key, answer: isKept ? 'kept' : isOver ? 'agreed' : 'early' });
   }
@@ -131,7 +131,7 @@ export class Deletions implements Disposable {
     const deleted = store.list().filter(isDeleted);
     if (deleted.length > 0) this.#scheduleCheck();
     for (const key of deleted)
-      if (isDue(key.terms, clock.now()) && !this.#questions.has(printId(key.keyId)))
+      if (isDeletionDue(key.terms, clock.now()) && !this.#questions.has(printId(key.keyId)))
         void this.#eraseIfAgreed(key);
   }
 

@@ -17,7 +17,7 @@ import type { StoredSigning } from '../../party/operations/operation.js';
 import { printId } from '../../protocol/key-share.js';
 import { fromStoredPartial, storedPartialField, toStoredPartial } from '../../protocol/partial-signature.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
-import type { Journal, Table } from '../../storage/journal/journal.js';
+import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import type { ControlBody } from '../control-messages.js';
 import type { Recording } from '../recorder.js';
 import { failureRecord } from './validate-request.js';
@@ -74,8 +74,8 @@ interface Context extends Pick<Recording, 'audit' | 'synced'> {
 
 export class StoredPartials {
   readonly #context: Context;
-  readonly #entries: Table<Entry>;
-  readonly #givenUp: Table<z.output<typeof givenUpSchema>>;
+  readonly #entries: JournalTable<Entry>;
+  readonly #givenUp: JournalTable<z.output<typeof givenUpSchema>>;
 
   /** Opens the tables, and erases the partial signatures of requests that ended before this start. */
   constructor(context: Context) {

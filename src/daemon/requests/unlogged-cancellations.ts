@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import type { PartyName } from '../../core/errors.js';
-import type { Table } from '../../storage/journal/journal.js';
+import type { JournalTable } from '../../storage/journal/journal.js';
 import type { ParticipantContext } from './peer-request.js';
 
 /**
@@ -18,7 +18,7 @@ type Context = Pick<ParticipantContext, 'journal' | 'audit' | 'clock' | 'setting
 
 export class UnloggedCancellations {
   readonly #context: Context;
-  readonly #table: Table<true>;
+  readonly #table: JournalTable<true>;
   /** The keys in the table, by peer, oldest first. */
   readonly #keys = new Map<PartyName, Set<string>>();
 

@@ -22,7 +22,7 @@ import type {
 import { operationOf, type Request } from '../../party/operations/table.js';
 import { newestOf } from '../../party/sharings.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
-import { hashOfContent, type Identity, requestId } from '../../storage/audit/request-id.js';
+import { hashOfContent, type RequestIdInputs, requestId } from '../../storage/audit/request-id.js';
 import type { ApprovalRequest } from '../approvals/approval-request.js';
 import { encodeRequest, MAX_REASON } from '../control-messages.js';
 import type { EndState } from './states.js';
@@ -86,7 +86,7 @@ export function identityOf({
   content,
   operation,
   facts: { client, note, key, quorum, receivers, receiver, items, predecessors },
-}: Pick<AnyRequest, 'from' | 'content' | 'operation' | 'facts'>): Identity &
+}: Pick<AnyRequest, 'from' | 'content' | 'operation' | 'facts'>): RequestIdInputs &
   Omit<AuditEventOf<'requested'>, 'event' | 'id'> {
   return {
     from,

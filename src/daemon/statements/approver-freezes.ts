@@ -18,7 +18,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { lossesOf } from '../../party/backups/losses.js';
 import { type Freezes, freezesOf } from '../../party/freezes/freezes.js';
 import { inForce } from '../../party/sharings.js';
-import { madeOf } from '../../storage/audit/request-id.js';
+import { creationTimeOf } from '../../storage/audit/request-id.js';
 import { holdersOfKey, policyOf, type StatementsContext } from './context.js';
 import type { StatementOf, StatementRules } from './statement.js';
 
@@ -86,7 +86,7 @@ export class ApproverFreezes {
       evaluatePolicy(policy, request, approvals, { now, spent: () => '0' }).decision === 'approved';
     // Try both the time of the request and the current time, because the rule's `hours` may have started
     // after the request was made.
-    if (![new Date(madeOf(lifting.nonce)), this.#context.clock.now()].some(isApproved))
+    if (![new Date(creationTimeOf(lifting.nonce)), this.#context.clock.now()].some(isApproved))
       throw new MpcError('FORBIDDEN', 'the unfreeze is not approved');
     const gateRecords = genuineRecords(identity, id, lifting.gateRecords ?? []);
     const senders = new Set([...this.#sendersOf(statement), sender]);

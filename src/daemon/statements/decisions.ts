@@ -20,8 +20,8 @@ import { boundsOf } from '../../core/clock.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { partiesField } from '../../party/operations/fields.js';
 import type { RequestFacts } from '../../party/operations/operation.js';
-import { madeOf, requestId } from '../../storage/audit/request-id.js';
-import type { Table } from '../../storage/journal/journal.js';
+import { creationTimeOf, requestId } from '../../storage/audit/request-id.js';
+import type { JournalTable } from '../../storage/journal/journal.js';
 import { MAX_APPROVALS } from '../control-messages.js';
 import { type DecidedRequests, holdersOfKey, policyOf, type StatementsContext } from './context.js';
 import type { Prohibitions } from './prohibitions.js';
@@ -81,7 +81,7 @@ export class Decisions {
    */
   readonly #predecessors = new Map<string, readonly string[]>();
   /** The rejections that this party relays, keyed by request id. */
-  readonly #relayed: Table<z.output<typeof relayedRejection>>;
+  readonly #relayed: JournalTable<z.output<typeof relayedRejection>>;
   /**
    * For each approver, the request ids of their entries in `#relayed`, oldest first. Each id has the time at
    * which this daemon stored the entry or loaded it from the journal.
@@ -291,7 +291,7 @@ export class Decisions {
       this.#context.record({
         event: 'rejection',
         id,
-        made: madeOf(request!.nonce),
+        made: creationTimeOf(request!.nonce),
         ...request!,
         ...approval,
       });
@@ -306,7 +306,7 @@ export class Decisions {
     const { audit, cluster, clock, settings } = this.#context;
     if (request === undefined || !partiesOf(cluster).includes(request.from)) return true;
     const begun = audit.begun(request.from);
-    const [end, made] = [begun.endOf(id), madeOf(request.nonce)];
+    const [end, made] = [begun.endOf(id), creationTimeOf(request.nonce)];
     if (end === undefined && made > begun.forgotten) return false;
     if (end === 'done' || end === 'signing' || this.#storedRejection(request.from, id)) return true;
     // A successor exists only for an Ethereum transaction of an API client, which can be moved to another
@@ -322,7 +322,7 @@ export class Decisions {
    */
   #checkUnseen({ request, approval }: StatementOf<'rejection'>, hasQuota: boolean): void {
     if (!hasQuota) throw new MpcError('FORBIDDEN', `${approval.person} has rejected too many requests`);
-    if (madeOf(request!.nonce) > this.#context.clock.now().getTime() + AHEAD_MILLIS)
+    if (creationTimeOf(request!.nonce) > this.#context.clock.now().getTime() + AHEAD_MILLIS)
       throw new MpcError('FORBIDDEN', 'the rejected request is dated in the future');
   }
 

@@ -22,7 +22,7 @@ import { quoted } from '../../core/untrusted.js';
 import type { SignatureStatus } from '../../network/party-signature.js';
 import { lossesOf } from '../../party/backups/losses.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
-import type { Table } from '../../storage/journal/journal.js';
+import type { JournalTable } from '../../storage/journal/journal.js';
 import { holdersOfKey, policyOf, type StatementsContext } from './context.js';
 import {
   covers,
@@ -89,7 +89,7 @@ export class Prohibitions {
   frozenByPeer: (key: string, peer: PartyName) => void = () => {};
   readonly #context: StatementsContext;
   readonly #listeners: Listeners;
-  readonly #table: Table<Entry>;
+  readonly #table: JournalTable<Entry>;
   /** The stored entries, keyed by prohibition type, subject and author. */
   readonly #entries: Record<Entry['of'], Map<string, Map<PartyName, Entry>>> = {
     suspension: new Map(),

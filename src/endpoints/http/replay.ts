@@ -13,7 +13,7 @@ import { z } from 'zod';
 import type { PublicContext } from '../../daemon/context.js';
 import type { ClientRequest } from '../../service/clients/requests.js';
 import type { ClientSession } from '../../service/clients/session.js';
-import type { Table } from '../../storage/journal/journal.js';
+import type { JournalTable } from '../../storage/journal/journal.js';
 import { AuthenticationError, MAX_SKEW_MILLIS, type Signed } from './authenticate.js';
 
 /** The maximum number of signatures kept in memory, for all clients together. */
@@ -69,7 +69,7 @@ export class ReplayGuard {
    * time.
    */
   readonly #began: number;
-  readonly #seconds: Table<null>;
+  readonly #seconds: JournalTable<null>;
   readonly #clients = new Map<string, Remembered>();
   #count = 0;
 

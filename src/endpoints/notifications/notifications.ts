@@ -15,7 +15,7 @@ import type { ApprovalRequest } from '../../daemon/approvals/approval-request.js
 import { Notifier } from '../../daemon/approvals/notify.js';
 import type { TransportLogger } from '../../network/log.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
-import type { Table } from '../../storage/journal/journal.js';
+import type { JournalTable } from '../../storage/journal/journal.js';
 import { type Details, eventOf, notificationOf, type Source, waitingEvent } from './events.js';
 import { bodyOf, chatText, type Notification } from './message.js';
 import { GIVE_UP_MILLIS, Queue, type Queued } from './queue.js';
@@ -44,7 +44,7 @@ export class Notifications implements Disposable {
   problem: string | undefined;
   readonly #source: Source;
   readonly #logger: TransportLogger;
-  readonly #stored: Table<z.output<typeof storedNotification>>;
+  readonly #stored: JournalTable<z.output<typeof storedNotification>>;
   readonly #queues = new Map<NotificationEvent, Queue>();
   readonly #scripts = new Map<NotificationEvent, Notifier>();
   readonly #rejected = new Set<string>();

@@ -14,7 +14,7 @@ import { asMpcError } from '../../core/errors.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { Client, Clients } from '../../service/clients/clients.js';
 import type { Webhook } from '../../service/clients/webhook.js';
-import type { Table } from '../../storage/journal/journal.js';
+import type { JournalTable } from '../../storage/journal/journal.js';
 import { Backlog } from './backlog.js';
 
 /**
@@ -69,7 +69,7 @@ const keyOf = (owner: string, id: string): string => `${owner} ${id}`;
 
 export class Webhooks {
   readonly #options: WebhooksOptions;
-  readonly #owed: Table<null>;
+  readonly #owed: JournalTable<null>;
   /**
    * The lanes by access key id. Client names are not used as keys, because a new client can reuse the name of
    * a removed one.

@@ -1,7 +1,7 @@
 /** The descriptions and tags that KMS clients give to keys. They stay in this daemon's journal, and no rule reads them. */
 import { z } from 'zod';
 import { toHex } from '../../core/bytes.js';
-import type { Table } from '../../storage/journal/journal.js';
+import type { JournalTable } from '../../storage/journal/journal.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { PublicParts } from '../parts.js';
 
@@ -13,7 +13,7 @@ export type Labels = z.output<typeof labelsSchema>;
 
 export class KeyLabels {
   readonly #context: PublicParts['context'];
-  readonly #table: Table<Labels>;
+  readonly #table: JournalTable<Labels>;
 
   constructor(context: PublicParts['context']) {
     this.#context = context;

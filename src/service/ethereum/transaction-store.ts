@@ -15,7 +15,7 @@ import {
 } from '../../core/sent-transaction.js';
 import type { PublicContext } from '../../daemon/context.js';
 import { transactionField } from '../../storage/audit/fields.js';
-import type { Table } from '../../storage/journal/journal.js';
+import type { JournalTable } from '../../storage/journal/journal.js';
 
 const headSchema = z.strictObject({
   /**
@@ -170,12 +170,12 @@ export class TransactionStore {
   /** The current alert of each outbox, by account. */
   readonly problems = new Map<string, string>();
   readonly #context: PublicContext;
-  readonly #table: Table<z.output<typeof storedSchema>>;
+  readonly #table: JournalTable<z.output<typeof storedSchema>>;
   /**
    * The final states of transactions, by request id. They are kept even after the entries in `#table` have
    * expired.
    */
-  readonly #outcomes: Table<SentTransaction>;
+  readonly #outcomes: JournalTable<SentTransaction>;
   readonly #byName = new Map<string, TrackedTransaction>();
   readonly #byRequest = new Map<string, TrackedTransaction>();
   readonly #byAccount: Index = new Map();

@@ -9,7 +9,7 @@
 import { type AuditEventOf, FAILED_STATES, MAX_REJECTIONS } from './record.js';
 
 /** An approver's signed rejection of a request. */
-export type Rejection = Omit<AuditEventOf<'approval'>, 'event' | 'id'>;
+export type SignedRejection = Omit<AuditEventOf<'approval'>, 'event' | 'id'>;
 
 /**
  * The reasons why a request must not start again. `signing` means that a partial signature may have been
@@ -27,17 +27,17 @@ const KEPT = 45_000;
  * Returns the first half of an id, which is enough to identify a request. Two requests with the same first
  * half count as one.
  */
-const nameOf = (id: string): string => id.slice(0, 32);
+const idPrefixOf = (id: string): string => id.slice(0, 32);
 
 const ENTRIES_PER_RECORD = 500;
 
 export class BegunRequests {
   /** Maps the first half of each id to the request's creation time, in milliseconds since 1970. */
-  #made = new Map<string, number>();
+  #createdAt = new Map<string, number>();
   /** The final states of the requests. `done` is the default, and is not stored. */
   readonly #ends = new Map<string, FinalEnd>();
   #forgotten = 0;
-  readonly #rejections = new Map<string, Rejection>();
+  readonly #rejections = new Map<string, SignedRejection>();
 
   /** The cutoff time, in milliseconds since 1970. All requests created up to this time count as begun. */
   get forgotten(): number {
@@ -48,11 +48,11 @@ export class BegunRequests {
    * The latest rejections by approvers, by request id. They are sent as proof to an initiator that missed
    * them.
    */
-  get rejections(): ReadonlyMap<string, Rejection> {
+  get rejections(): ReadonlyMap<string, SignedRejection> {
     return this.#rejections;
   }
 
-  addRejection({ id, ...signed }: Rejection & { readonly id: string }): void {
+  addRejection({ id, ...signed }: SignedRejection & { readonly id: string }): void {
     // Copy only the fields of the rejection, because the caller may pass a whole record.
     const { person, decision, until, policy, credential, authenticatorData, clientData, signature } = signed;
     this.#rejections.set(id, {
@@ -71,11 +71,11 @@ export class BegunRequests {
   }
 
   has(id: string): boolean {
-    return this.#made.has(nameOf(id));
+    return this.#createdAt.has(idPrefixOf(id));
   }
 
   endOf(id: string): FinalEnd | undefined {
-    return this.has(id) ? (this.#ends.get(nameOf(id)) ?? 'done') : undefined;
+    return this.has(id) ? (this.#ends.get(idPrefixOf(id)) ?? 'done') : undefined;
   }
 
   /**
@@ -83,17 +83,17 @@ export class BegunRequests {
    * defaults to 0 for requests of format 1, which have no creation time and can no longer be created.
    */
   add(id: string, made = 0, end: FinalEnd = 'done'): void {
-    const name = nameOf(id);
+    const name = idPrefixOf(id);
     if (end === 'done') this.#ends.delete(name);
-    else if (end === 'signing' || !this.#made.has(name)) this.#ends.set(name, end);
-    this.#made.set(name, made);
-    if (this.#made.size <= MAX_BEGUN) return;
+    else if (end === 'signing' || !this.#createdAt.has(name)) this.#ends.set(name, end);
+    this.#createdAt.set(name, made);
+    if (this.#createdAt.size <= MAX_BEGUN) return;
     // Drop requests by creation time, not in the order in which they began. Otherwise a request that was
     // created while the initiator's clock was ahead could move the cutoff into the future, and all new
     // requests would be refused until then.
-    const latest = [...this.#made].toSorted(([, one], [, other]) => other - one);
+    const latest = [...this.#createdAt].toSorted(([, one], [, other]) => other - one);
     this.forget(latest[KEPT]![1]);
-    this.#made = new Map(latest.slice(0, KEPT).reverse());
+    this.#createdAt = new Map(latest.slice(0, KEPT).reverse());
     for (const [forgotten] of latest.slice(KEPT)) this.#ends.delete(forgotten);
   }
 
@@ -103,7 +103,7 @@ export class BegunRequests {
 
   /** Returns all requests that are stored by id, as one list for each `begun` record. */
   lists(): string[][] {
-    const entries = Array.from(this.#made, ([name, made]) => {
+    const entries = Array.from(this.#createdAt, ([name, made]) => {
       const end = this.#ends.get(name);
       return end === undefined ? `${name} ${made}` : `${name} ${made} ${end}`;
     });

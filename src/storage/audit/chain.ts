@@ -4,9 +4,9 @@
  */
 import { type PartyName, throwIfAborted } from '../../core/errors.js';
 import { trimmedLine } from '../../core/saved-text.js';
-import { type Line, readLines } from '../files/append.js';
+import { type FileLine, readLines } from '../files/append.js';
 import { newerVersion } from '../files/files.js';
-import { type AuditRecord, type Head, MAX_RECORD_BYTES, NEWER, readRecord, startOf } from './record.js';
+import { type AuditRecord, type LogHead, MAX_RECORD_BYTES, NEWER, readRecord, startOf } from './record.js';
 
 /**
  * The result of reading a line: a valid record, a record that breaks the chain (both fields are set), or no
@@ -21,13 +21,13 @@ export interface CheckedLine {
  * Checks the hash chain of one file, line by line. After an error it continues from the number and hash in
  * the invalid line, so that one modification is reported as one error.
  */
-export class Chain {
+export class HashChainChecker {
   #party: PartyName | undefined;
   /**
    * The record that the next record must follow. Undefined if it is unknown, because the last line was not a
    * record.
    */
-  #head: Head | undefined;
+  #head: LogHead | undefined;
   #isFirst = true;
 
   /** If `party` is omitted, the first record determines which party the log belongs to. */
@@ -41,11 +41,11 @@ export class Chain {
   }
 
   /** The last record, if it could be read. */
-  get head(): Head | undefined {
+  get head(): LogHead | undefined {
     return this.#head;
   }
 
-  read({ bytes }: Pick<Line, 'bytes'>): CheckedLine {
+  read({ bytes }: Pick<FileLine, 'bytes'>): CheckedLine {
     const record = bytes === undefined ? `is longer than ${MAX_RECORD_BYTES} bytes` : readRecord(bytes);
     const isFirst = this.#isFirst;
     this.#isFirst = false;
@@ -106,7 +106,11 @@ const WRAPPED =
  * Throws `FILE` if the log cannot be read or was written by a newer version. Throws the reason of `signal` if
  * it is aborted.
  */
-export async function* readLog(path: string, chain: Chain, signal?: AbortSignal): AsyncGenerator<LogLine> {
+export async function* readLog(
+  path: string,
+  chain: HashChainChecker,
+  signal?: AbortSignal,
+): AsyncGenerator<LogLine> {
   let isCut = false;
   for (const line of readLines(path, MAX_RECORD_BYTES)) {
     const { number, isWhole } = line;

@@ -12,9 +12,12 @@ import { hashOfContent } from './request-id.js';
 /** The maximum combined size of `facts` and `decodings` in a record, in bytes. */
 export const MAX_FACT_BYTES = 4096;
 
-type Recorded = Pick<AuditEventOf<'facts'>, 'facts' | 'readings' | 'omitted' | 'onlyArguments' | 'factsHash'>;
-export type MessageFacts = Recorded['facts'][number];
-export type RecordedDecoding = NonNullable<Recorded['readings']>[number];
+type RecordedFactsFields = Pick<
+  AuditEventOf<'facts'>,
+  'facts' | 'readings' | 'omitted' | 'onlyArguments' | 'factsHash'
+>;
+export type MessageFacts = RecordedFactsFields['facts'][number];
+export type RecordedDecoding = NonNullable<RecordedFactsFields['readings']>[number];
 
 /**
  * Packs the inner calls of a message for its entry in `decodings`. The calls of a batch usually have the same
@@ -62,11 +65,11 @@ const countOf = (json: unknown): number =>
     : Number(json !== undefined);
 
 /** Tracks how many bytes of a record are still free. */
-class Quota {
+class ByteBudget {
   constructor(private bytes: number) {}
 
   /** Reserves space for a value, given as the JSON that it adds. Returns false if the value does not fit. */
-  takes(json: unknown): boolean {
+  tryReserve(json: unknown): boolean {
     const bytes = asciiJson(json).length + 1;
     if (bytes > this.bytes) return false;
     this.bytes -= bytes;
@@ -75,7 +78,7 @@ class Quota {
 }
 
 /** All decoded fields of a message or call, and the subset of them that is recorded. */
-type Pair = readonly [whole: MessageFacts, kept: MessageFacts];
+type FullAndKeptFacts = readonly [whole: MessageFacts, kept: MessageFacts];
 
 /**
  * Returns as much of `facts` and `decodings` as fits into a record. A value is either recorded in full or
@@ -88,15 +91,18 @@ type Pair = readonly [whole: MessageFacts, kept: MessageFacts];
  * - the rest of `decodings`
  * - call arguments
  */
-export function boundedFacts(all: readonly MessageFacts[], read: readonly RecordedDecoding[] = []): Recorded {
+export function boundedFacts(
+  all: readonly MessageFacts[],
+  read: readonly RecordedDecoding[] = [],
+): RecordedFactsFields {
   const whole = countOf(read) === 0 ? undefined : [...read];
   const text = asciiJson(all) + (whole === undefined ? '' : asciiJson(whole));
   if (text.length <= MAX_FACT_BYTES) return { facts: [...all], readings: whole };
   const empty = asciiJson(all.map(() => ({}))).length;
-  const quota = new Quota(MAX_FACT_BYTES - (whole === undefined ? empty : 2 * empty));
+  const quota = new ByteBudget(MAX_FACT_BYTES - (whole === undefined ? empty : 2 * empty));
   const decodings = whole?.map(
     ({ grave: riskFlags }): RecordedDecoding =>
-      riskFlags && quota.takes({ grave: riskFlags }) ? { grave: riskFlags } : {},
+      riskFlags && quota.tryReserve({ grave: riskFlags }) ? { grave: riskFlags } : {},
   );
   // Amounts and change paths come before recipients, because the blockchain shows the recipients of a
   // transaction, but not the paths of its change.
@@ -122,7 +128,7 @@ export function boundedFacts(all: readonly MessageFacts[], read: readonly Record
     ),
   );
   const pairs = [
-    ...all.map((message, at): Pair => [message, facts[at]!]),
+    ...all.map((message, at): FullAndKeptFacts => [message, facts[at]!]),
     ...(decodings ?? []).flatMap((kept, at) => keepCalls(read[at]!, kept, quota)),
     ...(decodings ?? []).flatMap((kept, at) => keepRest(read[at]!, kept, quota)),
   ];
@@ -139,17 +145,17 @@ export function boundedFacts(all: readonly MessageFacts[], read: readonly Record
  * Returns the decoded fields that fit into the quota. Single values come before lists, so that a thousand
  * recipients cannot displace the amount.
  */
-function keepFacts(message: MessageFacts, quota: Quota): MessageFacts {
+function keepFacts(message: MessageFacts, quota: ByteBudget): MessageFacts {
   const kept: MessageFacts = {};
   const entries = Object.entries(message);
   for (const [name, value] of entries)
-    if (!Array.isArray(value) && quota.takes({ [name]: value })) kept[name] = value;
+    if (!Array.isArray(value) && quota.tryReserve({ [name]: value })) kept[name] = value;
   for (const [name, value] of entries) {
     if (!Array.isArray(value)) continue;
     const list: string[] = [];
     for (const entry of value)
-      if (quota.takes(list.length === 0 ? { [name]: [entry] } : entry)) list.push(entry);
-    if (list.length > 0 || (value.length === 0 && quota.takes({ [name]: [] }))) kept[name] = list;
+      if (quota.tryReserve(list.length === 0 ? { [name]: [entry] } : entry)) list.push(entry);
+    if (list.length > 0 || (value.length === 0 && quota.tryReserve({ [name]: [] }))) kept[name] = list;
   }
   return kept;
 }
@@ -158,14 +164,18 @@ function keepFacts(message: MessageFacts, quota: Quota): MessageFacts {
  * Keeps the inner calls from the first one on, without gaps, so that each call keeps its position. Only the
  * last call that is kept may lack decoded fields.
  */
-function keepCalls({ shared, calls }: RecordedDecoding, kept: RecordedDecoding, quota: Quota): Pair[] {
+function keepCalls(
+  { shared, calls }: RecordedDecoding,
+  kept: RecordedDecoding,
+  quota: ByteBudget,
+): FullAndKeptFacts[] {
   const common = shared && withoutArguments(shared);
-  if (calls === undefined || !quota.takes({ shared: common, calls: [] })) return [];
-  const pairs: Pair[] = [];
+  if (calls === undefined || !quota.tryReserve({ shared: common, calls: [] })) return [];
+  const pairs: FullAndKeptFacts[] = [];
   for (const call of calls) {
     const wanted = withoutArguments(call);
-    const isWhole = quota.takes(wanted);
-    const part = isWhole ? wanted : quota.takes({}) ? keepFacts(wanted, quota) : {};
+    const isWhole = quota.tryReserve(wanted);
+    const part = isWhole ? wanted : quota.tryReserve({}) ? keepFacts(wanted, quota) : {};
     if (isWhole || part.to !== undefined) pairs.push([call, part]);
     if (!isWhole) break;
   }
@@ -174,20 +184,20 @@ function keepCalls({ shared, calls }: RecordedDecoding, kept: RecordedDecoding, 
   return shared && common ? [[shared, common], ...pairs] : pairs;
 }
 
-function keepRest(whole: RecordedDecoding, kept: RecordedDecoding, quota: Quota): Pair[] {
+function keepRest(whole: RecordedDecoding, kept: RecordedDecoding, quota: ByteBudget): FullAndKeptFacts[] {
   const { signer, paths, basicFacts } = whole;
   const rest = { signer, paths, basicFacts: basicFacts && withoutArguments(basicFacts) };
-  if (countOf(rest) === 0 || !quota.takes(rest)) return [];
+  if (countOf(rest) === 0 || !quota.tryReserve(rest)) return [];
   Object.assign(kept, rest);
   return basicFacts && rest.basicFacts ? [[basicFacts, rest.basicFacts]] : [];
 }
 
 /** An argument is kept with all its values, or not at all. */
-function keepArguments([whole, kept]: Pair, quota: Quota): void {
+function keepArguments([whole, kept]: FullAndKeptFacts, quota: ByteBudget): void {
   const entries: [string, string[]][] = [];
   for (const [name, values] of Object.entries(whole.arguments ?? {})) {
     const entry = Object.fromEntries([[name, values]]);
-    if (quota.takes(entries.length === 0 ? { arguments: entry } : entry)) entries.push([name, values]);
+    if (quota.tryReserve(entries.length === 0 ? { arguments: entry } : entry)) entries.push([name, values]);
   }
   if (entries.length > 0) kept.arguments = Object.fromEntries(entries);
 }

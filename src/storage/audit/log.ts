@@ -1,7 +1,7 @@
 /**
  * This folder writes and verifies the audit log. This file is the writer. record.ts and fields.ts define the
  * format, and request-tracker.ts checks the order of a request's records. verify.ts verifies logs, using
- * chain.ts for the hash chain and agreement.ts for the comparison between parties.
+ * chain.ts for the hash chain and log-comparison.ts for the comparison between parties.
  *
  * The log is `audit.log` in the state folder. It holds every request, decision and signature in hash-chained
  * records. One `sync` makes all records durable that were appended before it. The daemon records an action
@@ -19,16 +19,16 @@
 import { dirname, join } from 'node:path';
 import { type Clock, systemClock } from '../../core/clock.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
-import { AppendedFile, type Line } from '../files/append.js';
+import { AppendOnlyFile, type FileLine } from '../files/append.js';
 import { BlockFile } from '../files/blocks.js';
 import { displayPath, listFolder, newerVersion, putInPlace, SECRET } from '../files/files.js';
 import { LastWrite } from '../files/last-write.js';
 import type { BegunRequests } from './begun-requests.js';
-import { Chain } from './chain.js';
+import { HashChainChecker } from './chain.js';
 import {
   type AuditEvent,
   type AuditRecord,
-  type Head,
+  type LogHead,
   MAX_RECORD_BYTES,
   NEWER,
   recordLine,
@@ -69,18 +69,18 @@ export class AuditLog implements Disposable {
    * each decision at the time of its record.
    */
   clock: Pick<Clock, 'now'> = systemClock;
-  readonly #file: AppendedFile;
+  readonly #file: AppendOnlyFile;
   #requests = new RequestTracker();
-  #head: Head;
+  #head: LogHead;
   readonly #newest: AuditRecord[] = [];
   /** The length of the records at the start of the file that were carried over from the previous file. */
   #carriedBytes = 0;
   readonly #lastWrite: LastWrite;
   /** The last record that is known to be on the disk. */
-  #durable: Head;
+  #durable: LogHead;
 
   private constructor(
-    file: AppendedFile,
+    file: AppendOnlyFile,
     readonly party: PartyName,
     private readonly fullBytes: number,
   ) {
@@ -98,7 +98,7 @@ export class AuditLog implements Disposable {
    * it.
    */
   static open(folder: string, party: PartyName, fullBytes = FULL_BYTES): AuditLog {
-    const file = AppendedFile.open(join(folder, AUDIT_FILE));
+    const file = AppendOnlyFile.open(join(folder, AUDIT_FILE));
     const log = new AuditLog(file, party, fullBytes);
     try {
       const left = log.#read();
@@ -113,7 +113,7 @@ export class AuditLog implements Disposable {
 
   /** Reads all records. Returns the number of bytes after the last one. */
   #read(): number {
-    const chain = new Chain(this.party);
+    const chain = new HashChainChecker(this.party);
     let end = 0;
     const hashes = [this.#head.hash];
     for (const line of this.#file.lines(MAX_RECORD_BYTES)) {
@@ -127,7 +127,7 @@ export class AuditLog implements Disposable {
         });
       hashes.push(record.hash);
       this.#requests.take(record);
-      this.#keep(record);
+      this.#rememberRecent(record);
       this.#head = { n: record.n, hash: record.hash };
       if (!CARRIED.has(record.event)) continue;
       this.#carriedBytes = line.end;
@@ -141,7 +141,7 @@ export class AuditLog implements Disposable {
    * any order, so an interrupted write can contain zero bytes. These count as a torn write only if the log is
    * intact up to the start of the last write.
    */
-  #isTorn({ bytes, isWhole }: Line, start: number, hashes: readonly string[]): boolean {
+  #isTorn({ bytes, isWhole }: FileLine, start: number, hashes: readonly string[]): boolean {
     using file = new BlockFile(this.#file.path);
     const before = (bytes ?? file.read(start, MAX_RECORD_BYTES)).includes(0)
       ? this.#lastWrite.read()
@@ -166,7 +166,7 @@ export class AuditLog implements Disposable {
     this.sync();
   }
 
-  #keep(record: AuditRecord): void {
+  #rememberRecent(record: AuditRecord): void {
     if (CARRIED.has(record.event)) return;
     this.#newest.push(record);
     if (this.#newest.length > NEWEST) this.#newest.shift();
@@ -180,7 +180,7 @@ export class AuditLog implements Disposable {
   }
 
   /** The last record. */
-  get head(): Head {
+  get head(): LogHead {
     return this.#head;
   }
 
@@ -225,17 +225,17 @@ export class AuditLog implements Disposable {
    * full, calls `beforeWriting`, and then immediately writes the pending records and starts the next file.
    */
   append(event: AuditEvent, beforeWriting?: () => void): void {
-    const problem = this.#requests.whyNotWritten(event);
+    const problem = this.#requests.problemOfWriting(event);
     invariant(problem === undefined, `audit log: the record ${problem}`);
     invariant(event.event !== 'opened' || event.party === this.party, 'audit log: of another party');
     if (this.#isFull()) {
       beforeWriting?.();
-      this.#continue();
+      this.#rotate();
     }
     const { record, line, head } = recordLine(event, this.#head, this.clock.now());
     this.#file.append(line);
     this.#file.append(NEWLINE);
-    this.#keep(record);
+    this.#rememberRecent(record);
     this.#requests.take(event);
     this.#head = head;
   }
@@ -269,7 +269,7 @@ export class AuditLog implements Disposable {
   }
 
   /** Archives the current file, and starts the next one. */
-  #continue(): void {
+  #rotate(): void {
     const events = this.#requests.continued(this.party);
     const { bytes, head } = this.#linesOf(events);
     const name = `audit-${this.clock.now().toISOString().slice(0, 10)}-${String(this.#head.n).padStart(9, '0')}.log`;

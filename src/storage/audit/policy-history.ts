@@ -13,7 +13,7 @@ export interface PolicyDifference {
   readonly otherPolicy?: string | undefined;
 }
 
-interface Log {
+interface PartyPolicyTimeline {
   readonly begins: string;
   ends: string;
   policy?: string;
@@ -25,11 +25,11 @@ interface Log {
 }
 
 export class PolicyHistory {
-  readonly #logs = new Map<PartyName, Log>();
+  readonly #logs = new Map<PartyName, PartyPolicyTimeline>();
 
   take(party: PartyName, record: AuditRecord): void {
     const { time } = record;
-    const log: Log = this.#logs.get(party) ?? { begins: time, ends: time, until: new Map() };
+    const log: PartyPolicyTimeline = this.#logs.get(party) ?? { begins: time, ends: time, until: new Map() };
     this.#logs.set(party, log);
     log.ends = time;
     if (record.event !== 'approval-policy') return;

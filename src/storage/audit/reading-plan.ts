@@ -12,7 +12,7 @@ import { trimmedLine } from '../../core/saved-text.js';
 import { readLines } from '../files/append.js';
 import { sizeOf } from '../files/blocks.js';
 import { isPlainFile } from '../files/files.js';
-import { Chain, readLog } from './chain.js';
+import { HashChainChecker, readLog } from './chain.js';
 import { MAX_RECORD_BYTES, readRecord } from './record.js';
 
 interface PlannedFile {
@@ -62,7 +62,7 @@ export async function planReading(
 
   const logs = new Map<PartyName | undefined, { time: string; bytes: number }>();
   for (const file of files) {
-    const [path, chain] = [paths[file.index]!, new Chain()];
+    const [path, chain] = [paths[file.index]!, new HashChainChecker()];
     for await (const { record } of readLog(path, chain, signal)) {
       const { time = '', bytes = 0 } = logs.get(chain.party) ?? {};
       // Keep the files of one party in the given order, even if its clock went backwards.

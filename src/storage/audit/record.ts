@@ -406,13 +406,16 @@ export type AuditEvent = WithoutChain<AuditRecord>;
 export type AuditEventOf<E extends AuditEvent['event']> = Extract<AuditEvent, { event: E }>;
 
 /** The last record of a log: its number, or 0 when there is none, and its hash in hex. */
-export interface Head {
+export interface LogHead {
   readonly n: number;
   readonly hash: string;
 }
 
 /** The head of an empty log of `party`. */
-export const startOf = (party: PartyName): Head => ({ n: 0, hash: toHex(hash('audit start', [1n, party])) });
+export const startOf = (party: PartyName): LogHead => ({
+  n: 0,
+  hash: toHex(hash('audit start', [1n, party])),
+});
 
 /**
  * Serializes a record. Decoded fields and notes hold untrusted text verbatim, so a `facts` record is escaped
@@ -435,9 +438,9 @@ const hashOf = (text: string, previous: string): string =>
  */
 export function recordLine(
   event: AuditEvent,
-  head: Head,
+  head: LogHead,
   time: Date,
-): { record: AuditRecord; line: Uint8Array; head: Head } {
+): { record: AuditRecord; line: Uint8Array; head: LogHead } {
   const printed =
     'reason' in event && event.reason !== undefined ? { ...event, reason: recordable(event.reason) } : event;
   const n = head.n + 1;

@@ -4,25 +4,25 @@
  * in formats 1 to 3 lack the fields for this check.
  */
 import type { AuditEventOf, AuditRecord } from './record.js';
-import { hashOfContent, madeOf, requestId } from './request-id.js';
+import { creationTimeOf, hashOfContent, requestId } from './request-id.js';
 
 /** The first format whose records have all the fields from which an id is computed. */
 export const FORMAT_WITH_IDS = 4;
 
-type Asked = AuditEventOf<'requested' | 'carried' | 'rejection'>;
+type RequestEvent = AuditEventOf<'requested' | 'carried' | 'rejection'>;
 
 /** The events that show that a request was signed or has succeeded. */
 const ADVANCING: ReadonlySet<AuditRecord['event']> = new Set(['signing', 'done', 'signed']);
 
 /** Checks the request ids in the log of one party. The files of the log must be passed in order. */
-export class RecordedIds {
+export class RequestIdChecker {
   #hasIds = false;
 
   /**
    * Returns a description of what is wrong with the record, if anything. `request` is the open request that
    * the record refers to.
    */
-  problemOf(record: AuditRecord, request: Asked | undefined): string | undefined {
+  problemOf(record: AuditRecord, request: RequestEvent | undefined): string | undefined {
     switch (record.event) {
       case 'opened':
       case 'continued':
@@ -54,7 +54,7 @@ export class RecordedIds {
   }
 }
 
-function problemOfId(asked: Asked, needsNonce: boolean): string | undefined {
+function problemOfId(asked: RequestEvent, needsNonce: boolean): string | undefined {
   const { id, nonce, made, receiver, noteHash, details, messageHash, messageBytes } = asked;
   if (nonce === undefined)
     return needsNonce || (receiver ?? noteHash ?? details) !== undefined
@@ -64,7 +64,9 @@ function problemOfId(asked: Asked, needsNonce: boolean): string | undefined {
     return `tells of another request than ${id}: the id does not fit its fields`;
   if (asked.predecessors !== undefined && hashOfContent(asked.predecessors.join()) !== details)
     return `names other predecessors than those in the id ${id}`;
-  return made === madeOf(nonce) ? undefined : `says that ${id} was made at another time than its nonce`;
+  return made === creationTimeOf(nonce)
+    ? undefined
+    : `says that ${id} was made at another time than its nonce`;
 }
 
 /** The id of a request that changes the approval policy to `text`. */

@@ -12,7 +12,7 @@ import { hash } from '../../core/transcript.js';
  * The fields that identify a request. Messages, notes and policy texts are represented by their hashes.
  * Hashes and the nonce are in hex.
  */
-export interface Identity {
+export interface RequestIdInputs {
   readonly from: PartyName;
   readonly operation: string;
   readonly nonce: string;
@@ -38,7 +38,7 @@ export interface Identity {
  * Returns the id: 32 bytes, in hex. An approval of the id is an approval of exactly this content from this
  * initiator.
  */
-export function requestId(identity: Identity): string {
+export function requestId(identity: RequestIdInputs): string {
   const { from, operation, nonce, client, key, receiver, items = [], noteHash, details } = identity;
   const { quorum = [], receivers = [] } = receiver === undefined ? identity : {};
   const optional = [client, key, receiver, noteHash, details].map((field) => field ?? '');
@@ -50,4 +50,4 @@ export const hashOfContent = (content: string | Uint8Array): string =>
   createHash('sha256').update(content).digest('hex');
 
 /** Returns the creation time that the initiator put into a request's nonce, in milliseconds since 1970. */
-export const madeOf = (nonce: string): number => Number.parseInt(nonce.slice(0, 12), 16);
+export const creationTimeOf = (nonce: string): number => Number.parseInt(nonce.slice(0, 12), 16);

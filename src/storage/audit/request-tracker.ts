@@ -11,7 +11,7 @@ import { type AuditEvent, type AuditEventOf, FORMAT_VERSION } from './record.js'
  * The fields of a request that must be equal in all records that contain them, with their labels for error
  * messages.
  */
-const FACTS = {
+const COMPARED_FIELDS = {
   from: 'asked for by',
   operation: 'operation',
   key: 'key',
@@ -26,27 +26,27 @@ const FACTS = {
   signatures: 'signatures',
   signature: 'signature',
 } as const;
-type Fact = keyof typeof FACTS;
-const NAMES = Object.keys(FACTS) as Fact[];
+type ComparedField = keyof typeof COMPARED_FIELDS;
+const NAMES = Object.keys(COMPARED_FIELDS) as ComparedField[];
 
-export type Facts = Partial<Record<Fact, string>>;
+export type ComparedFields = Partial<Record<ComparedField, string>>;
 
-/** Returns the fields of {@link FACTS} that an event contains, as strings. */
-export function factsOf(event: AuditEvent): Facts {
+/** Returns the fields of {@link COMPARED_FIELDS} that an event contains, as strings. */
+export function comparedFieldsOf(event: AuditEvent): ComparedFields {
   // Skip these events, because their `signature` is an approver's, not the result of the request.
   if (event.event === 'approval' || event.event === 'rejection') return {};
-  const fields = event as Partial<Record<Fact, unknown>>;
-  const facts: Facts = {};
+  const fields = event as Partial<Record<ComparedField, unknown>>;
+  const facts: ComparedFields = {};
   for (const name of NAMES) if (fields[name] !== undefined) facts[name] = String(fields[name]);
   return facts;
 }
 
 /** Describes the first field that differs. A field that only one side has does not count as different. */
-export function difference(fields: Facts, before: Facts): string | undefined {
+export function difference(fields: ComparedFields, before: ComparedFields): string | undefined {
   const name = NAMES.find(
     (each) => fields[each] !== undefined && before[each] !== undefined && fields[each] !== before[each],
   );
-  return name === undefined ? undefined : `${FACTS[name]} ${fields[name]}, and not ${before[name]}`;
+  return name === undefined ? undefined : `${COMPARED_FIELDS[name]} ${fields[name]}, and not ${before[name]}`;
 }
 
 /** The presignatures that a signing uses, in any format. */
@@ -78,7 +78,7 @@ export interface UnfinishedRequest {
   readonly isCommitted: boolean;
 }
 
-interface Open extends UnfinishedRequest {
+interface TrackedRequest extends UnfinishedRequest {
   request: UnfinishedRequest['request'];
   isApproved: boolean;
   by?: UnfinishedRequest['by'];
@@ -88,7 +88,7 @@ interface Open extends UnfinishedRequest {
   isDurable: boolean;
   isCommitted: boolean;
   hasBegun: boolean;
-  readonly facts: Facts;
+  readonly facts: ComparedFields;
   readonly approvals: AuditEventOf<'approval'>[];
 }
 
@@ -108,7 +108,7 @@ const OPERATIONS: Readonly<Partial<Record<AuditEvent['event'], string>>> = {
 };
 
 export class RequestTracker {
-  readonly #unfinished = new Map<string, Open>();
+  readonly #unfinished = new Map<string, TrackedRequest>();
   /**
    * Kept separately for each initiator, so that one initiator cannot make this party forget or refuse the
    * requests of another.
@@ -218,7 +218,7 @@ export class RequestTracker {
    * Returns the reason why `event` must not be written next, if there is one. This is stricter than
    * {@link problemOf}, which accepts signing after a rejection because logs of early versions may contain that.
    */
-  whyNotWritten(event: AuditEvent): string | undefined {
+  problemOfWriting(event: AuditEvent): string | undefined {
     const decisions = event.event === 'signing' ? this.#unfinished.get(event.id)?.approvals : undefined;
     return decisions?.some(({ decision }) => decision === 'rejected')
       ? 'is signing after a rejection'
@@ -238,11 +238,11 @@ export class RequestTracker {
         : undefined;
     if (event.event === 'rejection') return open && `is rejection, and ${id} is open`;
     if (open === undefined) return `is ${event.event}, and ${id} has ended, or nobody has asked for it`;
-    const differs = difference(factsOf(event), bindingFacts(event, open));
+    const differs = difference(comparedFieldsOf(event), bindingFacts(event, open));
     return differs === undefined ? this.#problemWithin(event, open) : `says of ${id}: ${differs}`;
   }
 
-  #problemWithin(event: AuditEvent & { id: string }, open: Open): string | undefined {
+  #problemWithin(event: AuditEvent & { id: string }, open: TrackedRequest): string | undefined {
     const { id } = event;
     const { operation } = open.request;
     if (AT_ANY_TIME.has(event.event)) return undefined;
@@ -269,7 +269,7 @@ export class RequestTracker {
       : undefined;
   }
 
-  #problemOfSigning(event: AuditEventOf<'signing'>, { hasBegun }: Open): string | undefined {
+  #problemOfSigning(event: AuditEventOf<'signing'>, { hasBegun }: TrackedRequest): string | undefined {
     if (hasBegun) return `begins the signing of ${event.id} a second time`;
     const used = presignaturesOf(event);
     const again = used.find((name, at) => this.#presignatures.has(name) || used.indexOf(name) !== at);
@@ -301,7 +301,7 @@ export class RequestTracker {
     else if (open !== undefined) this.#takeWithin(event, open);
   }
 
-  #takeWithin(event: AuditEvent & { id: string }, open: Open): void {
+  #takeWithin(event: AuditEvent & { id: string }, open: TrackedRequest): void {
     if (event.event === 'approval') {
       open.approvals.push(event);
       if (event.decision === 'rejected') this.#rejected(open.request, event);
@@ -319,7 +319,7 @@ export class RequestTracker {
       takeQuorum(event, open);
       open.hasBegun = true;
       takeGate(event, open);
-      Object.assign(open.facts, factsOf(event));
+      Object.assign(open.facts, comparedFieldsOf(event));
     } else if (event.event === 'decided' && event.decision === 'approved') {
       open.isApproved = true;
       open.by = event.by;
@@ -339,12 +339,12 @@ export class RequestTracker {
    * Makes an approver's rejection final. Otherwise a peer could send the request again, with only the
    * approvals of the other approvers.
    */
-  #rejected(request: Asked, rejection: AuditEventOf<'approval' | 'rejection'>): void {
+  #rejected(request: RequestReference, rejection: AuditEventOf<'approval' | 'rejection'>): void {
     this.#neverAgain(request, 'rejected');
     this.begun(request.from).addRejection(rejection);
   }
 
-  #neverAgain({ from, id, made }: Asked, end: FinalEnd): void {
+  #neverAgain({ from, id, made }: RequestReference, end: FinalEnd): void {
     this.begun(from).add(id, made, end);
   }
 
@@ -357,7 +357,7 @@ export class RequestTracker {
     const carried = request.event === 'carried' ? request : undefined;
     this.#unfinished.set(request.id, {
       request,
-      facts: factsOf(request),
+      facts: comparedFieldsOf(request),
       isApproved: carried?.approved ?? false,
       by: carried?.by,
       rule: carried?.rule,
@@ -376,7 +376,7 @@ const settingsOf = ({
 }: AuditEventOf<'opened' | 'settings'>): AuditEventOf<'settings'> | undefined =>
   approval && { event: 'settings', approval, facts };
 
-type Asked = Pick<UnfinishedRequest['request'], 'from' | 'id' | 'made'>;
+type RequestReference = Pick<UnfinishedRequest['request'], 'from' | 'id' | 'made'>;
 
 /**
  * Returns the fields that `event` must repeat unchanged.
@@ -385,7 +385,7 @@ type Asked = Pick<UnfinishedRequest['request'], 'from' | 'id' | 'made'>;
  * the approval policy or the requester approved the request. An approval by an operator, by `"auto"` or by
  * the approval hook is valid for one quorum only.
  */
-function bindingFacts({ event }: AuditEvent, { request, facts, by }: Open): Facts {
+function bindingFacts({ event }: AuditEvent, { request, facts, by }: TrackedRequest): ComparedFields {
   if (request.receiver === undefined) return facts;
   const isFree = event === 'proposed' || (event === 'signing' && (by === 'policy' || by === 'asker'));
   if (!isFree) return facts;
@@ -393,14 +393,14 @@ function bindingFacts({ event }: AuditEvent, { request, facts, by }: Open): Fact
   return request.receiver === 'all' ? others : { ...others, receivers: request.receiver };
 }
 
-function takeGate({ rule, rules }: AuditEventOf<'signing' | 'committed'>, open: Open): void {
+function takeGate({ rule, rules }: AuditEventOf<'signing' | 'committed'>, open: TrackedRequest): void {
   open.isCommitted = true;
   if (rule === undefined) return;
   open.rule = rule;
   open.rules = rules;
 }
 
-function takeQuorum({ quorum, receivers }: AuditEventOf<'proposed' | 'signing'>, open: Open): void {
+function takeQuorum({ quorum, receivers }: AuditEventOf<'proposed' | 'signing'>, open: TrackedRequest): void {
   if (open.request.receiver === undefined || quorum === undefined || receivers === undefined) return;
   open.request = { ...open.request, quorum, receivers };
   Object.assign(open.facts, { quorum: String(quorum), receivers: String(receivers) });

@@ -4,21 +4,26 @@
  */
 
 import type { PartyName } from '../../core/errors.js';
-import { Agreement, type LogProblem, type Missing, type SignatureCounts } from './agreement.js';
-import { Chain, type LogLine, readLog } from './chain.js';
+import { HashChainChecker, type LogLine, readLog } from './chain.js';
+import {
+  LogComparison,
+  type LogProblem,
+  type MissingRecords,
+  type SignatureCounts,
+} from './log-comparison.js';
 import { type PolicyDifference, PolicyHistory } from './policy-history.js';
 import { planReading } from './reading-plan.js';
-import type { AuditEventOf, AuditRecord, Head } from './record.js';
+import type { AuditEventOf, AuditRecord, LogHead } from './record.js';
 import { FORMAT_WITH_IDS } from './recorded-ids.js';
 import { RequestTracker } from './request-tracker.js';
 
-export type { LogProblem, Missing } from './agreement.js';
+export type { LogProblem, MissingRecords } from './log-comparison.js';
 
 /**
  * The number of requests that this party signed after approval by one kind of decider, or by one rule of the
  * approval policy.
  */
-export interface Approved {
+export interface ApprovalCount {
   /** The decider. Unknown for a request that was carried over into a file of format 2 or 3. */
   readonly by?: AuditEventOf<'decided'>['by'] | undefined;
   readonly rule?: string | undefined;
@@ -41,22 +46,22 @@ export interface LogReport {
    */
   readonly undecided: number;
   // The next three fields report claims that only the log itself supports, and that cannot be verified.
-  readonly approved: readonly Approved[];
+  readonly approved: readonly ApprovalCount[];
   /** The hashes of the approval policies that took effect without approvals that prove the change. */
   readonly installed: readonly string[];
   /** The number of requests in formats 1 to 3, whose ids cannot be recomputed. */
   readonly olderRequests: number;
   /** The last record. Undefined if it cannot be read, or if the file is empty. */
-  readonly head?: Head | undefined;
+  readonly head?: LogHead | undefined;
   /** The length of an incomplete last line, which is still being written or whose writer was killed. */
   readonly unfinishedBytes: number;
 }
 
-export interface Verdict {
+export interface AuditVerification {
   readonly logs: readonly LogReport[];
   /** The modifications and contradictions that were found, at most {@link MAX_PROBLEMS} for each file. */
   readonly faults: readonly LogProblem[];
-  readonly missing: readonly Missing[];
+  readonly missing: readonly MissingRecords[];
   /**
    * The differences between the parties' approval policies, if there are any. They are not errors, because
    * operators may install different policies.
@@ -72,7 +77,7 @@ export interface ApproverChecker {
   problemOf(record: AuditRecord): string | undefined;
 }
 
-export interface VerifyOptions {
+export interface VerifyLogsOptions {
   /** Creates a checker for each party's log. If omitted, the approvals of approvers are not verified. */
   readonly peopleChecker?: (() => ApproverChecker) | undefined;
   /** The hashes (hex) of heads that were saved earlier. The logs must contain each of them. */
@@ -105,9 +110,9 @@ export async function verifyLogs(
     peopleChecker: approverChecker,
     smallBytes,
     visit,
-  }: VerifyOptions = {},
-): Promise<Verdict> {
-  const agreement = paths.length > 1 ? new Agreement() : undefined;
+  }: VerifyLogsOptions = {},
+): Promise<AuditVerification> {
+  const agreement = paths.length > 1 ? new LogComparison() : undefined;
   const policies = new PolicyHistory();
   const unseen = new Set(heads);
   const logs: LogFileVerifier[] = [];
@@ -155,7 +160,7 @@ export async function verifyLogs(
 }
 
 /** The state in which a file carries a request over from the previous file, and the line of that record. */
-interface Carried
+interface CarriedRequest
   extends Pick<AuditEventOf<'carried'>, 'id' | 'approved' | 'signing' | 'by' | 'rule' | 'rules'> {
   readonly line: number;
 }
@@ -166,9 +171,9 @@ const GOES_BACK = 'goes back to an earlier format, which no daemon does';
 /** Verifies one file, and collects its report. */
 class LogFileVerifier {
   readonly faults: LogProblem[] = [];
-  readonly chain = new Chain();
+  readonly chain = new HashChainChecker();
   /** The last record of the previous file, if this file continues one. */
-  before: (Missing & Head) | undefined;
+  before: (MissingRecords & LogHead) | undefined;
   /**
    * The requests that are open at the end of this file. Kept only while a later file may still carry them
    * over.
@@ -180,7 +185,7 @@ class LogFileVerifier {
   #requested = 0;
   #olderRequests = 0;
   #unfinishedBytes = 0;
-  readonly #approved = new Map<string, Approved>();
+  readonly #approved = new Map<string, ApprovalCount>();
   readonly #installed: string[] = [];
   /** The format of the first record. `#format` is that of the latest record. */
   #firstFormat: number | undefined;
@@ -194,13 +199,13 @@ class LogFileVerifier {
    * requests.
    */
   #carriedPolicy: string | undefined;
-  readonly #carried: Carried[] = [];
+  readonly #carried: CarriedRequest[] = [];
 
   constructor(
     private readonly file: string,
     /** The expected heads that have not been found in any log so far. */
     private readonly unseen: Set<string>,
-    private readonly agreement: Agreement | undefined,
+    private readonly agreement: LogComparison | undefined,
     private readonly policies: PolicyHistory,
     private readonly checkerOf: (party: PartyName) => ApproverChecker | undefined,
   ) {}

@@ -19,9 +19,9 @@ import {
   syncFolder,
   withFile,
 } from './files.js';
-import { checkClosed } from './private.js';
+import { checkOwnerOnly } from './private.js';
 
-export interface Line {
+export interface FileLine {
   /** The line number, starting at 1. */
   readonly number: number;
   /**
@@ -42,18 +42,18 @@ const NEWLINE = 10;
  * Reads into the start of `target`, which must hold at least {@link CHUNK_BYTES}. Returns the number of bytes
  * read, or 0 at the end of the file.
  */
-type Source = (target: Uint8Array) => number;
+type ByteSource = (target: Uint8Array) => number;
 
 /** Reads the raw bytes of an open file, from its current position. */
 const bytesOf =
-  (handle: number): Source =>
+  (handle: number): ByteSource =>
   (target) =>
     fs.readSync(handle, target, 0, target.length, null);
 
 /**
  * Reads the file's text as UTF-8 with LF line endings, whatever encoding and line endings it was saved with.
  */
-function textOf(handle: number): Source {
+function textOf(handle: number): ByteSource {
   const clean = savedPieces();
   // Read only half a chunk, because two bytes of UTF-16 can become three bytes of UTF-8.
   const piece = Buffer.alloc(CHUNK_BYTES / 2);
@@ -68,13 +68,13 @@ function textOf(handle: number): Source {
   };
 }
 
-function* linesOf(source: Source, maxBytes: number): Generator<Line> {
+function* linesOf(source: ByteSource, maxBytes: number): Generator<FileLine> {
   const buffer = new Uint8Array(maxBytes + CHUNK_BYTES);
   let number = 1;
   let end = 0;
   let filled = 0;
   let isTooLong = false;
-  const lineOf = (bytes: Uint8Array, isWhole: boolean): Line => {
+  const lineOf = (bytes: Uint8Array, isWhole: boolean): FileLine => {
     const isRead = !isTooLong && bytes.length <= maxBytes;
     isTooLong = false;
     return { number: number++, bytes: isRead ? bytes : undefined, end, isWhole };
@@ -106,7 +106,7 @@ function* linesOf(source: Source, maxBytes: number): Generator<Line> {
  * Yields the lines of the file at `path`, which may be a copy with another encoding or other line endings.
  * Throws `FILE` if it cannot be read.
  */
-export function* readLines(path: string, maxBytes: number): Generator<Line> {
+export function* readLines(path: string, maxBytes: number): Generator<FileLine> {
   const handle = withFile(path, READ_HINT, () => fs.openSync(path, 'r'));
   try {
     yield* linesOf(textOf(handle), maxBytes);
@@ -125,11 +125,11 @@ const HINT = 'free up disk space, check that this user may write there, and star
 const nextOf = (path: string): string => `${path}.next`;
 
 /**
- * Cleans up after a process that died during {@link AppendedFile.replace}. Nothing has been appended to the
+ * Cleans up after a process that died during {@link AppendOnlyFile.replace}. Nothing has been appended to the
  * new file yet, so it can be removed if the old file is still in place. Otherwise the new file is moved into
  * place.
  */
-function settleReplacement(path: string): void {
+function recoverInterruptedReplace(path: string): void {
   const next = nextOf(path);
   if (!exists(next)) return;
   if (exists(path)) fs.rmSync(next);
@@ -140,7 +140,7 @@ function settleReplacement(path: string): void {
  * An open append-only file. It must be a regular file that belongs to this user and that no other user can
  * access.
  */
-export class AppendedFile implements Disposable {
+export class AppendOnlyFile implements Disposable {
   #handle: number | undefined;
   /** The data that was appended but not yet written. A single write stores all of it. */
   #waiting: Uint8Array[] = [];
@@ -162,10 +162,10 @@ export class AppendedFile implements Disposable {
   }
 
   /** Opens the file at `path`, and creates it if it does not exist. Throws `FILE` on failure. */
-  static open(path: string): AppendedFile {
+  static open(path: string): AppendOnlyFile {
     const { O_RDWR, O_APPEND, O_CREAT, O_NOFOLLOW, O_NONBLOCK } = fs.constants;
     return withFile(path, HINT, () => {
-      settleReplacement(path);
+      recoverInterruptedReplace(path);
       // These flags refuse a symbolic link, and avoid blocking if the path is a named pipe.
       const handle = fs.openSync(path, O_RDWR | O_APPEND | O_CREAT | O_NOFOLLOW | O_NONBLOCK, SECRET);
       try {
@@ -174,11 +174,11 @@ export class AppendedFile implements Disposable {
           throw new MpcError('FILE', `${displayPath(path)} is not a plain file`, {
             hint: 'move the file away',
           });
-        checkClosed(path, stats);
+        checkOwnerOnly(path, stats);
         // Sync the folder even if the file already existed, because the process that created it may have been
         // killed before it synced the folder.
         syncFolder(dirname(path));
-        return new AppendedFile(path, handle, stats.size);
+        return new AppendOnlyFile(path, handle, stats.size);
       } catch (error) {
         fs.closeSync(handle);
         throw error;
@@ -191,7 +191,7 @@ export class AppendedFile implements Disposable {
   }
 
   /** Yields all lines. Call it only once, before anything is appended. */
-  *lines(maxBytes: number): Generator<Line> {
+  *lines(maxBytes: number): Generator<FileLine> {
     try {
       yield* linesOf(bytesOf(this.#open()), maxBytes);
     } catch (error) {
@@ -265,7 +265,7 @@ export class AppendedFile implements Disposable {
       syncFolder(dirname(this.path));
       fs.renameSync(next, this.path);
       this[Symbol.dispose]();
-      const file = AppendedFile.open(this.path);
+      const file = AppendOnlyFile.open(this.path);
       this.#handle = file.#handle;
       this.#length = file.#length;
     });
@@ -280,7 +280,7 @@ export class AppendedFile implements Disposable {
     this.#failed = true;
     withFile(this.path, HINT, () => {
       const bytes = Buffer.concat(this.#waiting.slice(0, count));
-      this.#checkUntouched(
+      this.#checkNotModified(
         handle,
         this.#waiting.reduce((written, { length }) => written - length, this.#length),
       );
@@ -304,7 +304,7 @@ export class AppendedFile implements Disposable {
    * Throws if another process has removed, replaced or changed the file. Data appended to a removed file
    * would be lost, and the lines of two writers would be mixed.
    */
-  #checkUntouched(handle: number, length: number): void {
+  #checkNotModified(handle: number, length: number): void {
     const { ino, dev, size } = fs.fstatSync(handle);
     const named = fs.lstatSync(this.path, { throwIfNoEntry: false });
     if (named === undefined) throw this.#refusal('was removed or renamed while it was in use');

@@ -290,7 +290,7 @@ export const putInPlace = (
   kept?: string,
 ): string | undefined =>
   withFile(path, WRITE_HINT, () => {
-    const old = keep(path, kept);
+    const old = preserveOldFile(path, kept);
     writeAndPlace(path, contents, mode, (temporary) => fs.renameSync(temporary, path));
     return old;
   });
@@ -300,7 +300,7 @@ export const moveInPlace = (from: string, path: string, kept?: string): string |
   withFile(path, WRITE_HINT, () => {
     const owner = ownerFor(path);
     if (owner !== undefined) fs.lchownSync(from, owner.uid, owner.gid);
-    const old = keep(path, kept);
+    const old = preserveOldFile(path, kept);
     fs.renameSync(from, path);
     syncFolder(dirname(path));
     return old;
@@ -310,7 +310,7 @@ export const moveInPlace = (from: string, path: string, kept?: string): string |
  * If a file exists at `path`, also makes it available as `kept`. Uses a hard link, or a copy if the file
  * system has no hard links.
  */
-function keep(path: string, kept: string | undefined): string | undefined {
+function preserveOldFile(path: string, kept: string | undefined): string | undefined {
   if (kept === undefined || !exists(path)) return undefined;
   if (exists(kept))
     throw new MpcError('FILE', `${displayPath(kept)} exists already`, { hint: 'move the file away' });

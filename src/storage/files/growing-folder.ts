@@ -2,7 +2,7 @@
 import * as fs from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { AppendedFile } from './append.js';
+import { AppendOnlyFile } from './append.js';
 import {
   fileError,
   listFolder,
@@ -16,7 +16,7 @@ import {
   writeNewFile,
 } from './files.js';
 
-export type GrowingFile = Pick<AppendedFile, 'length' | 'append' | 'sync' | 'syncInBackground' | 'cut'> &
+export type GrowingFile = Pick<AppendOnlyFile, 'length' | 'append' | 'sync' | 'syncInBackground' | 'cut'> &
   Disposable;
 
 /**
@@ -86,7 +86,7 @@ export function growingFolderOnDisk(path: string): GrowingFolder {
       writeNewFile(join(path, name), contents, SECRET);
       reopen(name);
     },
-    open: (name) => AppendedFile.open(join(path, name)),
+    open: (name) => AppendOnlyFile.open(join(path, name)),
     stage: (name, contents) => stage(path, name, contents, () => reopen(name)),
     remove(name) {
       close(name);

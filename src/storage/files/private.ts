@@ -34,18 +34,18 @@ const STICKY = 0o1000;
  */
 export function isOpenToOthers(file: string | number): boolean {
   const { mode, uid } = typeof file === 'number' ? fs.fstatSync(file) : fs.statSync(file);
-  return (mode & (isGiven(uid) ? ANY & ~GROUP_READ : ANY)) !== 0;
+  return (mode & (isProvidedByRoot(uid) ? ANY & ~GROUP_READ : ANY)) !== 0;
 }
 
 /** Whether a file with the owner `uid` was provided by root for this non-root process. */
-const isGiven = (uid: number): boolean => uid === 0 && process.getuid?.() !== 0;
+const isProvidedByRoot = (uid: number): boolean => uid === 0 && process.getuid?.() !== 0;
 
 /**
  * Whether `folder` is a Kubernetes Secret or ConfigMap volume. Such a folder belongs to root, and its files
  * are reached through the symbolic link `..data`, which also belongs to root. The folder's mode lets everyone
  * write.
  */
-function isVolume(folder: string): boolean {
+function isKubernetesVolume(folder: string): boolean {
   if (fs.statSync(folder).uid !== 0 || !exists(join(folder, '..data'))) return false;
   const data = fs.lstatSync(join(folder, '..data'));
   return data.isSymbolicLink() && data.uid === 0;
@@ -62,8 +62,8 @@ function isMountedReadOnly(folder: string): boolean {
 }
 
 /** Returns the hint for a secret file that other users can access (see {@link isOpenToOthers}). */
-export const closingHint = (path: string): string =>
-  isVolume(dirname(path))
+export const permissionsHint = (path: string): string =>
+  isKubernetesVolume(dirname(path))
     ? 'give the volume `defaultMode: 0440`, and the pod an `fsGroup` and a user other than root'
     : `run: chmod 600 ${displayPath(path)}`;
 
@@ -80,7 +80,7 @@ function ownerHint(shown: string, owner: number, user: number): string {
  * Throws `FILE` unless the file or folder with these `stats` belongs to this user, and no other user can
  * access it.
  */
-export function checkClosed(path: string, stats: fs.Stats): void {
+export function checkOwnerOnly(path: string, stats: fs.Stats): void {
   const user = process.getuid?.();
   const isOthers = user !== undefined && stats.uid !== user;
   if (!isOthers && (stats.mode & ANY) === 0) return;
@@ -99,7 +99,7 @@ export function checkPrivateFolder(path: string): void {
   const stats = withFile(path, READ_HINT, () => fs.statSync(path));
   if (!stats.isDirectory())
     throw new MpcError('FILE', `${displayPath(path)} is not a folder`, { hint: 'name another folder' });
-  checkClosed(path, stats);
+  checkOwnerOnly(path, stats);
 }
 
 /**
@@ -110,14 +110,16 @@ export function checkPrivateFile(path: string, hint: string): void {
   const isMounted = withFile(
     path,
     hint,
-    () => fs.lstatSync(path).isSymbolicLink() && isVolume(dirname(path)),
+    () => fs.lstatSync(path).isSymbolicLink() && isKubernetesVolume(dirname(path)),
   );
   if (isMounted) checkUnalterable(path);
   const stats = withFile(path, hint, () => (isMounted ? fs.statSync(path) : fs.lstatSync(path)));
   if (!stats.isFile()) throw new MpcError('FILE', `${displayPath(path)} is not a plain file`, { hint });
-  if (!isMounted && !isGiven(stats.uid)) checkClosed(path, stats);
+  if (!isMounted && !isProvidedByRoot(stats.uid)) checkOwnerOnly(path, stats);
   else if (isOpenToOthers(path))
-    throw new MpcError('FILE', `${displayPath(path)} is open to other users`, { hint: closingHint(path) });
+    throw new MpcError('FILE', `${displayPath(path)} is open to other users`, {
+      hint: permissionsHint(path),
+    });
 }
 
 /**
@@ -129,15 +131,15 @@ export const checkUnalterable = (path: string): void =>
   withFile(path, READ_HINT, () => {
     // Throws for dangling and circular symbolic links.
     fs.realpathSync(path);
-    checkWay(resolve(path));
+    checkPathComponents(resolve(path));
   });
 
-function checkWay(path: string): void {
+function checkPathComponents(path: string): void {
   const stats = fs.lstatSync(path);
   checkWriters(path, stats);
   const folder = dirname(path);
-  if (stats.isSymbolicLink()) checkWay(resolve(fs.realpathSync(folder), fs.readlinkSync(path)));
-  if (folder !== path) checkWay(folder);
+  if (stats.isSymbolicLink()) checkPathComponents(resolve(fs.realpathSync(folder), fs.readlinkSync(path)));
+  if (folder !== path) checkPathComponents(folder);
 }
 
 function checkWriters(path: string, stats: fs.Stats): void {
@@ -150,7 +152,10 @@ function checkWriters(path: string, stats: fs.Stats): void {
   // Ignore the mode of a symbolic link: only the permissions of its folder determine who can replace it. A
   // sticky folder is safe too, because other users cannot replace entries that they do not own.
   if (stats.isSymbolicLink() || (stats.isDirectory() && (stats.mode & STICKY) !== 0)) return;
-  if ((stats.mode & WRITE) !== 0 && !(stats.isDirectory() && isVolume(path) && isMountedReadOnly(path)))
+  if (
+    (stats.mode & WRITE) !== 0 &&
+    !(stats.isDirectory() && isKubernetesVolume(path) && isMountedReadOnly(path))
+  )
     throw new MpcError('FILE', `${shown} can be changed by other users`, {
       hint: `run: chmod go-w ${shown}`,
     });
@@ -219,7 +224,7 @@ export function readPrivate(path: string, maxBytes: number, hint: string): Uint8
     handle = fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK);
     const stats = fs.fstatSync(handle);
     if (!stats.isFile()) throw new MpcError('FILE', `${displayPath(path)} is not a plain file`, { hint });
-    checkClosed(path, stats);
+    checkOwnerOnly(path, stats);
     const bytes = stats.size > maxBytes ? undefined : readBounded(handle, stats.size);
     if (bytes !== undefined) return bytes;
     throw new MpcError('FILE', `${displayPath(path)} is longer than any such file`, { hint });

@@ -10,7 +10,7 @@ import { SECRET, temporaryName, withFile } from './files.js';
 const RUN_BYTES = 8 * 2 ** 20;
 const READ_BYTES = 32 * 1024;
 
-export class Sorter implements Disposable {
+export class ExternalSorter implements Disposable {
   #lines: string[] = [];
   #bytes = 0;
   #handle: number | undefined;

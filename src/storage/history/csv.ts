@@ -3,22 +3,22 @@
  * a spreadsheet neither runs them as formulas nor rounds them.
  */
 import { withLetters } from '../../core/untrusted.js';
-import type { Entry } from './entry.js';
-import type { Comparison } from './merged-entry.js';
-import { statesText } from './words.js';
+import { statesText } from './describe-message.js';
+import type { StoredHistoryEntry } from './entry.js';
+import type { PartyComparison } from './merged-entry.js';
 
-type Message = NonNullable<Entry['messages']>[number];
+type HistoryMessage = NonNullable<StoredHistoryEntry['messages']>[number];
 
-interface Row {
-  readonly entry: Entry;
-  readonly message: Message | undefined;
+interface CsvRow {
+  readonly entry: StoredHistoryEntry;
+  readonly message: HistoryMessage | undefined;
   /** The index of the message in its request. */
   readonly at: number;
   /** The index of the inner call in its message, if the message has inner calls. */
   readonly call: number | undefined;
   /** The decoded fields of the inner call if this row is for one, and otherwise of the message. */
-  readonly facts: Message['facts'];
-  readonly grave: Message['grave'];
+  readonly facts: HistoryMessage['facts'];
+  readonly grave: HistoryMessage['grave'];
 }
 
 /**
@@ -61,25 +61,25 @@ export const numberCell = (value: unknown): string =>
   EXACT.test(String(value)) ? String(value) : textCell(value);
 
 const ofEntry =
-  (name: keyof Entry) =>
-  ({ entry }: Row): string =>
+  (name: keyof StoredHistoryEntry) =>
+  ({ entry }: CsvRow): string =>
     textCell(entry[name]);
 
 const fact =
   (name: string, cell = textCell) =>
-  ({ facts }: Row): string =>
+  ({ facts }: CsvRow): string =>
     cell(facts?.[name]);
 
 const approversWho =
   (wanted: 'approved' | 'rejected') =>
-  ({ entry: { people = [] } }: Row): string =>
+  ({ entry: { people = [] } }: CsvRow): string =>
     textCell(people.filter(({ decision }) => decision === wanted).map(({ person }) => person));
 
 /**
  * Returns the signatures to show in a row. A Bitcoin message may have several signatures. If the signatures
  * therefore cannot be matched to messages, the first row shows all of them.
  */
-function signaturesOf({ entry: { signatures = [], messages = [] }, at, call }: Row): readonly string[] {
+function signaturesOf({ entry: { signatures = [], messages = [] }, at, call }: CsvRow): readonly string[] {
   if (call) return [];
   if (signatures.length === messages.length) return signatures.slice(at, at + 1);
   return at === 0 ? signatures : [];
@@ -98,12 +98,12 @@ const OWN_COLUMN = new Set([
   'account',
 ]);
 
-function otherFacts({ facts = {} }: Row): string {
+function otherFacts({ facts = {} }: CsvRow): string {
   const others = Object.entries(facts).filter(([name]) => !OWN_COLUMN.has(name));
   return others.length === 0 ? '' : textCell(JSON.stringify(Object.fromEntries(others)));
 }
 
-const COLUMNS: Readonly<Record<string, (row: Row) => string>> = {
+const COLUMNS: Readonly<Record<string, (row: CsvRow) => string>> = {
   time: ofEntry('time'),
   id: ofEntry('id'),
   state: ofEntry('state'),
@@ -147,12 +147,12 @@ export const CSV_HEAD = `${Object.keys(COLUMNS).join(',')}\r\n`;
 
 export const MERGED_CSV_HEAD = CSV_HEAD.replace('\r', ',states,disagreements,missingLogs\r');
 
-const comparisonCells = ({ states, disagreements, missingLogs }: Partial<Comparison>): string =>
+const comparisonCells = ({ states, disagreements, missingLogs }: Partial<PartyComparison>): string =>
   states ? `,${[statesText(states), disagreements, missingLogs].map(textCell).join(',')}` : '';
 
 const CELLS = Object.values(COLUMNS);
 
-const rowsOf = (entry: Entry, message: Message | undefined, at: number): Row[] =>
+const rowsOf = (entry: StoredHistoryEntry, message: HistoryMessage | undefined, at: number): CsvRow[] =>
   message?.calls?.map(({ facts, grave: riskFlags }, call) => ({
     entry,
     message,
@@ -162,7 +162,7 @@ const rowsOf = (entry: Entry, message: Message | undefined, at: number): Row[] =
     grave: riskFlags,
   })) ?? [{ entry, message, at, call: undefined, facts: message?.facts, grave: message?.grave }];
 
-export const csvRows = (entry: Entry & Partial<Comparison>): string =>
+export const csvRows = (entry: StoredHistoryEntry & Partial<PartyComparison>): string =>
   (entry.messages?.length ? entry.messages : [undefined])
     .flatMap((message, at) => rowsOf(entry, message, at))
     .map((row) => `${CELLS.map((cell) => cell(row)).join(',')}${comparisonCells(entry)}\r\n`)

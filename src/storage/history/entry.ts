@@ -3,8 +3,8 @@
  * audit log. This file defines a line of the history, which is ASCII JSON and holds all that a party knows
  * about one ended request.
  *
- * ends.ts and from-logs.ts derive lines from audit records, and months.ts handles the monthly files.
- * filter.ts and search.ts find entries, ledger.ts merges the logs of several parties, and csv.ts exports
+ * line-builder.ts and from-logs.ts derive lines from audit records, and months.ts handles the monthly files.
+ * filter.ts and search.ts find entries, merged-history.ts merges the logs of several parties, and csv.ts exports
  * entries.
  */
 
@@ -94,7 +94,7 @@ export const entrySchema = z.strictObject({
    */
   transaction: recordedTransaction.optional(),
 });
-export type Entry = z.output<typeof entrySchema>;
+export type StoredHistoryEntry = z.output<typeof entrySchema>;
 
 export const lineSchema = z.strictObject({
   version: z.literal(LINE_VERSION),
@@ -119,7 +119,7 @@ export const lineSchema = z.strictObject({
    */
   n: z.number(),
 });
-export type Line = z.output<typeof lineSchema>;
+export type HistoryLine = z.output<typeof lineSchema>;
 
 /** An update line, which records a new state of an earlier request's transaction. */
 const updateSchema = z.strictObject({
@@ -130,24 +130,24 @@ const updateSchema = z.strictObject({
   record: lineSchema.shape.record,
   n: z.number(),
 });
-export type Update = z.output<typeof updateSchema>;
+export type TransactionUpdateLine = z.output<typeof updateSchema>;
 
 export const anyLineSchema = z.discriminatedUnion('version', [lineSchema, updateSchema]);
-export type AnyLine = Line | Update;
+export type AnyHistoryLine = HistoryLine | TransactionUpdateLine;
 
 /** The text with which every line of a request begins. The time follows it. */
 export const LINE_START = `{"version":${LINE_VERSION},"time":"`;
 
-export const textOf = (line: AnyLine): string => `${asciiJson(line)}\n`;
+export const textOf = (line: AnyHistoryLine): string => `${asciiJson(line)}\n`;
 
 /** Serializes a line. Returns undefined if the result would be treated as damaged when it is read. */
-export function checkedTextOf(line: AnyLine): string | undefined {
+export function checkedTextOf(line: AnyHistoryLine): string | undefined {
   const text = textOf(line);
   return text.length < MAX_BLOCK_BYTES && compiled(anyLineSchema).safeParse(line).success ? text : undefined;
 }
 
 /** Parses a line. Returns undefined if it is damaged. */
-export function lineIn(text: string): AnyLine | undefined {
+export function lineIn(text: string): AnyHistoryLine | undefined {
   try {
     // Skip everything before the first brace, because the line may begin with a byte order mark.
     const json = jsonOf(text.slice(Math.max(0, text.indexOf('{'))), 'the history', 'FILE');
@@ -157,7 +157,7 @@ export function lineIn(text: string): AnyLine | undefined {
   }
 }
 
-export function entryOf(line: Line): Entry {
+export function entryOf(line: HistoryLine): StoredHistoryEntry {
   const {
     version: _version,
     payees: _payees,

@@ -22,10 +22,10 @@ export const filterSchema = z.strictObject({
   payee: given,
   state: given,
 });
-export type WrittenFilter = z.output<typeof filterSchema>;
+export type RawHistoryFilter = z.output<typeof filterSchema>;
 
 /** A validated filter. Times are ISO 8601 with milliseconds, and all other strings are in lower case. */
-export interface Filter extends WrittenFilter {
+export interface ValidatedHistoryFilter extends RawHistoryFilter {
   readonly state?: EndState | undefined;
 }
 
@@ -82,9 +82,9 @@ function stateOf(written: string | undefined): EndState | undefined {
 }
 
 /** Validates and normalizes a filter. Throws `USAGE` if it is invalid. */
-export function filterOf(written: WrittenFilter, now: Date): Filter {
+export function filterOf(written: RawHistoryFilter, now: Date): ValidatedHistoryFilter {
   const checked = (
-    name: keyof WrittenFilter,
+    name: keyof RawHistoryFilter,
     fits: (text: string) => boolean,
     what: string,
     hint: string,

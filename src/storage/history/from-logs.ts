@@ -9,13 +9,20 @@ import { AUDIT_FILE, auditFiles } from '../audit/log.js';
 import type { AuditRecord } from '../audit/record.js';
 import { BlockFile } from '../files/blocks.js';
 import { exists } from '../files/files.js';
-import { ENDING, Ends, type KeyNames, type NewLine as NewEnd, type NewUpdate, updateOf } from './ends.js';
-import type { Line } from './entry.js';
+import type { HistoryLine } from './entry.js';
+import {
+  ENDING,
+  HistoryLineBuilder,
+  type KeyNames,
+  type NewRequestLine as NewEnd,
+  type NewUpdate,
+  updateOf,
+} from './line-builder.js';
 
-export type NewLine = NewEnd | NewUpdate;
+export type NewHistoryLine = NewEnd | NewUpdate;
 
 /** The point at which reading resumes: the time and the audit record of the newest history line. */
-type Mark = Pick<Line, 'time' | 'record'>;
+type ResumeMark = Pick<HistoryLine, 'time' | 'record'>;
 
 /** A file of the audit log. Its first record identifies it, even after the file is renamed. */
 interface LogFile {
@@ -68,7 +75,7 @@ function* newestFirst(folder: string): Generator<LogFile> {
  * Whether a request ends after the mark's record in this file. Returns undefined if the file does not contain
  * that record.
  */
-function endsAfter({ record: [, hash] }: Mark, file: BlockFile): boolean | undefined {
+function endsAfter({ record: [, hash] }: ResumeMark, file: BlockFile): boolean | undefined {
   let hasEnd = false;
   for (const block of file.backwards()) {
     const at = block.indexOf(`"hash":"${hash}`);
@@ -81,7 +88,7 @@ function endsAfter({ record: [, hash] }: Mark, file: BlockFile): boolean | undef
 /** Yields the files of the audit log that may have records after the mark, newest first. */
 function* filesAfter(
   folder: string,
-  mark: Mark | undefined,
+  mark: ResumeMark | undefined,
 ): Generator<LogFile & { readonly isNew: IsNew; readonly hasEnd: boolean }> {
   for (const log of newestFirst(folder)) {
     if (mark === undefined) {
@@ -98,7 +105,7 @@ function* filesAfter(
   }
 }
 
-function lineOf(ends: Ends, record: AuditRecord): NewLine | undefined {
+function lineOf(ends: HistoryLineBuilder, record: AuditRecord): NewHistoryLine | undefined {
   try {
     return record.event === 'transaction' ? updateOf(record) : ends.take(record);
   } catch {
@@ -113,13 +120,13 @@ function lineOf(ends: Ends, record: AuditRecord): NewLine | undefined {
  */
 export function* unwrittenLines(
   folder: string,
-  mark: Mark | undefined,
+  mark: ResumeMark | undefined,
   nameOf?: KeyNames,
-): Generator<readonly NewLine[]> {
+): Generator<readonly NewHistoryLine[]> {
   for (const { file, isNew, hasEnd } of filesAfter(folder, mark)) {
     if (!hasEnd) continue;
-    const ends = new Ends(nameOf);
-    const lines: NewLine[] = [];
+    const ends = new HistoryLineBuilder(nameOf);
+    const lines: NewHistoryLine[] = [];
     for (const block of file.forwards(0)) {
       for (const text of block.toString().split('\n')) {
         const record = recordIn(text);
@@ -141,7 +148,7 @@ interface ReadPosition {
 /** Follows the audit log of a running daemon, starting after a mark. */
 export class LogFollower {
   readonly #folder: string;
-  readonly #ends: Ends;
+  readonly #ends: HistoryLineBuilder;
   /** The read position in each file, by the hash of the file's first record. */
   readonly #positions = new Map<string, ReadPosition>();
   /** The paths of the archived files that have no unread records. */
@@ -150,9 +157,9 @@ export class LogFollower {
   #current: string | undefined;
 
   /** Throws `FILE` if the audit log cannot be read. */
-  constructor(folder: string, mark: Mark | undefined, nameOf: KeyNames) {
+  constructor(folder: string, mark: ResumeMark | undefined, nameOf: KeyNames) {
     this.#folder = folder;
-    this.#ends = new Ends(nameOf);
+    this.#ends = new HistoryLineBuilder(nameOf);
     this.#finished = new Set(auditFiles(folder));
     for (const { file, first, isNew } of filesAfter(folder, mark)) {
       this.#finished.delete(file.path);
@@ -164,7 +171,7 @@ export class LogFollower {
    * Yields the next lines, oldest first, as one list for each block. Stops after the record with the number
    * `last` in `audit.log`. Throws `FILE` if a file cannot be read.
    */
-  *read(last: number): Generator<readonly NewLine[]> {
+  *read(last: number): Generator<readonly NewHistoryLine[]> {
     using file = new BlockFile(join(this.#folder, AUDIT_FILE));
     const current = logFile(file);
     if (current === undefined) return;
@@ -173,7 +180,7 @@ export class LogFollower {
     yield* this.#readFile(current, last);
   }
 
-  *#readArchived(current: string): Generator<readonly NewLine[]> {
+  *#readArchived(current: string): Generator<readonly NewHistoryLine[]> {
     for (const path of auditFiles(this.#folder)) {
       if (path === current || this.#finished.has(path) || !exists(path)) continue;
       using file = new BlockFile(path);
@@ -183,11 +190,11 @@ export class LogFollower {
     }
   }
 
-  *#readFile({ file, first }: LogFile, last: number): Generator<readonly NewLine[]> {
+  *#readFile({ file, first }: LogFile, last: number): Generator<readonly NewHistoryLine[]> {
     const position = this.#positions.get(first.hash) ?? { offset: 0, isNew: () => true };
     this.#positions.set(first.hash, position);
     for (const block of file.forwards(position.offset)) {
-      const lines: NewLine[] = [];
+      const lines: NewHistoryLine[] = [];
       let start = 0;
       while (start < block.length) {
         const end = block.indexOf(10, start) + 1 || block.length;

@@ -1,13 +1,13 @@
 /** Finds the files of the audit logs to merge, and checks that they come from one cluster. */
 import { MpcError } from '../../core/errors.js';
-import { Chain, readLog } from '../audit/chain.js';
+import { HashChainChecker, readLog } from '../audit/chain.js';
 import { auditFiles } from '../audit/log.js';
 import type { AuditRecord } from '../audit/record.js';
 import { sizeOf } from '../files/blocks.js';
 import { displayPath, isPlainFile } from '../files/files.js';
 
 export async function firstRecord(path: string): Promise<(AuditRecord & { party: string }) | undefined> {
-  for await (const { record } of readLog(path, new Chain()))
+  for await (const { record } of readLog(path, new HashChainChecker()))
     return record && 'party' in record ? record : undefined;
   return undefined;
 }
@@ -34,7 +34,7 @@ export async function logFilesOf(given: readonly string[]): Promise<{ paths: str
     if (first === undefined) throw refused(path, 'does not begin as an audit log does');
     if (files.has(first.hash)) {
       let head = first.hash;
-      for await (const { record } of readLog(path, new Chain())) head = record?.hash ?? head;
+      for await (const { record } of readLog(path, new HashChainChecker())) head = record?.hash ?? head;
       heads.push(head);
     } else files.set(first.hash, { ...first, path });
   }

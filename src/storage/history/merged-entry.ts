@@ -1,19 +1,19 @@
 /** Merges what several parties recorded about one request into a single entry. */
 import type { PartyName } from '../../core/errors.js';
-import type { NewLine } from './ends.js';
-import type { EndState, Entry } from './entry.js';
+import type { EndState, StoredHistoryEntry } from './entry.js';
+import type { NewRequestLine } from './line-builder.js';
 
 /**
  * One party's information about a request: its result (`line`), or a new state of its transaction. If neither
  * is set, the request is still open at that party.
  */
-export interface Report {
+export interface PartyReport {
   readonly party: PartyName;
-  readonly line?: NewLine | undefined;
-  readonly transaction?: Entry['transaction'];
+  readonly line?: NewRequestLine | undefined;
+  readonly transaction?: StoredHistoryEntry['transaction'];
 }
 
-export interface Comparison {
+export interface PartyComparison {
   /** The state of the request in each log that has it. */
   readonly states: Readonly<Record<PartyName, EndState | 'open'>>;
   readonly disagreements?: readonly ('state' | 'amount')[] | undefined;
@@ -25,18 +25,18 @@ export interface Comparison {
  * Ranks the results that parties report. `done` ranks above an unknown outcome, and both rank above any
  * refusal or failure. Within each, a signer ranks above a party that was only notified.
  */
-const weightOf = (line: NewLine | undefined): number =>
+const weightOf = (line: NewRequestLine | undefined): number =>
   line?.state === 'done' || line?.state === 'undecided'
     ? (line.state === 'done' ? 4 : 2) - (line.unneeded ? 1 : 0)
     : 0;
 
-const hasFacts = ({ messages }: NewLine): boolean => messages?.some(({ facts }) => facts) === true;
+const hasFacts = ({ messages }: NewRequestLine): boolean => messages?.some(({ facts }) => facts) === true;
 
 /**
  * Returns the amounts and assets in a comparable form. `audit verify` does not compare them, because they
  * depend on each party's list of tokens.
  */
-const amountsOf = ({ messages = [] }: NewLine): string =>
+const amountsOf = ({ messages = [] }: NewRequestLine): string =>
   JSON.stringify(
     messages
       .flatMap((each) => each.calls ?? [{ facts: each.facts }])
@@ -47,19 +47,19 @@ const amountsOf = ({ messages = [] }: NewLine): string =>
  * Merges the reports about one request, which must be ordered newest first. Returns undefined if the request
  * has not ended at any party.
  */
-export function mergedLine(reports: readonly Report[]): (NewLine & Comparison) | undefined {
-  const last = new Map<PartyName, NewLine | undefined>();
+export function mergedLine(reports: readonly PartyReport[]): (NewRequestLine & PartyComparison) | undefined {
+  const last = new Map<PartyName, NewRequestLine | undefined>();
   for (const { party, line, transaction } of reports)
     if (!transaction && (!last.has(party) || weightOf(line) > weightOf(last.get(party))))
       last.set(party, line);
   const parties = [...last.keys()].sort();
-  const rank = (line: NewLine): number => 2 * weightOf(line) + (last.get(line.from) === line ? 1 : 0);
+  const rank = (line: NewRequestLine): number => 2 * weightOf(line) + (last.get(line.from) === line ? 1 : 0);
   const lines = parties
     .flatMap((party) => last.get(party) ?? [])
     .sort((one, other) => rank(other) - rank(one));
   const [main] = lines;
   if (main === undefined) return undefined;
-  const first = <F extends keyof NewLine>(field: F): NewLine[F] | undefined =>
+  const first = <F extends keyof NewRequestLine>(field: F): NewRequestLine[F] | undefined =>
     lines.find((line) => line[field] !== undefined)?.[field];
   const complete = lines.filter((line) => hasFacts(line) && !line.lacksFacts);
   const { messages, payees, lacksFacts, hasAllPayees } =
@@ -79,7 +79,7 @@ export function mergedLine(reports: readonly Report[]): (NewLine & Comparison) |
       (one, at, all) =>
         at === all.findIndex(({ person, decision }) => person === one.person && decision === one.decision),
     );
-  const states: Comparison['states'] = Object.fromEntries(
+  const states: PartyComparison['states'] = Object.fromEntries(
     parties.map((party) => [party, last.get(party)?.state ?? 'open']),
   );
   const compared = { state: Object.values(states), amount: complete.map(amountsOf) };

@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { BlockFile } from '../files/blocks.js';
 import { exists, listFolder } from '../files/files.js';
-import { type AnyLine, lineIn } from './entry.js';
+import { type AnyHistoryLine, lineIn } from './entry.js';
 
 export const historyFolder = (stateFolder: string): string => join(stateFolder, 'history');
 
@@ -16,10 +16,10 @@ export const monthFile = (stateFolder: string, month: string): string =>
   join(historyFolder(stateFolder), `${month}.jsonl`);
 
 /** A callback that receives the error if a file or the folder cannot be read. It may throw. */
-type Unreadable = (error: unknown) => void;
+type OnUnreadable = (error: unknown) => void;
 
 /** The months that have a file, the newest first. */
-export function monthsIn(stateFolder: string, unreadable: Unreadable): string[] {
+export function monthsIn(stateFolder: string, unreadable: OnUnreadable): string[] {
   const folder = historyFolder(stateFolder);
   try {
     return (exists(folder) ? listFolder(folder) : [])
@@ -34,7 +34,7 @@ export function monthsIn(stateFolder: string, unreadable: Unreadable): string[] 
 }
 
 /** Returns the last valid line of a file. Throws `FILE` if the file cannot be read. */
-function lastLineOf(path: string): AnyLine | undefined {
+function lastLineOf(path: string): AnyHistoryLine | undefined {
   using file = new BlockFile(path);
   for (const block of file.backwards())
     for (const text of block.toString().split('\n').reverse()) {
@@ -45,8 +45,8 @@ function lastLineOf(path: string): AnyLine | undefined {
 }
 
 /** The line that was written last. */
-export function newestLine(stateFolder: string, unreadable: Unreadable): AnyLine | undefined {
-  let newest: AnyLine | undefined;
+export function newestLine(stateFolder: string, unreadable: OnUnreadable): AnyHistoryLine | undefined {
+  let newest: AnyHistoryLine | undefined;
   for (const month of monthsIn(stateFolder, unreadable))
     try {
       const last = lastLineOf(monthFile(stateFolder, month));

@@ -6,13 +6,21 @@ import { setImmediate } from 'node:timers/promises';
 import { asMpcError, throwIfAborted } from '../../core/errors.js';
 import { BlockFile } from '../files/blocks.js';
 import { displayPath } from '../files/files.js';
-import type { KeyNames } from './ends.js';
-import { type AnyLine, type Entry, entryOf, LINE_START, type Line, lineIn, textOf } from './entry.js';
-import { type Filter, isKeyId } from './filter.js';
+import {
+  type AnyHistoryLine,
+  entryOf,
+  type HistoryLine,
+  LINE_START,
+  lineIn,
+  type StoredHistoryEntry,
+  textOf,
+} from './entry.js';
+import { isKeyId, type ValidatedHistoryFilter } from './filter.js';
 import { unwrittenLines } from './from-logs.js';
+import type { KeyNames } from './line-builder.js';
 import { monthFile, monthOf, monthsIn, newestLine } from './months.js';
 
-export interface SearchOptions {
+export interface HistorySearchOptions {
   /** The state folder. */
   readonly folder: string;
   /** Called once for each reason why the result may be incomplete. */
@@ -32,7 +40,7 @@ const TIME_BYTES = 24;
 /** Groups of search strings. A matching line contains at least one string of each group. */
 type Needles = readonly (readonly string[])[];
 
-const field = (name: keyof Line | 'person', value: string): string => `"${name}":"${value}`;
+const field = (name: keyof HistoryLine | 'person', value: string): string => `"${name}":"${value}`;
 /**
  * Returns the needle for a flag: its name from the first capital letter on. A short needle that begins with a
  * rare letter is found ten times faster than the whole field name.
@@ -42,7 +50,10 @@ const UPDATES = [['Of":"']];
 const REPLACES = [[flag('replacesEarlier')]];
 
 /** Yields the entries that match the filter. Throws the reason of the signal if it is aborted. */
-export async function* search(filter: Filter, options: SearchOptions): AsyncGenerator<Entry> {
+export async function* search(
+  filter: ValidatedHistoryFilter,
+  options: HistorySearchOptions,
+): AsyncGenerator<StoredHistoryEntry> {
   const warned = new Set<string>();
   const warn = (warning: string): void => {
     if (!warned.has(warning)) options.warn(warning);
@@ -77,10 +88,10 @@ export async function* search(filter: Filter, options: SearchOptions): AsyncGene
  * had this name. If there is no such key, nothing can match, so this warns and returns undefined.
  */
 export function matcherOf(
-  filter: Filter,
-  named: Pick<Line, 'key'> | undefined,
-  warn: SearchOptions['warn'],
-): ((line: Omit<Line, 'n'>) => boolean) | undefined {
+  filter: ValidatedHistoryFilter,
+  named: Pick<HistoryLine, 'key'> | undefined,
+  warn: HistorySearchOptions['warn'],
+): ((line: Omit<HistoryLine, 'n'>) => boolean) | undefined {
   const { key, payee } = filter;
   if (key !== undefined && !isKeyId(key) && named === undefined)
     return void warn(
@@ -105,8 +116,8 @@ export function matcherOf(
  * Returns the newest line about a key with this name, preferring one that has the key's id. With that id, a
  * search by name also finds the key's requests under its other names.
  */
-async function lastNamed(name: string, source: SearchOptions): Promise<Line | undefined> {
-  let unmade: Line | undefined;
+async function lastNamed(name: string, source: HistorySearchOptions): Promise<HistoryLine | undefined> {
+  let unmade: HistoryLine | undefined;
   for await (const line of linesWith(() => [[field('keyName', `${name}"`)]], {}, false, source)) {
     if (line.keyName !== name) continue;
     if (line.key !== undefined) return line;
@@ -115,10 +126,10 @@ async function lastNamed(name: string, source: SearchOptions): Promise<Line | un
   return unmade;
 }
 
-const isWithin = (time: string, { since = time, until = time }: Filter): boolean =>
+const isWithin = (time: string, { since = time, until = time }: ValidatedHistoryFilter): boolean =>
   since <= time && time <= until;
 
-const matches = (line: Entry, filter: Filter): boolean =>
+const matches = (line: StoredHistoryEntry, filter: ValidatedHistoryFilter): boolean =>
   isWithin(line.time, filter) &&
   line.id.startsWith(filter.id ?? '') &&
   line.state === (filter.state ?? line.state) &&
@@ -130,10 +141,10 @@ const matches = (line: Entry, filter: Filter): boolean =>
  */
 async function* linesWith(
   needles: () => Needles,
-  times: Filter,
+  times: ValidatedHistoryFilter,
   skipsReplaced: boolean,
-  source: SearchOptions,
-): AsyncGenerator<Line> {
+  source: HistorySearchOptions,
+): AsyncGenerator<HistoryLine> {
   const newest = newestLine(source.folder, () => {});
   /** For each request with several lines, the audit record hash that identifies its newest line. */
   const latest = new Map<string, string>();
@@ -149,7 +160,7 @@ async function* linesWith(
       const id = /"updateOf":\s*"(\w+)"/.exec(text)?.[1];
       if (id !== undefined) updates.set(id, [...(updates.get(id) ?? []), text]);
     }
-    const linesOf = function* (wanted: Needles, within: Filter): Generator<Line> {
+    const linesOf = function* (wanted: Needles, within: ValidatedHistoryFilter): Generator<HistoryLine> {
       if (isLater) return;
       for (const text of textsWith(block, isAsWritten ? wanted : [], within).reverse()) {
         const line = lineIn(text);
@@ -176,9 +187,9 @@ async function* linesWith(
  * Returns the line with the newest state of its transaction. Updates that so far exist only in the audit log
  * have the number 0, and are the newest.
  */
-function updated(line: Line, texts: readonly string[] | undefined): Line {
+function updated(line: HistoryLine, texts: readonly string[] | undefined): HistoryLine {
   if (texts === undefined) return line;
-  const sequenceOf = ({ n }: AnyLine): number => n || Number.MAX_SAFE_INTEGER;
+  const sequenceOf = ({ n }: AnyHistoryLine): number => n || Number.MAX_SAFE_INTEGER;
   const [newest] = texts
     .flatMap((text) => lineIn(text) ?? [])
     .sort((one, other) => sequenceOf(other) - sequenceOf(one));
@@ -190,9 +201,9 @@ function updated(line: Line, texts: readonly string[] | undefined): Line {
  * monthly files. Blocks of months after the period have `isLater` set, and are searched only for updates.
  */
 function* blocksOf(
-  newest: AnyLine | undefined,
-  { since, until }: Filter,
-  { folder, warn, nameOf }: SearchOptions,
+  newest: AnyHistoryLine | undefined,
+  { since, until }: ValidatedHistoryFilter,
+  { folder, warn, nameOf }: HistorySearchOptions,
 ): Generator<{ readonly block: Buffer; readonly path: string; readonly isLater?: boolean }> {
   const unreadable = (error: unknown): void => warn(`${asMpcError(error).message}, and was passed over`);
   const months = monthsIn(folder, unreadable).filter((month) =>
@@ -221,7 +232,7 @@ function* blocksOf(
  * Returns the lines of a block that contain the needles, except those whose time is clearly outside the
  * period.
  */
-function textsWith(block: Buffer, needles: Needles, times: Filter): string[] {
+function textsWith(block: Buffer, needles: Needles, times: ValidatedHistoryFilter): string[] {
   const groups = needles.map((group) => group.map((text) => ({ bytes: Buffer.from(text), at: -1 })));
   const hasTimes = times.since !== undefined || times.until !== undefined;
   const texts: string[] = [];
@@ -248,7 +259,7 @@ function textsWith(block: Buffer, needles: Needles, times: Filter): string[] {
   return texts;
 }
 
-function mayBeWithin(block: Buffer, start: number, times: Filter): boolean {
+function mayBeWithin(block: Buffer, start: number, times: ValidatedHistoryFilter): boolean {
   const head = block.toString('latin1', start, start + LINE_START.length + TIME_BYTES);
   return !head.startsWith(LINE_START) || isWithin(head.slice(LINE_START.length), times);
 }

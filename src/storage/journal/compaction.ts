@@ -6,8 +6,8 @@
  * The oldest files are rewritten first. The record of a deletion therefore leaves the disk only after the
  * value that it deletes, so a crash at any point cannot bring a deleted value back.
  */
-import type { Entry } from './entries.js';
-import { type Change, FILE_HEAD } from './format.js';
+import type { JournalEntry } from './entries.js';
+import { FILE_HEAD, type JournalChange } from './format.js';
 import type { JournalFiles } from './journal-files.js';
 import { Segment, SegmentReader } from './segment.js';
 
@@ -17,9 +17,9 @@ const STEP = 4_096;
 const FRAME_COST = 16;
 
 /** A value that is still needed. */
-interface Kept {
-  readonly change: Change;
-  readonly entry: Entry;
+interface LiveValue {
+  readonly change: JournalChange;
+  readonly entry: JournalEntry;
   readonly sealed: Uint8Array;
 }
 
@@ -41,7 +41,7 @@ export async function compact(files: JournalFiles, now: number, pause: () => Pro
   // unneeded, and so is removed in this pass too.
   for (const group of groupsOf(files.segments.slice(0, -1), files.fullBytes)) {
     if (group.length === 1 && group[0]!.isCompact && group[0]!.unneeded === 0) continue;
-    const kept: Kept[] = [];
+    const kept: LiveValue[] = [];
     if (!(await inSteps(collect(files, group, kept)))) return;
     await rewrite(files, group, kept);
     if (files.isClosed) return;
@@ -65,7 +65,7 @@ function groupsOf(segments: readonly Segment[], fullBytes: number): Segment[][] 
 }
 
 /** Adds the values of `group` that are still needed to `kept`. Yields after each unit of work. */
-function* collect(files: JournalFiles, group: readonly Segment[], kept: Kept[]): Generator<void> {
+function* collect(files: JournalFiles, group: readonly Segment[], kept: LiveValue[]): Generator<void> {
   for (const segment of group) {
     const reader = new SegmentReader(files.folder, files.seals, segment);
     for (const { changes, values } of reader.frames(false)) {
@@ -82,7 +82,11 @@ function* collect(files: JournalFiles, group: readonly Segment[], kept: Kept[]):
   }
 }
 
-async function rewrite(files: JournalFiles, group: readonly Segment[], kept: readonly Kept[]): Promise<void> {
+async function rewrite(
+  files: JournalFiles,
+  group: readonly Segment[],
+  kept: readonly LiveValue[],
+): Promise<void> {
   const segment = new Segment(group[0]!.first, group.at(-1)!.last, true);
   const frame = files.seals.sealFrame(
     { file: segment.name, offset: FILE_HEAD.length },

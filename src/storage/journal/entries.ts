@@ -1,12 +1,12 @@
 /** The journal's in-memory index, which maps each key to the position of its value on the disk. */
-import type { Change } from './format.js';
+import type { JournalChange } from './format.js';
 import type { Segment } from './segment.js';
 
 /** The approximate size of a change on the disk, not counting its value. */
-const LISTED_BYTES = 100;
+const CHANGE_OVERHEAD_BYTES = 100;
 
 /** The index entry of a key. It describes the last put of that key. */
-export interface Entry extends Pick<Change, 'serial' | 'order' | 'until' | 'length'> {
+export interface JournalEntry extends Pick<JournalChange, 'serial' | 'order' | 'until' | 'length'> {
   segment: Segment;
   /**
    * The offset of the encrypted value in its file. Until the value is written, this holds the encrypted value
@@ -15,8 +15,8 @@ export interface Entry extends Pick<Change, 'serial' | 'order' | 'until' | 'leng
   at: number | Uint8Array;
 }
 
-export class Entries {
-  readonly #tables = new Map<string, Map<string, Entry>>();
+export class JournalIndex {
+  readonly #tables = new Map<string, Map<string, JournalEntry>>();
   /** No entry expires before this time. */
   #firstExpiry = Number.POSITIVE_INFINITY;
 
@@ -26,7 +26,7 @@ export class Entries {
   }
 
   /** The entries of a table, expired ones included, in the order of their first puts. */
-  of(table: string): Map<string, Entry> {
+  of(table: string): Map<string, JournalEntry> {
     let entries = this.#tables.get(table);
     if (entries === undefined) {
       entries = new Map();
@@ -39,19 +39,19 @@ export class Entries {
    * Applies a change that is stored in `segment`. Returns the new entry for a put, and undefined for a
    * deletion.
    */
-  take(change: Change, segment: Segment, at: Entry['at']): Entry | undefined {
+  take(change: JournalChange, segment: Segment, at: JournalEntry['at']): JournalEntry | undefined {
     const { table, key, serial, order, until, length } = change;
     const entries = this.of(table);
     const before = entries.get(key);
     if (before !== undefined) {
-      before.segment.unneeded += before.length + LISTED_BYTES;
+      before.segment.unneeded += before.length + CHANGE_OVERHEAD_BYTES;
       if (length === 0 || before.order !== order) entries.delete(key);
     }
     if (length === 0) {
-      segment.unneeded += LISTED_BYTES;
+      segment.unneeded += CHANGE_OVERHEAD_BYTES;
       return undefined;
     }
-    const entry: Entry = { serial, order, until, length, segment, at };
+    const entry: JournalEntry = { serial, order, until, length, segment, at };
     entries.set(key, entry);
     this.#firstExpiry = Math.min(this.#firstExpiry, until);
     return entry;
@@ -78,7 +78,7 @@ export class Entries {
       for (const [key, { until, segment, length }] of entries) {
         if (until > now) this.#firstExpiry = Math.min(this.#firstExpiry, until);
         else {
-          segment.unneeded += length + LISTED_BYTES;
+          segment.unneeded += length + CHANGE_OVERHEAD_BYTES;
           entries.delete(key);
         }
         yield;
@@ -86,7 +86,7 @@ export class Entries {
   }
 }
 
-function isInOrder(entries: Iterable<Entry>): boolean {
+function isInOrder(entries: Iterable<JournalEntry>): boolean {
   let last = -1;
   for (const { order } of entries) {
     if (order < last) return false;

@@ -35,7 +35,7 @@ const LIST_HEAD_BYTES = 12;
 const CHANGE_BYTES = 27;
 
 /** A put or a deletion. */
-export interface Change {
+export interface JournalChange {
   readonly table: string;
   readonly key: string;
   /** The number of the change among all changes of the journal. */
@@ -49,15 +49,15 @@ export interface Change {
 }
 
 /** The information about earlier files that the first frame of a file holds. */
-export interface Start {
+export interface FileContinuation {
   /** The length of the previous file. */
   readonly follows: number;
   /** A serial number that is higher than those of all earlier changes. */
   readonly nextSerial: number;
 }
 
-export interface List extends Start {
-  readonly changes: readonly Change[];
+export interface ChangeList extends FileContinuation {
+  readonly changes: readonly JournalChange[];
 }
 
 /** The position of a frame. */
@@ -86,7 +86,7 @@ export const bufferOf = ({ buffer, byteOffset, length }: Uint8Array): Buffer =>
   Buffer.from(buffer, byteOffset, length);
 
 /** Encrypts and decrypts frames and values. Caches the derived keys. */
-export class Seals implements Disposable {
+export class JournalCipher implements Disposable {
   readonly #derive: DeriveKey;
   readonly #keys = new Map<string, Secret>();
 
@@ -94,19 +94,22 @@ export class Seals implements Disposable {
     this.#derive = derive;
   }
 
-  sealValue(change: Pick<Change, 'table' | 'key' | 'serial'>, value: Uint8Array): Uint8Array {
+  sealValue(change: Pick<JournalChange, 'table' | 'key' | 'serial'>, value: Uint8Array): Uint8Array {
     return seal(this.#valueKey(change.serial), bindingOf(change), value);
   }
 
   /** Decrypts a value. Returns undefined if it is damaged, or does not belong to this change. */
-  openValue(change: Pick<Change, 'table' | 'key' | 'serial'>, sealed: Uint8Array): Uint8Array | undefined {
+  openValue(
+    change: Pick<JournalChange, 'table' | 'key' | 'serial'>,
+    sealed: Uint8Array,
+  ): Uint8Array | undefined {
     return open(this.#valueKey(change.serial), bindingOf(change), sealed);
   }
 
   /**
    * Builds a frame from a list and the sealed values of its changes. The values form the end of the frame.
    */
-  sealFrame({ file, offset }: FramePosition, list: List, values: readonly Uint8Array[]): Uint8Array {
+  sealFrame({ file, offset }: FramePosition, list: ChangeList, values: readonly Uint8Array[]): Uint8Array {
     const clear = encodeList(list);
     const head = Buffer.alloc(FRAME_HEAD_BYTES);
     const listBytes = NONCE_BYTES + clear.length + TAG_BYTES;
@@ -122,7 +125,7 @@ export class Seals implements Disposable {
    * Decrypts the list of a frame of this length. Returns undefined if the list is damaged, or was not written
    * at this position.
    */
-  openList({ file, offset }: FramePosition, length: number, sealed: Uint8Array): List | undefined {
+  openList({ file, offset }: FramePosition, length: number, sealed: Uint8Array): ChangeList | undefined {
     const clear = open(this.#key(`file ${file}`), `${offset} ${length}`, sealed);
     return clear && decodeList(bufferOf(clear));
   }
@@ -146,7 +149,7 @@ export class Seals implements Disposable {
   }
 }
 
-const bindingOf = ({ table, key, serial }: Pick<Change, 'table' | 'key' | 'serial'>): string =>
+const bindingOf = ({ table, key, serial }: Pick<JournalChange, 'table' | 'key' | 'serial'>): string =>
   `${serial} ${table.length} ${table}${key}`;
 
 function seal(key: Secret, binding: string, clear: Uint8Array): Uint8Array {
@@ -171,7 +174,7 @@ function open(key: Secret, binding: string, sealed: Uint8Array): Uint8Array | un
   }
 }
 
-function encodeList({ follows, nextSerial, changes }: List): Uint8Array {
+function encodeList({ follows, nextSerial, changes }: ChangeList): Uint8Array {
   const bytes = Buffer.alloc(
     changes.reduce(
       (sum, { table, key }) => sum + CHANGE_BYTES + Buffer.byteLength(table) + Buffer.byteLength(key),
@@ -199,8 +202,8 @@ function encodeList({ follows, nextSerial, changes }: List): Uint8Array {
  * Decodes a list without validating it. That is safe, because successful decryption proves that
  * {@link encodeList} wrote it.
  */
-function decodeList(bytes: Buffer): List {
-  const changes: Change[] = [];
+function decodeList(bytes: Buffer): ChangeList {
+  const changes: JournalChange[] = [];
   for (let at = LIST_HEAD_BYTES; at < bytes.length; ) {
     const keyStart = at + CHANGE_BYTES + bytes.readUInt8(at + 24);
     const end = keyStart + bytes.readUInt16BE(at + 25);

@@ -6,21 +6,21 @@
 import { equalBytes } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import type { GrowingFile, GrowingFolder, StagedFile } from '../files/growing-folder.js';
-import { Entries, type Entry } from './entries.js';
-import { type Change, FILE_HEAD, type Seals } from './format.js';
+import { type JournalEntry, JournalIndex } from './entries.js';
+import { FILE_HEAD, type JournalChange, type JournalCipher } from './format.js';
 import { damaged, findSegments, Segment, SegmentReader } from './segment.js';
 
 /** A change that is not written yet. */
-interface Waiting {
-  readonly change: Change;
+interface QueuedChange {
+  readonly change: JournalChange;
   readonly sealed: Uint8Array;
-  readonly entry: Entry | undefined;
+  readonly entry: JournalEntry | undefined;
 }
 
 const NO_VALUE = new Uint8Array(0);
 
 export class JournalFiles implements Disposable {
-  readonly entries = new Entries();
+  readonly entries = new JournalIndex();
   /** All files, oldest first. Changes are appended to the last one. */
   #segments: Segment[] = [];
   /** The last file, open for appending. Undefined until the journal's first change. */
@@ -30,7 +30,7 @@ export class JournalFiles implements Disposable {
    * would let that version open it and misread newer values.
    */
   #isOutdated = false;
-  #waiting: Waiting[] = [];
+  #waiting: QueuedChange[] = [];
   #nextSerial = 0;
   #failure: unknown;
   #isClosed = false;
@@ -41,7 +41,7 @@ export class JournalFiles implements Disposable {
    */
   constructor(
     readonly folder: GrowingFolder,
-    readonly seals: Seals,
+    readonly seals: JournalCipher,
     /** The size at which a file is full and the next one is started. */
     readonly fullBytes: number,
   ) {
@@ -89,7 +89,7 @@ export class JournalFiles implements Disposable {
   }
 
   /** Reads and decrypts the value of an entry. Throws `FILE` if it is damaged. */
-  read(table: string, key: string, { serial, segment, at, length }: Entry): Uint8Array {
+  read(table: string, key: string, { serial, segment, at, length }: JournalEntry): Uint8Array {
     invariant(!this.#isClosed, 'a closed journal was used');
     const sealed = typeof at === 'number' ? this.folder.read(segment.name, at, length) : at;
     const value = this.seals.openValue({ table, key, serial }, sealed);
@@ -108,7 +108,14 @@ export class JournalFiles implements Disposable {
     });
     const serial = this.#nextSerial++;
     const sealed = value === undefined ? NO_VALUE : this.seals.sealValue({ table, key, serial }, value);
-    const change: Change = { table, key, serial, order: order ?? serial, until, length: sealed.length };
+    const change: JournalChange = {
+      table,
+      key,
+      serial,
+      order: order ?? serial,
+      until,
+      length: sealed.length,
+    };
     this.#waiting.push({ change, sealed, entry: this.entries.take(change, this.#segments.at(-1)!, sealed) });
   }
 

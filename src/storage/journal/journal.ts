@@ -16,13 +16,13 @@ import { asMpcError, invariant, type MpcError } from '../../core/errors.js';
 import { isTransient } from '../files/files.js';
 import type { GrowingFolder } from '../files/growing-folder.js';
 import { compact } from './compaction.js';
-import type { Entry } from './entries.js';
-import { type DeriveKey, Seals } from './format.js';
+import type { JournalEntry } from './entries.js';
+import { type DeriveKey, JournalCipher } from './format.js';
 import { JournalFiles } from './journal-files.js';
 import { damaged } from './segment.js';
 
 /** A table of values of one type, by key. An expired value counts as missing. */
-export interface Table<T> {
+export interface JournalTable<T> {
   /** Reads the value from the disk. Throws `FILE` if it is damaged. */
   get(key: string): T | undefined;
   /**
@@ -90,12 +90,12 @@ export class Journal implements Disposable {
     this.#options = options;
     this.#files = files;
     this.#compactedAt = this.#lastFile;
-    if (files.segments.length > 0) this.#plan(FIRST_COMPACTION_MILLIS);
+    if (files.segments.length > 0) this.#scheduleCompaction(FIRST_COMPACTION_MILLIS);
   }
 
   /** Opens the journal in a state folder whose lock the caller holds. Throws `FILE` when a file is damaged, missing or newer. */
   static open(options: JournalOptions): Journal {
-    const seals = new Seals(options.deriveKey);
+    const seals = new JournalCipher(options.deriveKey);
     try {
       return new Journal(options, new JournalFiles(options.folder, seals, options.fullBytes ?? FULL_BYTES));
     } catch (error) {
@@ -109,16 +109,16 @@ export class Journal implements Disposable {
    * Returns the table with this name. `schema` must support encoding, and must accept every value that was
    * ever stored in the table.
    */
-  table<S extends z.ZodType>(name: string, schema: S): Table<z.output<S>> {
+  table<S extends z.ZodType>(name: string, schema: S): JournalTable<z.output<S>> {
     invariant(/^[\x20-\x7e]{1,64}$/.test(name), 'not a name for a table');
     const files = this.#files;
     const entries = files.entries.of(name);
     const now = (): number => boundsOf(this.#options.clock).earliest;
-    const find = (key: string): Entry | undefined => {
+    const find = (key: string): JournalEntry | undefined => {
       const entry = entries.get(key);
       return entry !== undefined && entry.until > now() ? entry : undefined;
     };
-    const table: Table<z.output<S>> = {
+    const table: JournalTable<z.output<S>> = {
       getIfIntact: (key) => this.#ifIntact(() => table.get(key)),
       has: (key) => find(key) !== undefined,
       get: (key) => {
@@ -202,7 +202,7 @@ export class Journal implements Disposable {
       this.#compacting = undefined;
     }
     if (files.entries.mayExpire || files.segments.some(({ unneeded }) => unneeded > 0))
-      this.#plan(wasSettled ? COMPACTION_MILLIS : UNSETTLED_MILLIS);
+      this.#scheduleCompaction(wasSettled ? COMPACTION_MILLIS : UNSETTLED_MILLIS);
   }
 
   get #lastFile(): number {
@@ -216,10 +216,10 @@ export class Journal implements Disposable {
       if (!this.#files.isClosed) this.onChange();
     }
     if (this.#lastFile - this.#compactedAt >= MAX_LOOSE_FILES) void this.compact();
-    else this.#plan(COMPACTION_MILLIS);
+    else this.#scheduleCompaction(COMPACTION_MILLIS);
   }
 
-  #plan(millis: number): void {
+  #scheduleCompaction(millis: number): void {
     if (this.#files.isClosed) return;
     this.#timer ??= this.#options.clock.after(millis, () => {
       this.#timer = undefined;

@@ -1,14 +1,14 @@
 /** Re-encrypts the files of a journal under new keys. File names, versions and offsets do not change. */
 import type { GrowingFolder } from '../files/growing-folder.js';
-import { FILE_HEAD, type Seals } from './format.js';
+import { FILE_HEAD, type JournalCipher } from './format.js';
 import { JournalFiles } from './journal-files.js';
 import { damaged, SegmentReader } from './segment.js';
 
 /** Yields the name and the new content of each file. Throws `FILE` if a file is damaged. */
 export function* resealJournal(
   folder: GrowingFolder,
-  from: Seals,
-  to: Seals,
+  from: JournalCipher,
+  to: JournalCipher,
 ): Generator<[string, Uint8Array]> {
   // Opening the files removes a torn write, and deletes the files that a compaction has replaced.
   using files = new JournalFiles(folder, from, Number.POSITIVE_INFINITY);

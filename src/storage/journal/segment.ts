@@ -10,13 +10,13 @@ import { displayPath, newerVersion } from '../files/files.js';
 import type { GrowingFolder } from '../files/growing-folder.js';
 import {
   bufferOf,
+  type ChangeList,
   FILE_HEAD,
   FRAME_HEAD_BYTES,
   FRAME_MARK,
   frameHead,
   JOURNAL_VERSION,
-  type List,
-  type Seals,
+  type JournalCipher,
 } from './format.js';
 
 const DAMAGE_HINT =
@@ -52,7 +52,7 @@ export class Segment {
 }
 
 /** A frame that was read. */
-export interface Frame extends List {
+export interface JournalFrame extends ChangeList {
   /** The offset of its first value in the file. */
   readonly values: number;
   readonly end: number;
@@ -89,13 +89,13 @@ export function findSegments(folder: GrowingFolder): { used: Segment[]; replaced
 /** Reads the frames of one file. All methods throw `FILE` when the file is damaged. */
 export class SegmentReader {
   readonly #folder: GrowingFolder;
-  readonly #seals: Seals;
+  readonly #seals: JournalCipher;
   readonly #name: string;
   readonly #length: number;
   #window: Uint8Array = new Uint8Array(0);
   #windowStart = 0;
 
-  constructor(folder: GrowingFolder, seals: Seals, { name }: Segment) {
+  constructor(folder: GrowingFolder, seals: JournalCipher, { name }: Segment) {
     this.#folder = folder;
     this.#seals = seals;
     this.#name = name;
@@ -107,7 +107,7 @@ export class SegmentReader {
    * If the last frame of that file is torn, it is skipped. No other frame can be torn, because a frame is
    * written only after all earlier ones are durable.
    */
-  *frames(mayBeTorn: boolean): Generator<Frame> {
+  *frames(mayBeTorn: boolean): Generator<JournalFrame> {
     this.#checkHead();
     let offset = FILE_HEAD.length;
     do {
@@ -140,7 +140,7 @@ export class SegmentReader {
     if (Number.isNaN(version)) throw damaged(this.#folder, this.#name);
   }
 
-  #frameAt(offset: number): Frame | undefined {
+  #frameAt(offset: number): JournalFrame | undefined {
     const head = frameHead(this.bytes(offset, FRAME_HEAD_BYTES));
     if (head === undefined || offset + head.length > this.#length) return undefined;
     const sealed = this.bytes(offset + FRAME_HEAD_BYTES, head.listEnd - FRAME_HEAD_BYTES);
@@ -148,7 +148,7 @@ export class SegmentReader {
     return list && { ...list, values: offset + head.listEnd, end: offset + head.length };
   }
 
-  #hasValues({ changes, values }: Frame): boolean {
+  #hasValues({ changes, values }: JournalFrame): boolean {
     let offset = values;
     return changes.every((change) => {
       const sealed = this.bytes(offset, change.length);

@@ -53,7 +53,7 @@ export const nameOf = ({
 }): string => attributes.name ?? toHex(keyId);
 
 /** Whether the waiting period of a deleted key is over, so that its share can be erased. */
-export const isDue = ({ deletedAt }: KeyAttributes, now: Date): boolean =>
+export const isDeletionDue = ({ deletedAt }: KeyAttributes, now: Date): boolean =>
   deletedAt !== null && Date.parse(deletedAt) <= now.getTime();
 
 /**

@@ -59,8 +59,8 @@ export const headerSchema = z.strictObject({
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
 });
 
-export type Header = z.output<typeof headerSchema>;
-type Unsigned = Omit<Header, 'sha256'>;
+export type KeystoreHeader = z.output<typeof headerSchema>;
+type HeaderWithoutChecksum = Omit<KeystoreHeader, 'sha256'>;
 
 const print = (value: object): string => `${JSON.stringify(value, null, 2)}\n`;
 
@@ -68,14 +68,17 @@ const print = (value: object): string => `${JSON.stringify(value, null, 2)}\n`;
  * Serializes a header to its only valid text, and computes the checksum. The fields of `header` must be in
  * the order of the schema.
  */
-export const headerText = ({ sha256: _sha256, ...header }: Unsigned & Partial<Header>): string =>
+export const headerText = ({
+  sha256: _sha256,
+  ...header
+}: HeaderWithoutChecksum & Partial<KeystoreHeader>): string =>
   print({ ...header, sha256: createHash('sha256').update(print(header)).digest('hex') });
 
 /**
  * Parses `bytes`, the content of the file at `path`. Throws `FILE` if the header is damaged or has a newer
  * version.
  */
-export function parseHeader(bytes: Uint8Array, path: string): Header {
+export function parseHeader(bytes: Uint8Array, path: string): KeystoreHeader {
   const text = savedText(bytes);
   const json = jsonIn(text, path);
   const { format, version } = (json ?? {}) as { format?: unknown; version?: unknown };
@@ -91,7 +94,7 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
  * Returns the passphrase in the given Unicode normal form, or an unchanged copy if it is not UTF-8. The
  * caller must dispose of the result.
  */
-function inForm(form: 'NFC' | 'NFD', passphrase: Secret): Secret {
+function normalized(form: 'NFC' | 'NFD', passphrase: Secret): Secret {
   // ASCII is the same in every normal form. Copy it directly, because a string could not be wiped.
   if (passphrase.bytes.every((byte) => byte < 0x80)) return passphrase.clone();
   try {
@@ -101,7 +104,7 @@ function inForm(form: 'NFC' | 'NFD', passphrase: Secret): Secret {
   }
 }
 
-interface Derived {
+interface DerivedSecrets {
   readonly fileKey: Secret;
   readonly check: Uint8Array;
 }
@@ -109,7 +112,11 @@ interface Derived {
 /**
  * Derives the file encryption key and the check value from a passphrase. The caller must dispose of the key.
  */
-async function derive(passphrase: Secret, { N, r, p }: ScryptCost, salt: Uint8Array): Promise<Derived> {
+async function derive(
+  passphrase: Secret,
+  { N, r, p }: ScryptCost,
+  salt: Uint8Array,
+): Promise<DerivedSecrets> {
   const maxmem = 128 * r * (N + p + 8);
   using root = await new Promise<Secret>((resolve, reject) => {
     scrypt(passphrase.bytes, salt, 32, { N, r, p, maxmem }, (error, key) => {
@@ -130,7 +137,7 @@ export async function newHeader(
 ): Promise<{ readonly text: string; readonly fileKey: Secret }> {
   const salt = randomBytes(32);
   using clean = cleanPassphrase(passphrase);
-  using composed = inForm('NFC', clean);
+  using composed = normalized('NFC', clean);
   const { fileKey, check } = await derive(composed, { N, r, p }, salt);
   const text = headerText({
     format: FORMAT,
@@ -147,7 +154,7 @@ export async function newHeader(
  * is wrong. Earlier versions used the bytes of a passphrase file without cleaning them, so the raw bytes are
  * tried first.
  */
-export async function unlock(header: Header, passphrase: Secret, folder: string): Promise<Secret> {
+export async function unlock(header: KeystoreHeader, passphrase: Secret, folder: string): Promise<Secret> {
   for (const form of passphraseForms(passphrase)) {
     const fileKey = await fileKeyOf(header, form);
     if (fileKey !== undefined) return fileKey;
@@ -166,9 +173,9 @@ export async function unlock(header: Header, passphrase: Secret, folder: string)
  * passphrase, because systems encode a letter such as é as either one or two code points, and version 0.1.0
  * did not normalize passphrases.
  */
-async function fileKeyOf(header: Header, passphrase: Secret): Promise<Secret | undefined> {
-  using composed = inForm('NFC', passphrase);
-  using decomposed = inForm('NFD', passphrase);
+async function fileKeyOf(header: KeystoreHeader, passphrase: Secret): Promise<Secret | undefined> {
+  using composed = normalized('NFC', passphrase);
+  using decomposed = normalized('NFD', passphrase);
   const forms = [composed, passphrase, decomposed];
   for (const [index, form] of forms.entries()) {
     if (forms.slice(0, index).some((before) => equalBytes(before.bytes, form.bytes))) continue;

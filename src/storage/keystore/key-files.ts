@@ -20,20 +20,20 @@ import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { displayPath, isTemporary, isTransient, newerVersion } from '../files/files.js';
 import type { SecretFolder } from '../files/folder.js';
 import { RESTORE_HINT } from './header.js';
-import type { Lock } from './lock.js';
+import type { FolderLock } from './lock.js';
 import {
   decodeManifest,
   encodeManifest,
   isKeyFile,
   isSetupFile,
+  type KeyManifest,
   keyOfManifestFile,
   type ListedManifest,
   listManifest,
-  type Manifest,
   manifestFile,
   setupFile,
 } from './manifest.js';
-import { FILE_VERSION, type Opened, open, SEALED_MAX_BYTES, seal, versionOf } from './sealed.js';
+import { type DecryptedFile, FILE_VERSION, open, SEALED_MAX_BYTES, seal, versionOf } from './sealed.js';
 
 const NO_KEY = new Uint8Array(0);
 
@@ -57,7 +57,7 @@ export class KeyFiles implements Disposable {
    */
   readonly #listed = new Map<string, ListedManifest | MpcError | undefined>();
   /** The manifests of the keys that have been used. */
-  readonly #manifests = new Map<string, Manifest>();
+  readonly #manifests = new Map<string, KeyManifest>();
   /**
    * Maps a name to the id of the key that last received it. The entry may be outdated, so the key's manifest
    * must be checked.
@@ -66,11 +66,11 @@ export class KeyFiles implements Disposable {
   readonly #folder: SecretFolder;
   readonly #party: PartyName;
   readonly #key: Secret;
-  readonly #lock: Lock;
+  readonly #lock: FolderLock;
   #disposed = false;
 
   /** Takes ownership of `key`, the file encryption key, and of the folder's lock. */
-  constructor(folder: SecretFolder, party: PartyName, key: Secret, lock: Lock) {
+  constructor(folder: SecretFolder, party: PartyName, key: Secret, lock: FolderLock) {
     this.#folder = folder;
     this.#party = party;
     this.#key = key;
@@ -90,7 +90,7 @@ export class KeyFiles implements Disposable {
     for (const id of files.map(keyOfManifestFile)) {
       if (id === undefined) continue;
       const keyId = fromHex(id)!;
-      this.#know(
+      this.#cacheSummary(
         keyId,
         this.#readManifest(keyId, (...file) => listManifest(...file, keyId)),
       );
@@ -130,7 +130,7 @@ export class KeyFiles implements Disposable {
    * Returns the manifest of a key, or undefined if the key is not stored. Throws `FILE` if the manifest
    * cannot be read.
    */
-  manifest(keyId: Uint8Array): Manifest | undefined {
+  manifest(keyId: Uint8Array): KeyManifest | undefined {
     invariant(!this.#disposed, 'a closed keystore was used');
     const id = toHex(keyId);
     const known = this.#manifests.get(id);
@@ -141,7 +141,7 @@ export class KeyFiles implements Disposable {
     const manifest = this.#readManifest(keyId, (...file) =>
       this.#withoutLostSetups(decodeManifest(...file, keyId, this.#party)),
     );
-    this.#know(keyId, manifest);
+    this.#cacheSummary(keyId, manifest);
     if (manifest instanceof MpcError) throw manifest;
     if (manifest !== undefined) this.#manifests.set(id, manifest);
     return manifest;
@@ -183,15 +183,15 @@ export class KeyFiles implements Disposable {
   }
 
   /** Replaces the manifest of a key. */
-  write(manifest: Manifest): void {
+  write(manifest: KeyManifest): void {
     this.#lock.check();
     const { keyId } = manifest;
     // Index the new name before writing, so that the key can be found by it even if the write takes effect
     // and then throws.
-    this.#know(keyId, manifest);
-    this.#doubt(keyId);
+    this.#cacheSummary(keyId, manifest);
+    this.#invalidate(keyId);
     this.#writeFile(keyId, manifestFile(keyId), encodeManifest(manifest));
-    this.#know(keyId, manifest);
+    this.#cacheSummary(keyId, manifest);
     this.#manifests.set(toHex(keyId), manifest);
   }
 
@@ -199,7 +199,7 @@ export class KeyFiles implements Disposable {
    * Writes the new files `secrets`, and changes the manifest from `before` to `after`, which lists them. The
    * files are first marked as condemned, so that they are erased after a crash in between.
    */
-  add(before: Manifest, after: Manifest, secrets: ReadonlyMap<string, Secret>): void {
+  add(before: KeyManifest, after: KeyManifest, secrets: ReadonlyMap<string, Secret>): void {
     const { keyId } = before;
     const others = before.condemned.filter((file) => !secrets.has(file));
     try {
@@ -213,22 +213,22 @@ export class KeyFiles implements Disposable {
   }
 
   /** Writes the manifest `after`, which no longer lists `files`, and then erases these files. */
-  drop(after: Manifest, files: readonly string[]): void {
+  drop(after: KeyManifest, files: readonly string[]): void {
     const condemned = [...after.condemned, ...files];
     this.write({ ...after, condemned });
     this.eraseCondemned({ ...after, condemned });
   }
 
   /** Erases the condemned files of a manifest, and removes the manifest itself if it is empty. */
-  eraseCondemned(manifest: Manifest): void {
+  eraseCondemned(manifest: KeyManifest): void {
     const { keyId, condemned } = manifest;
     for (const file of condemned) this.#folder.erase(file);
     if (isEmpty(manifest)) {
       // Remove the manifest without overwriting it first. It holds no secret, and a crash after overwriting
       // would leave a damaged manifest.
-      this.#doubt(keyId);
+      this.#invalidate(keyId);
       this.#folder.remove(manifestFile(keyId));
-      this.#know(keyId, undefined);
+      this.#cacheSummary(keyId, undefined);
     } else if (condemned.length > 0) this.write({ ...manifest, condemned: [] });
   }
 
@@ -272,7 +272,7 @@ export class KeyFiles implements Disposable {
    * Caches the summary of a key, or the error that prevents reading it. Passing undefined records that the
    * key is not stored.
    */
-  #know(keyId: Uint8Array, listed: ListedManifest | MpcError | undefined): void {
+  #cacheSummary(keyId: Uint8Array, listed: ListedManifest | MpcError | undefined): void {
     if (listed === undefined) this.#listed.delete(toHex(keyId));
     else this.#listed.set(toHex(keyId), listed);
     if (listed === undefined || listed instanceof MpcError || listed.sharings.length === 0) return;
@@ -280,7 +280,7 @@ export class KeyFiles implements Disposable {
   }
 
   /** Invalidates the cached manifest before a change, so that it is read again if the change fails. */
-  #doubt(keyId: Uint8Array): void {
+  #invalidate(keyId: Uint8Array): void {
     this.#manifests.delete(toHex(keyId));
     this.#listed.set(toHex(keyId), undefined);
   }
@@ -309,7 +309,7 @@ export class KeyFiles implements Disposable {
    * Reads and decrypts a file. Returns undefined if it does not exist. The caller must dispose of the
    * content.
    */
-  #read(keyId: Uint8Array, file: string): Opened | undefined {
+  #read(keyId: Uint8Array, file: string): DecryptedFile | undefined {
     const bytes = this.#folder.read(file, SEALED_MAX_BYTES, hintFor(file));
     if (bytes === undefined) return undefined;
     const opened = open(this.#key, { party: this.#party, keyId, file }, bytes);
@@ -343,7 +343,7 @@ export class KeyFiles implements Disposable {
    * Returns the manifest without the pairwise setups whose files are missing. These count as erased and not
    * as damage, because new setups can be created.
    */
-  #withoutLostSetups(manifest: Manifest): Manifest {
+  #withoutLostSetups(manifest: KeyManifest): KeyManifest {
     const sharings = manifest.sharings.map((info) => ({
       ...info,
       setups: info.setups.filter(({ id }) =>

@@ -37,9 +37,9 @@ import {
   type BackupRecord,
   emptyManifest,
   filesOf,
+  type KeyManifest,
   type ListedSharing,
   MAX_BACKUPS,
-  type Manifest,
   type SetupInfo,
   type SharingInfo,
   setupFile,
@@ -432,7 +432,7 @@ export class Keystore implements Disposable {
   }
 
   /** Erases the sharing's older pairwise setups that have a peer in common with this setup. */
-  keepSetup(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array): void {
+  eraseSupersededSetups(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array): void {
     const { manifest, info } = this.#sharing(keyId, shid);
     const index = info.setups.findIndex((each) => equalBytes(each.id, id));
     if (index < 0) throw this.#unknown('pairwise setup', id);
@@ -493,13 +493,16 @@ export class Keystore implements Disposable {
     this.#files[Symbol.dispose]();
   }
 
-  #manifest(keyId: Uint8Array): Manifest {
+  #manifest(keyId: Uint8Array): KeyManifest {
     const manifest = this.#files.manifest(keyId);
     if (manifest === undefined) throw this.#unknown('key', keyId);
     return manifest;
   }
 
-  #sharing(keyId: Uint8Array, shid: Uint8Array): { readonly manifest: Manifest; readonly info: SharingInfo } {
+  #sharing(
+    keyId: Uint8Array,
+    shid: Uint8Array,
+  ): { readonly manifest: KeyManifest; readonly info: SharingInfo } {
     const manifest = this.#manifest(keyId);
     const info = manifest.sharings.find((each) => equalBytes(each.sharing.shid, shid));
     if (info === undefined) throw this.#unknown('sharing', shid);
@@ -519,7 +522,7 @@ export class Keystore implements Disposable {
   }
 
   /** Throws `FILE` when another key has the name of this one. */
-  #checkName({ keyId, terms: { name } }: Manifest): void {
+  #checkName({ keyId, terms: { name } }: KeyManifest): void {
     if (name === null) return;
     const other = this.#files.named(name);
     if (other === undefined || equalBytes(other.keyId, keyId)) return;
@@ -565,7 +568,7 @@ function storedKeyOf<S extends ListedSharing>(
 }
 
 /** Returns the manifest with the pairwise setups of one sharing replaced. */
-const withSetups = (manifest: Manifest, info: SharingInfo, setups: readonly SetupInfo[]): Manifest => ({
+const withSetups = (manifest: KeyManifest, info: SharingInfo, setups: readonly SetupInfo[]): KeyManifest => ({
   ...manifest,
   sharings: manifest.sharings.map((each) => (each === info ? { ...info, setups } : each)),
 });

@@ -45,7 +45,7 @@ export const holderSchema = z.strictObject({
   start: z.string().max(32).optional(),
   namespace: z.string().max(64).optional(),
 });
-type Holder = z.output<typeof holderSchema>;
+type LockHolder = z.output<typeof holderSchema>;
 
 const MAX_BYTES = 1024;
 /** The limit on attempts to take the lock. Each retry means that another process has made progress. */
@@ -91,7 +91,7 @@ const processFacts = (pid: number): { readonly start: string; readonly ended: bo
     return { start: fields[19] ?? '', ended: ['Z', 'X'].includes(fields[0] ?? '') };
   });
 
-const thisProcess = (): Holder => ({
+const thisProcess = (): LockHolder => ({
   version: LOCK_VERSION,
   pid: process.pid,
   host: hostname(),
@@ -104,7 +104,7 @@ const thisProcess = (): Holder => ({
  * Returns the state of the process that `holder` names. It is `unknown` if the process ran on another machine
  * or in another container.
  */
-function stateOf(holder: Holder): 'running' | 'ended' | 'unknown' {
+function stateOf(holder: LockHolder): 'running' | 'ended' | 'unknown' {
   const here = thisProcess();
   const isSameHost = holder.host === here.host;
   // The same host name with another boot id does not prove a reboot, because a pod keeps its name when it
@@ -129,7 +129,7 @@ function stateOf(holder: Holder): 'running' | 'ended' | 'unknown' {
  * Returns the holder of the lock at `path`, or undefined if the lock is released or the file is gone. Throws
  * `FILE` if the file is invalid.
  */
-function readHolder(path: string): Holder | undefined {
+function readHolder(path: string): LockHolder | undefined {
   const hint = `delete ${displayPath(path)} if no process uses the folder`;
   const bytes = readPrivate(path, MAX_BYTES, hint);
   if (bytes === undefined || bytes.length === 0) return undefined;
@@ -167,7 +167,7 @@ async function isRenewed(path: string, millis: number): Promise<boolean> {
   return false;
 }
 
-function inUse(folder: string, path: string, holder: Holder): MpcError {
+function inUse(folder: string, path: string, holder: LockHolder): MpcError {
   const user = `${displayPath(folder)} is in use by process ${holder.pid}`;
   if (stateOf(holder) === 'running')
     return new MpcError('FILE', user, { hint: 'wait until that process has ended, or end it' });
@@ -177,7 +177,7 @@ function inUse(folder: string, path: string, holder: Holder): MpcError {
 }
 
 /** The lock of a folder, which this process holds until it is disposed. */
-export interface Lock extends Disposable {
+export interface FolderLock extends Disposable {
   /**
    * Throws `FILE` if this process has lost the lock, because another process took it or a user deleted the
    * file.
@@ -186,7 +186,7 @@ export interface Lock extends Disposable {
 }
 
 /** Creates `lock.number` for this process. Returns false if another process was faster. */
-function make(folder: string, number: number): boolean {
+function createLockFile(folder: string, number: number): boolean {
   const temporary = writeTemporary(
     join(folder, lockName(number)),
     `${JSON.stringify(thisProcess())}\n`,
@@ -208,9 +208,9 @@ function make(folder: string, number: number): boolean {
  * Takes the lock that follows `lock.last`, which must be free. Returns undefined if another process was
  * faster.
  */
-function take(folder: string, last: number): Lock | undefined {
+function tryTakeLock(folder: string, last: number): FolderLock | undefined {
   const own = last + 1;
-  if (!make(folder, own)) return undefined;
+  if (!createLockFile(folder, own)) return undefined;
   const path = join(folder, lockName(own));
   const numbers = lockNumbers(folder);
   const lower = numbers.filter((number) => number < own).map((number) => join(folder, lockName(number)));
@@ -270,7 +270,7 @@ function release(path: string): void {
  * Takes the lock of `folder`. Throws `FILE` if a running process holds it. If it is unknown whether the
  * holder is still running, waits up to `silentMillis` for the holder to renew its lock.
  */
-export async function takeLock(folder: string, silentMillis = SILENT_MILLIS): Promise<Lock> {
+export async function takeLock(folder: string, silentMillis = SILENT_MILLIS): Promise<FolderLock> {
   /** The number of a lock whose holder did not renew it. */
   let abandoned = 0;
   try {
@@ -280,7 +280,7 @@ export async function takeLock(folder: string, silentMillis = SILENT_MILLIS): Pr
       const holder = last === 0 || last === abandoned ? undefined : readHolder(path);
       const state = holder === undefined ? 'ended' : stateOf(holder);
       if (holder === undefined || state === 'ended') {
-        const lock = take(folder, last);
+        const lock = tryTakeLock(folder, last);
         if (lock !== undefined) return lock;
       } else if (state === 'running' || holder.version === undefined) throw inUse(folder, path, holder);
       else if (!(await isRenewed(path, silentMillis))) abandoned = last;

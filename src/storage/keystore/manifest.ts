@@ -75,7 +75,7 @@ export interface Departure {
 /** The maximum number of backup records in a manifest. The newest ones are kept. */
 export const MAX_BACKUPS = 1000;
 
-export interface Manifest {
+export interface KeyManifest {
   readonly curve: Curve;
   readonly publicKey: Point;
   readonly keyId: Uint8Array;
@@ -100,10 +100,13 @@ export interface Manifest {
 
 /**
  * The summary of a manifest. It omits the curve points, whose decoding needs arithmetic. Every
- * {@link Manifest} also has this type.
+ * {@link KeyManifest} also has this type.
  */
 export interface ListedManifest
-  extends Pick<Manifest, 'keyId' | 'curve' | 'terms' | 'successors' | 'departure' | 'backups' | 'condemned'> {
+  extends Pick<
+    KeyManifest,
+    'keyId' | 'curve' | 'terms' | 'successors' | 'departure' | 'backups' | 'condemned'
+  > {
   readonly sharings: readonly ListedSharing[];
 }
 
@@ -112,7 +115,7 @@ export interface ListedSharing extends Pick<SharingInfo, 'confirmed' | 'origin' 
 }
 
 /** Returns the manifest for a key that is not stored yet. */
-export const emptyManifest = ({ curve, publicKey, keyId }: Sharing): Manifest => ({
+export const emptyManifest = ({ curve, publicKey, keyId }: Sharing): KeyManifest => ({
   curve,
   publicKey,
   keyId,
@@ -239,7 +242,7 @@ export const manifestSchema = manifestSchema1.extend({
 const dated = (madeAt: string | undefined) => (madeAt === undefined ? {} : { madeAt });
 
 /** Encodes a manifest in the newest version. Throws if the manifest does not match the schema. */
-export const encodeManifest = (manifest: Manifest): Uint8Array =>
+export const encodeManifest = (manifest: KeyManifest): Uint8Array =>
   encodeAs(manifestSchema, {
     curve: manifest.curve.name,
     publicKey: manifest.publicKey.toBytes(),
@@ -316,7 +319,7 @@ export function decodeManifest(
   version: number,
   keyId: Uint8Array,
   party: PartyName,
-): Manifest {
+): KeyManifest {
   const fields = fieldsOf(bytes, version);
   const { terms: attributes, successors, departure, backups, condemned } = fields;
   const curve = curveByName(fields.curve);

@@ -41,12 +41,12 @@ const keyFiles = (folder: string): string[] => listFolder(folder).filter(isKeyFi
  * Whether `folder` is a state folder, or what remains of one. A folder with key files but no header is
  * damaged, and must not be initialized again.
  */
-const isThere = (folder: string): boolean =>
+const hasStateFiles = (folder: string): boolean =>
   isStateFolder(folder) || (exists(folder) && keyFiles(folder).length > 0);
 
 /** Throws `FILE` when there is no state folder. Commands call it before they ask for a passphrase. */
 export function checkStateFolder(folder: string): void {
-  if (isThere(folder)) return;
+  if (hasStateFiles(folder)) return;
   const state = exists(folder) ? 'holds no state of a party' : 'does not exist';
   throw new MpcError('FILE', `the state folder ${displayPath(folder)} ${state}`, {
     hint: 'mount its disk, or name another folder with --state; a new party begins with `ecdsa-mpc keygen`, or with `ecdsa-mpc init` if it is to run as a daemon',
@@ -59,7 +59,7 @@ export function checkStateFolder(folder: string): void {
  */
 export function prepareFolder({ folder, create, passphrase }: KeystoreOptions): void {
   if (!create) checkStateFolder(folder);
-  if (isThere(folder)) return;
+  if (hasStateFiles(folder)) return;
   checkNewPassphrase(passphrase);
   makeFolder(folder);
 }

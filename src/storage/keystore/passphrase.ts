@@ -8,7 +8,7 @@ import { equalBytes, Secret } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { cleanPassphrase } from '../../core/saved-passphrase.js';
 import { displayPath, exists, readBytes, SECRET, withFile, writeNewFile } from '../files/files.js';
-import { closingHint, isOpenToOthers } from '../files/private.js';
+import { isOpenToOthers, permissionsHint } from '../files/private.js';
 
 export const PASSPHRASE_VARIABLE = 'ECDSA_MPC_PASSPHRASE_FILE';
 export const CREDENTIAL = 'ecdsa-mpc-passphrase';
@@ -70,12 +70,12 @@ function fromFile({ file, environment, isNew, made }: PassphraseSources): Secret
   const path = file ?? (environment[PASSPHRASE_VARIABLE] || undefined);
   if (path !== undefined) {
     if (isNew && file !== undefined && !exists(path)) {
-      makeFile(path);
+      createPassphraseFile(path);
       made?.(path);
     }
     if (withFile(path, HINT, () => isOpenToOthers(path)))
       throw new MpcError('FILE', `${displayPath(path)} is open to other users`, {
-        hint: closingHint(path),
+        hint: permissionsHint(path),
       });
     return readLine(path);
   }
@@ -87,7 +87,7 @@ function fromFile({ file, environment, isNew, made }: PassphraseSources): Secret
 }
 
 /** Creates a file with a random passphrase. Throws `FILE` on failure. */
-function makeFile(path: string): void {
+function createPassphraseFile(path: string): void {
   using text = Secret.random(RANDOM_CHARACTERS);
   text.bytes.forEach((byte, index) => {
     text.bytes[index] = ALPHABET[byte % ALPHABET.length]!;

@@ -89,7 +89,7 @@ export function versionOf(bytes: Uint8Array): number | undefined {
 }
 
 /** A decrypted file. */
-export interface Opened {
+export interface DecryptedFile {
   /** Format version of the file. */
   readonly version: number;
   readonly content: Secret;
@@ -99,7 +99,7 @@ export interface Opened {
  * Decrypts a file. Returns undefined if it is damaged, or was written for another party, key, file name or
  * folder. The caller must dispose of the content.
  */
-export function open(key: Secret, identity: FileIdentity, bytes: Uint8Array): Opened | undefined {
+export function open(key: Secret, identity: FileIdentity, bytes: Uint8Array): DecryptedFile | undefined {
   let fields: z.output<typeof sealedSchema>;
   try {
     fields = decodeAs(compiled(sealedSchema), bytes, SEALED_MAX_BYTES);

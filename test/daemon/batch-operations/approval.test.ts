@@ -23,7 +23,7 @@ import { scheduleOf } from '#src/service/scheduled-refresh.js';
 import { Service } from '#src/service/service.js';
 import { isInBatchOperation } from '#src/storage/audit/batch-merkle-tree.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
-import { Ends } from '#src/storage/history/ends.js';
+import { HistoryLineBuilder } from '#src/storage/history/line-builder.js';
 import { freezeAt, isFrozen } from '../../support/approvals/freezes.js';
 import { approveAt, decisionAt, policyWith, waitingAt } from '../../support/approvals/people.js';
 import { giveFreeze } from '../../support/approvals/statements.js';
@@ -281,7 +281,7 @@ test('approvers approve a batch once, and the audit log and the history link eac
   assert.deepEqual(await faultsOf(holders.daemons, HOLDERS), []);
 
   const records = recordsAt(holders, 'charlie');
-  const ends = new Ends();
+  const ends = new HistoryLineBuilder();
   const lines = records
     .flatMap((record) => ends.take(record) ?? [])
     .filter(({ lot: batchOperation }) => batchOperation === id);

@@ -15,7 +15,7 @@ import { MAX_CHALLENGES, type SuspensionChallenge } from '#src/endpoints/console
 import { type ConsoleState, Snapshot } from '#src/endpoints/console/state.js';
 import { printId } from '#src/protocol/key-share.js';
 import { Service } from '#src/service/service.js';
-import type { Entry } from '#src/storage/history/entry.js';
+import type { StoredHistoryEntry } from '#src/storage/history/entry.js';
 import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import {
   Authenticator,
@@ -286,7 +286,11 @@ test('with more than a hundred keys, each key appears on a page, can be found an
 test('the chart counts messages, measures time from the last approval, and reads a limited number of requests', async () => {
   const at = (minutes: number) => new Date(Date.UTC(2026, 2, 2, 12, 0, minutes * 60)).toISOString();
   const message = { kind: 'text', hash: '', bytes: 1 };
-  const entry = (since: number, time: number, more: Partial<Entry> = {}): Entry => ({
+  const entry = (
+    since: number,
+    time: number,
+    more: Partial<StoredHistoryEntry> = {},
+  ): StoredHistoryEntry => ({
     ...{ id: '', from: 'alice', operation: 'sign', state: 'done', messages: [message] },
     ...{ since: at(since), time: at(time), ...more },
   });

@@ -18,7 +18,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a presignature is forgotten before its second use',
-    file: 'storage/audit/agreement',
+    file: 'storage/audit/log-comparison',
     edits: [['!comesLater?.(presignature)', 'true']],
     test: 'storage/audit/reading-plan',
     named: 'faults and gaps are found',

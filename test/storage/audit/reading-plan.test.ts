@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { appendFileSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { Agreement } from '#src/storage/audit/agreement.js';
 import { auditFiles } from '#src/storage/audit/log.js';
+import { LogComparison } from '#src/storage/audit/log-comparison.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
 import {
@@ -35,12 +35,16 @@ const signatures = (party: string, length = 20): AuditEvent[] =>
 
 test('evaluates a request as soon as no later file mentions it', async ({ mock }) => {
   const judged: number[] = [];
-  const { settle } = Agreement.prototype;
-  mock.method(Agreement.prototype, 'settle', function (this: Agreement, ...given: Parameters<typeof settle>) {
-    const before = this.signatures.made;
-    settle.apply(this, given);
-    judged.push(this.signatures.made - before);
-  });
+  const { settle } = LogComparison.prototype;
+  mock.method(
+    LogComparison.prototype,
+    'settle',
+    function (this: LogComparison, ...given: Parameters<typeof settle>) {
+      const before = this.signatures.made;
+      settle.apply(this, given);
+      judged.push(this.signatures.made - before);
+    },
+  );
   const verdict = await verifyLogs(filesOf('alice', signatures('alice')), { smallBytes: 0 });
   assert.deepEqual([verdict.faults, verdict.signatures?.made], [[], 20]);
   assert.ok(Math.max(...judged) <= 4, String(judged));

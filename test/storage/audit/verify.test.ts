@@ -5,7 +5,7 @@ import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import fc from 'fast-check';
-import { Chain } from '#src/storage/audit/chain.js';
+import { HashChainChecker } from '#src/storage/audit/chain.js';
 import { AUDIT_FILE, AuditLog, auditFiles } from '#src/storage/audit/log.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
 import { MAX_PROBLEMS, verifyLogs } from '#src/storage/audit/verify.js';
@@ -117,7 +117,7 @@ test('detects a flip of any bit in a log', () => {
     textOf(forgedLines('alice', [opened('alice'), ...signature(1, 'alice').slice(0, 2)])),
   );
   const faultsOfBytes = (changed: Uint8Array): string[] => {
-    const chain = new Chain();
+    const chain = new HashChainChecker();
     const lines = Buffer.from(changed).toString('latin1').split('\n').slice(0, -1);
     return lines.flatMap((line) => chain.read({ bytes: Buffer.from(line, 'latin1') }).fault ?? []);
   };

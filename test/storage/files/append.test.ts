@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import fc from 'fast-check';
-import { AppendedFile, readLines } from '#src/storage/files/append.js';
+import { AppendOnlyFile, readLines } from '#src/storage/files/append.js';
 import { allocatedBy } from '../../support/input/fuzz.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-append-'));
@@ -72,7 +72,7 @@ test('a long file takes no more memory than a short one', () => {
 });
 
 test('appended data is readable only after a sync, and can be truncated', () => {
-  const file = AppendedFile.open(join(folder, 'grows'));
+  const file = AppendOnlyFile.open(join(folder, 'grows'));
   const texts = (): string[] =>
     Array.from(readLines(file.path, MAX_BYTES), ({ bytes }) => Buffer.from(bytes!).toString());
   file.append(Buffer.from('on'));
@@ -99,18 +99,18 @@ test('errors name the file and the reason', () => {
   });
   const inner = join(folder, 'inner');
   mkdirSync(inner);
-  assert.throws(() => AppendedFile.open(inner), {
+  assert.throws(() => AppendOnlyFile.open(inner), {
     code: 'FILE',
     message: `${inner} is a folder, not a file`,
   });
-  assert.throws(() => AppendedFile.open('/dev/null'), {
+  assert.throws(() => AppendOnlyFile.open('/dev/null'), {
     code: 'FILE',
     message: '/dev/null is not a plain file',
   });
 });
 
 test('a background sync covers the earlier appends, and keeps the file open until it is done', async () => {
-  const file = AppendedFile.open(join(folder, 'aside'));
+  const file = AppendOnlyFile.open(join(folder, 'aside'));
   file.append(Buffer.from('one\n'));
   const synced = file.syncInBackground();
   file.append(Buffer.from('two\n'));

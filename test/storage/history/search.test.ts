@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { filterOf, type WrittenFilter } from '#src/storage/history/filter.js';
+import { filterOf, type RawHistoryFilter } from '#src/storage/history/filter.js';
 import { monthFile } from '#src/storage/history/months.js';
 import { approved, asksToSign, KEY, opened, requestId } from '../../support/storage/audit-logs.js';
 import {
@@ -44,7 +44,7 @@ test('filters and their combinations find the same requests as a full scan', asy
         : { event: 'done', id: requestId(n) },
     );
   await writerIn(folder).write();
-  const cases: readonly (readonly [WrittenFilter, (n: number) => boolean])[] = [
+  const cases: readonly (readonly [RawHistoryFilter, (n: number) => boolean])[] = [
     [{}, () => true],
     [{ key: 'treasury' }, (n) => n % 2 === 0],
     [{ key: 'ABAB' }, (n) => n % 2 === 1],
@@ -144,7 +144,7 @@ test('time limits are inclusive, and in UTC unless a zone is given', () => {
 });
 
 test('the error for an invalid filter names the filter', () => {
-  const bad: readonly WrittenFilter[] = [
+  const bad: readonly RawHistoryFilter[] = [
     ...['', 'soon', '2026-02-30', '2026-13', '22.11.2026', '2026-11-22T25:00', '7'].map((since) => ({
       since,
     })),

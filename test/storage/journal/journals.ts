@@ -4,7 +4,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { z } from 'zod';
 import { Secret } from '#src/core/bytes.js';
 import type { GrowingFolder } from '#src/storage/files/growing-folder.js';
-import { Journal, type JournalOptions, type Table } from '#src/storage/journal/journal.js';
+import { Journal, type JournalOptions, type JournalTable } from '#src/storage/journal/journal.js';
 import { TestClock } from '../../support/daemons/clock.js';
 
 export const keyOfStore =
@@ -24,7 +24,7 @@ export const openJournal = (folder: GrowingFolder, more: Partial<JournalOptions>
     ...more,
   });
 
-export const notesOf = (journal: Journal): Table<string> => journal.table('notes', z.string());
+export const notesOf = (journal: Journal): JournalTable<string> => journal.table('notes', z.string());
 
 /** Returns the keys and values of the table `notes`, in order. */
 export function contentsOf(journal: Journal): [string, string | undefined][] {

@@ -12,7 +12,7 @@ for (let epoch = 0; ; epoch++) {
   keystore.addSharing(share, 'refresh', setup);
   keystore.confirmSharing(keyId, shid);
   keystore.addSetup(keyId, shid, further);
-  keystore.keepSetup(keyId, shid, further.info.id);
+  keystore.eraseSupersededSetups(keyId, shid, further.info.id);
   // The parent kills this process soon after this message.
   if (epoch === 2) process.send!('changing');
 }

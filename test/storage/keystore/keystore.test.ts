@@ -158,9 +158,9 @@ test('keepSetup erases the older pairwise setups that have a peer in common with
   const newest = add(['bob', 'alice']);
   const ids = () => keystore.key(keyId)!.sharings[0]!.setups.map(({ id }) => id);
   assert.deepEqual(ids(), [newest, withCharlie, withBob, all]);
-  keystore.keepSetup(keyId, shid, withCharlie);
+  keystore.eraseSupersededSetups(keyId, shid, withCharlie);
   assert.deepEqual(ids(), [newest, withCharlie, withBob]);
-  keystore.keepSetup(keyId, shid, newest);
+  keystore.eraseSupersededSetups(keyId, shid, newest);
   assert.deepEqual(ids(), [newest, withCharlie]);
   keystore.eraseSetup(keyId, shid, newest);
   keystore.eraseSetup(keyId, shid, newest);
@@ -172,7 +172,7 @@ test('keepSetup erases the older pairwise setups that have a peer in common with
     code: 'FILE',
     message: /holds no pairwise setup/,
   });
-  assert.throws(() => keystore.keepSetup(keyId, shid, newest), { code: 'FILE' });
+  assert.throws(() => keystore.eraseSupersededSetups(keyId, shid, newest), { code: 'FILE' });
 });
 
 test('refuses to store a sharing or a pairwise setup twice', async () => {
@@ -295,7 +295,7 @@ test('operations on a missing key throw an error that says so', async () => {
     () => keystore.confirmSharing(keyId, shid),
     () => keystore.addSetup(keyId, shid, setup),
     () => keystore.loadSetup(keyId, shid, setup.info.id),
-    () => keystore.keepSetup(keyId, shid, setup.info.id),
+    () => keystore.eraseSupersededSetups(keyId, shid, setup.info.id),
     () => keystore.recordBackup(keyId, testBackup(share)),
   ];
   for (const call of missing) assert.throws(call, { code: 'FILE', message: /holds no key/ });

@@ -10,8 +10,8 @@ import {
   decodeManifest,
   emptyManifest,
   encodeManifest,
+  type KeyManifest,
   listManifest,
-  type Manifest,
   shareFile,
 } from '#src/storage/keystore/manifest.js';
 import { FILE_VERSION } from '#src/storage/keystore/sealed.js';
@@ -33,7 +33,7 @@ const info = {
   setups: [setup.info],
 } as const;
 const condemned = [shareFile(keyId, randomBytes(32))];
-const manifest: Manifest = {
+const manifest: KeyManifest = {
   ...emptyManifest(sharing),
   sharings: [info],
   backups: [testBackup(share)],

@@ -20,7 +20,7 @@ import type {
 } from '#src/service/schemas.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
-import { type Verdict, verifyLogs } from '#src/storage/audit/verify.js';
+import { type AuditVerification, verifyLogs } from '#src/storage/audit/verify.js';
 import { eventsIn, type PrintedResult } from '../processes/cluster-folder.js';
 import { type CommandOptions, type Ended, type Running, startCommand } from '../processes/command.js';
 import { runReused } from '../processes/reused-processes.js';
@@ -208,7 +208,7 @@ export class DaemonProcesses {
   }
 
   /** What the audit logs of all parties say together. */
-  verifyLogs(): Promise<Verdict> {
+  verifyLogs(): Promise<AuditVerification> {
     return verifyLogs(this.parties.map((self) => this.#logOf(self)).filter(existsSync));
   }
 

@@ -9,12 +9,12 @@ import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import {
   type AuditEvent,
   type AuditEventOf,
-  type Head,
+  type LogHead,
   recordLine,
   startOf,
 } from '#src/storage/audit/record.js';
-import type { Entry } from '#src/storage/history/entry.js';
-import { filterOf, type WrittenFilter } from '#src/storage/history/filter.js';
+import type { StoredHistoryEntry } from '#src/storage/history/entry.js';
+import { filterOf, type RawHistoryFilter } from '#src/storage/history/filter.js';
 import { historyFolder } from '#src/storage/history/months.js';
 import { search } from '#src/storage/history/search.js';
 import { approved, asksToSign, opened, requestId, signed, signing } from './audit-logs.js';
@@ -83,7 +83,7 @@ export const payment = (number: number, to?: string, note?: string): AuditEvent[
 
 /** Appends records to alice's log in `folder` at times of the test's choice, whatever they say. */
 export function logAt(folder: string): (time: string, ...events: readonly AuditEvent[]) => void {
-  let head: Head = startOf('alice');
+  let head: LogHead = startOf('alice');
   return (time, ...events) => {
     const lines = events.map((event) => {
       const made = recordLine(event, head, new Date(time));
@@ -107,8 +107,8 @@ export const writerIn = (folder: string, more: Partial<HistoryOptions> = {}): Hi
     ...more,
   });
 
-export async function found(folder: string, filter: WrittenFilter = {}) {
-  const [entries, warnings]: [Entry[], string[]] = [[], []];
+export async function found(folder: string, filter: RawHistoryFilter = {}) {
+  const [entries, warnings]: [StoredHistoryEntry[], string[]] = [[], []];
   const options = { folder, warn: (warning: string) => void warnings.push(warning) };
   for await (const entry of search(filterOf(filter, new Date()), options)) entries.push(entry);
   return { entries, warnings, numbers: entries.map(({ id }) => Number.parseInt(id, 16)) };

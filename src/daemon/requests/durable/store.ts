@@ -7,7 +7,7 @@ import { ERROR_CODES, type ErrorCode, MpcError } from '../../../core/errors.js';
 import { hash } from '../../../core/transcript.js';
 import { backupField } from '../../../party/backups/backup-field.js';
 import { type Request, requestSchema } from '../../../party/operations/table.js';
-import type { Table } from '../../../storage/journal/journal.js';
+import type { JournalTable } from '../../../storage/journal/journal.js';
 import type { DaemonContext } from '../../context.js';
 import type { RequestState } from '../states.js';
 import { Catalogue, type Entry, entryOf, type Limits, labelOf } from './catalogue.js';
@@ -104,8 +104,8 @@ export class DurableStore {
    * {@link end} and {@link close}.
    */
   readonly leftOver: readonly Entry[];
-  readonly #open: Table<StoredOpen>;
-  readonly #ended: Table<z.output<typeof endedSchema>>;
+  readonly #open: JournalTable<StoredOpen>;
+  readonly #ended: JournalTable<z.output<typeof endedSchema>>;
 
   constructor(context: Pick<DaemonContext, 'journal' | 'clock' | 'settings'>, limits?: Limits) {
     const { journal, clock } = context;

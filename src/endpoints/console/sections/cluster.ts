@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { memoized } from '../../../core/memoized.js';
 import type { PublicContext } from '../../../daemon/context.js';
 import { parse } from '../../../service/parse.js';
-import type { Entry } from '../../../storage/history/entry.js';
+import type { StoredHistoryEntry } from '../../../storage/history/entry.js';
 import { search } from '../../../storage/history/search.js';
 import type { Asked, Section } from './section.js';
 
@@ -64,7 +64,7 @@ class Tally {
   #unsigned = 0;
   readonly #times: number[] = [];
 
-  add({ state, messages, people = [], since, time }: Entry): void {
+  add({ state, messages, people = [], since, time }: StoredHistoryEntry): void {
     if (state !== 'done') this.#unsigned += messages?.length ?? 1;
     else {
       this.#signed += messages?.length ?? 1;
@@ -82,7 +82,7 @@ class Tally {
 
 /** Computes a chart. `since` must return the requests that have ended since a given time, newest first. */
 export async function chartOf(
-  since: (time: string) => AsyncIterable<Entry> | Iterable<Entry>,
+  since: (time: string) => AsyncIterable<StoredHistoryEntry> | Iterable<StoredHistoryEntry>,
   { span, offset }: z.output<typeof querySchema>,
   now: number,
   most = MAX_REQUESTS,

@@ -6,10 +6,10 @@
 import { setImmediate } from 'node:timers/promises';
 import { z } from 'zod';
 import type { PublicContext } from '../../../daemon/context.js';
-import type { Entry } from '../../../storage/history/entry.js';
+import { payeesOf } from '../../../storage/history/describe-message.js';
+import type { StoredHistoryEntry } from '../../../storage/history/entry.js';
 import { filterOf, filterSchema } from '../../../storage/history/filter.js';
 import { search } from '../../../storage/history/search.js';
-import { payeesOf } from '../../../storage/history/words.js';
 import { searchForm } from '../escapes.js';
 import { keptOf, keyNameOf, nameOf, partsOf } from './history-story.js';
 
@@ -34,12 +34,12 @@ export function entriesOf(
   { text = '', payee, ...others }: Search,
   signal: AbortSignal | undefined,
   warn: (warning: string) => void = () => {},
-): AsyncGenerator<Entry> {
+): AsyncGenerator<StoredHistoryEntry> {
   const { clock, store } = context;
   const name = payee === undefined || ADDRESS.test(payee.trim()) ? undefined : payee.trim();
   const filter = filterOf({ ...others, payee: name === undefined ? payee : undefined }, clock.now());
   const words = text.split(/\s+/).filter(Boolean).map(formsOf);
-  const isPaid = (entry: Entry): boolean =>
+  const isPaid = (entry: StoredHistoryEntry): boolean =>
     name === undefined || has(payeeNames(context, entry).join('\n'), [formsOf(name)]);
   return (async function* () {
     await context.synced();
@@ -62,7 +62,7 @@ function has(text: string, words: readonly (readonly string[])[]): boolean {
   return words.every((forms) => forms.some((form) => searched.includes(form)));
 }
 
-const payeeNames = (context: PublicContext, entry: Entry): string[] =>
+const payeeNames = (context: PublicContext, entry: StoredHistoryEntry): string[] =>
   partsOf(entry).flatMap(({ facts }) => payeesOf(facts).flatMap((payee) => nameOf(context, payee) ?? []));
 
 const valuesOf = (value: unknown): unknown[] =>
@@ -72,7 +72,7 @@ const valuesOf = (value: unknown): unknown[] =>
  * Returns the text of a request that the free-text search covers. Times and signatures are omitted, because
  * they would match nearly every number.
  */
-function textOf(context: PublicContext, entry: Entry): string {
+function textOf(context: PublicContext, entry: StoredHistoryEntry): string {
   const { id, from, client, operation, state, reason, rule, rules, note, people = [], messages = [] } = entry;
   return valuesOf([
     [

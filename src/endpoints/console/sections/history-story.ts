@@ -14,15 +14,20 @@ import type { PublicContext } from '../../../daemon/context.js';
 import type { KeptRequest } from '../../../daemon/history/kept-requests.js';
 import { operationOf } from '../../../party/operations/table.js';
 import { transactionsOf } from '../../../service/ethereum/transaction-store.js';
-import type { Entry } from '../../../storage/history/entry.js';
-import { actionText, type Message, namedValues, payeesOf } from '../../../storage/history/words.js';
+import {
+  actionText,
+  namedValues,
+  payeesOf,
+  type RecordedMessage,
+} from '../../../storage/history/describe-message.js';
+import type { StoredHistoryEntry } from '../../../storage/history/entry.js';
 import { withBatchTitle } from '../batch-title.js';
 import { hasOwnEscapes } from '../escapes.js';
 
 /** One row of the history list. */
 export interface Row
   extends Pick<
-    Entry,
+    StoredHistoryEntry,
     'id' | 'time' | 'from' | 'client' | 'operation' | 'state' | 'key' | 'keyName' | 'note' | 'transaction'
   > {
   readonly title: string;
@@ -31,7 +36,7 @@ export interface Row
   readonly kind: string | undefined;
   /** True if the page must not convert escapes to letters: see `escapes.ts`. */
   readonly isSpelt: boolean;
-  readonly people: NonNullable<Entry['people']>;
+  readonly people: NonNullable<StoredHistoryEntry['people']>;
 }
 
 export interface ShownMessage {
@@ -45,7 +50,7 @@ export interface ShownMessage {
   readonly message?: string | undefined;
 }
 
-export interface Story extends Row, Omit<Entry, keyof Row | 'messages'> {
+export interface Story extends Row, Omit<StoredHistoryEntry, keyof Row | 'messages'> {
   /**
    * True if `messages` is the stored copy that the approvers saw. Otherwise it is built from the decoded
    * fields in the audit log.
@@ -65,13 +70,16 @@ export const nameOf = ({ policyApprovals }: PublicContext, address: string): str
   policyApprovals.file.policy?.names.get(plainAddress(address) ?? address);
 
 /** Returns the key's name as recorded in the history entry, or otherwise its current name. */
-export function keyNameOf({ store }: PublicContext, { key, keyName }: Entry): string | undefined {
+export function keyNameOf(
+  { store }: PublicContext,
+  { key, keyName }: StoredHistoryEntry,
+): string | undefined {
   const keyId = key === undefined ? undefined : fromHex(key);
   return keyName ?? (keyId && store.list([keyId])[0]?.terms.name) ?? undefined;
 }
 
 /** Returns the messages of a request. A message that wraps calls is replaced with those calls. */
-export const partsOf = ({ messages = [] }: Entry): Pick<Message, 'kind' | 'facts'>[] =>
+export const partsOf = ({ messages = [] }: StoredHistoryEntry): Pick<RecordedMessage, 'kind' | 'facts'>[] =>
   messages.flatMap(
     ({ kind, facts, calls }) => calls?.map((call) => ({ kind, ...call })) ?? [{ kind, facts }],
   );
@@ -80,7 +88,7 @@ export const partsOf = ({ messages = [] }: Entry): Pick<Message, 'kind' | 'facts
  * Returns the stored copy of a request as the approvers saw it. A damaged copy is treated as missing, so that
  * the rest of the history can still be shown.
  */
-export function keptOf({ kept }: PublicContext, { id, people }: Entry): KeptRequest | undefined {
+export function keptOf({ kept }: PublicContext, { id, people }: StoredHistoryEntry): KeptRequest | undefined {
   try {
     return people && kept.get(id);
   } catch (error) {
@@ -98,7 +106,7 @@ const amountText = (amount: string): string => marked('amount', whole(amount));
  * Builds a title for a request from the decoded fields in the audit log. If the request has several parts,
  * the title prefers a payment to `payee`.
  */
-function titleOf(context: PublicContext, entry: Entry, payee: string | undefined): string {
+function titleOf(context: PublicContext, entry: StoredHistoryEntry, payee: string | undefined): string {
   const operation = OPERATION_NAMES.find((name) => name === entry.operation);
   const parts = partsOf(entry);
   const pays = parts.find(({ facts }) => payeesOf(facts).some((each) => each.toLowerCase() === payee));
@@ -113,7 +121,7 @@ function titleOf(context: PublicContext, entry: Entry, payee: string | undefined
 
 export function rowOf(
   context: PublicContext,
-  entry: Entry,
+  entry: StoredHistoryEntry,
   payee?: string,
   kept = keptOf(context, entry),
 ): Row {
@@ -144,9 +152,9 @@ export function rowOf(
 
 function recorded(
   context: PublicContext,
-  { kind, path, bytes, facts, calls = [], grave: riskFlags }: Message,
+  { kind, path, bytes, facts, calls = [], grave: riskFlags }: RecordedMessage,
 ): ShownMessage {
-  const fieldsOf = (of: Message['facts'] = {}, label = ''): Field[] =>
+  const fieldsOf = (of: RecordedMessage['facts'] = {}, label = ''): Field[] =>
     namedValues(of).map(([name, value]) => ({
       name: visible(label + name),
       value:
@@ -165,7 +173,7 @@ function recorded(
   return withMarks({ kind, path, grave: riskFlags, summary: `${kind}, ${countOf(bytes, 'byte')}`, fields });
 }
 
-export function storyOf(context: PublicContext, entry: Entry): Story {
+export function storyOf(context: PublicContext, entry: StoredHistoryEntry): Story {
   const kept = keptOf(context, entry);
   const messages: readonly ShownMessage[] =
     kept?.messages.map(({ kind, path, summary, fields, marks, grave: riskFlags, message }) => ({

@@ -1,15 +1,15 @@
 /** Describes the recorded decoded fields of a message in words, for the command line and the console. */
 import { printable } from '../../core/untrusted.js';
-import type { Entry } from './entry.js';
+import type { StoredHistoryEntry } from './entry.js';
 
-export type Message = NonNullable<Entry['messages']>[number];
-export type Facts = NonNullable<Message['facts']>;
+export type RecordedMessage = NonNullable<StoredHistoryEntry['messages']>[number];
+export type RecordedDecodedFields = NonNullable<RecordedMessage['facts']>;
 
 /**
  * The maximum number of messages per request, calls per message, and recipients per call that a listing
  * shows.
  */
-export const LISTED = 3;
+export const MAX_LISTED_PARTS = 3;
 
 const valueText = (value: unknown): string => (Array.isArray(value) ? value.join(', ') : String(value));
 
@@ -17,20 +17,20 @@ const valueText = (value: unknown): string => (Array.isArray(value) ? value.join
  * Whether the amount means "unlimited": 2^256 − 1, or for an allowance also 2^160 − 1, the maximum of
  * Permit2. The decimal point is ignored, because its position depends on the token.
  */
-function isAll({ amount, function: action }: Facts): boolean {
+function isUnlimitedAmount({ amount, function: action }: RecordedDecodedFields): boolean {
   const digits = String(amount).replace('.', '').replace(/^0+/, '');
   const widths = action === 'approve' || action === 'permit' ? [256n, 160n] : [256n];
   return widths.some((bits) => digits === String(2n ** bits - 1n));
 }
 
 /** Returns the decoded fields as pairs of name and text. Each call argument gets its own pair. */
-export const namedValues = (facts: Facts): (readonly [name: string, value: string])[] =>
+export const namedValues = (facts: RecordedDecodedFields): (readonly [name: string, value: string])[] =>
   Object.entries(facts).flatMap(([name, value]) =>
     name === 'arguments'
       ? Object.entries(Object(value)).map(
           ([each, values]) => [`argument ${each}`, valueText(values)] as const,
         )
-      : [[name, name === 'amount' && isAll(facts) ? 'all' : valueText(value)] as const],
+      : [[name, name === 'amount' && isUnlimitedAmount(facts) ? 'all' : valueText(value)] as const],
   );
 
 export const statesText = (states: Readonly<Record<string, string>>): string =>
@@ -38,21 +38,22 @@ export const statesText = (states: Readonly<Record<string, string>>): string =>
     .map(([party, state]) => `${state} at ${party}`)
     .join(', ');
 
-export const payeesOf = ({ to }: Facts = {}): string[] => (Array.isArray(to) ? to.map(String) : []);
+export const payeesOf = ({ to }: RecordedDecodedFields = {}): string[] =>
+  Array.isArray(to) ? to.map(String) : [];
 
 /**
- * Returns the first {@link LISTED} elements of `all`, after moving those that the user searched for to the
+ * Returns the first {@link MAX_LISTED_PARTS} elements of `all`, after moving those that the user searched for to the
  * front.
  */
 export const firstOf = <T>(all: readonly T[], isWanted: (each: T) => boolean): T[] =>
-  all.toSorted((one, other) => Number(isWanted(other)) - Number(isWanted(one))).slice(0, LISTED);
+  all.toSorted((one, other) => Number(isWanted(other)) - Number(isWanted(one))).slice(0, MAX_LISTED_PARTS);
 
 /**
  * Describes what a message or inner call does. Returns undefined unless it pays someone or calls a contract.
  * `payee` is the recipient that the user searched for, which is listed first.
  */
 export function actionText(
-  facts: Facts,
+  facts: RecordedDecodedFields,
   payee: string | undefined,
   named: (address: string) => string = safe,
   amountText: (amount: string) => string = safe,
@@ -65,7 +66,7 @@ export function actionText(
   const words = [
     safe(action),
     amount !== undefined &&
-      `of ${isAll(facts) ? 'all' : amountText(String(amount))}${asset === undefined ? '' : ` ${safe(asset)}`}`,
+      `of ${isUnlimitedAmount(facts) ? 'all' : amountText(String(amount))}${asset === undefined ? '' : ` ${safe(asset)}`}`,
     first.length > 0 && `to ${first.map(named).join(', ')}${more > 0 ? ` and ${more} more` : ''}`,
     (amount === undefined || first.length === 0) && contract !== undefined && `at ${safe(contract)}`,
     value !== '0' && value !== amount && `with ${safe(value)} of the chain's coin`,

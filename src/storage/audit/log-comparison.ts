@@ -11,7 +11,7 @@ import type { PartyName } from '../../core/errors.js';
 import { asciiJson } from '../../core/untrusted.js';
 import { unpackCalls } from './facts.js';
 import type { AuditEventOf, AuditRecord } from './record.js';
-import { difference, type Facts, factsOf, presignaturesOf } from './request-tracker.js';
+import { type ComparedFields, comparedFieldsOf, difference, presignaturesOf } from './request-tracker.js';
 
 /** An error in a log, and its location. If `file` is missing, the error concerns all logs. */
 export interface LogProblem {
@@ -21,7 +21,7 @@ export interface LogProblem {
 }
 
 /** Records that a party's log should contain, but that are not in the supplied files. */
-export interface Missing {
+export interface MissingRecords {
   readonly party: PartyName;
   /** A description of the missing records. */
   readonly what: string;
@@ -49,35 +49,35 @@ export interface RecordLocation {
  * before the party released its partial signature. `shared` and `shared, and failed` mean that the party
  * released it.
  */
-type Part = 'open' | 'ended' | 'shared' | 'shared, and failed';
+type PartyProgress = 'open' | 'ended' | 'shared' | 'shared, and failed';
 
 /** One quorum's attempt to sign a request, as the logs of its signers describe it. */
-interface Attempt {
-  facts: Facts;
+interface LoggedAttempt {
+  facts: ComparedFields;
   /** The parties that released their partial signatures in this attempt. */
   readonly signers: Set<PartyName>;
 }
 
 interface LoggedRequest {
-  facts: Facts;
+  facts: ComparedFields;
   /** The recipients, contracts and names in the messages, if the logs record decoded fields. */
   payees?: Map<string, string>;
   /** The location of the first record that mentions the request. */
   readonly first: RecordLocation;
   /** The time of the latest record that mentions the request. */
   time: string;
-  readonly parts: Map<PartyName, Part>;
+  readonly parts: Map<PartyName, PartyProgress>;
   /** Set only if any quorum may sign the request. Otherwise there is one attempt, which `facts` describes. */
-  attempts?: Attempt[];
+  attempts?: LoggedAttempt[];
   /** The record in which a signer reports the signature. `signed` is the attempt that produced it. */
   done?: RecordLocation;
-  signed?: Attempt | undefined;
+  signed?: LoggedAttempt | undefined;
   /** Whether a holder was notified that other parties signed without it. */
   isSignedByOthers?: boolean;
 }
 
 /** Collects the records of all logs, and finds contradictions and gaps between the logs. */
-export class Agreement {
+export class LogComparison {
   /** The counts for the requests that {@link settle} has evaluated. */
   readonly signatures = { made: 0, confirmed: 0, undecided: [] as string[] };
   /**
@@ -87,7 +87,7 @@ export class Agreement {
   readonly #gaps = new Map<PartyName, { count: number; id: string; since: string; until: string }>();
   readonly #requests = new Map<string, LoggedRequest>();
   /** Maps each presignature to the id of the request that used it. */
-  readonly #users = new Map<string, string>();
+  readonly #requestByPresignature = new Map<string, string>();
 
   /**
    * Adds a record from the log of `party`. If it contradicts an earlier record, returns a description of the
@@ -114,11 +114,11 @@ export class Agreement {
       difference(facts, logged.facts) ?? takePayees(record, logged) ?? takeAttempt(record, party, logged);
     logged.facts = { ...facts, ...logged.facts };
     if (time > logged.time) logged.time = time;
-    const part = partAfter(record, logged.parts.get(party));
+    const part = progressAfter(record, logged.parts.get(party));
     logged.parts.set(party, part);
     if (record.event === 'done' && record.unneeded && logged.facts.operation === 'sign')
       logged.isSignedByOthers = true;
-    const isDone = hasShared(part) && (record.event === 'done' || record.event === 'signed');
+    const isDone = hasReleasedPartial(part) && (record.event === 'done' || record.event === 'signed');
     const twice = isDone ? takeSignature(logged, party, place) : undefined;
     if (differs !== undefined)
       return `says of ${id}: ${differs}, as is told from line ${logged.first.line} of ${logged.first.file} on`;
@@ -130,8 +130,8 @@ export class Agreement {
   }
 
   #takeUse(presignature: string, id: string): string | undefined {
-    const user = this.#users.get(presignature) ?? id;
-    this.#users.set(presignature, user);
+    const user = this.#requestByPresignature.get(presignature) ?? id;
+    this.#requestByPresignature.set(presignature, user);
     return user === id
       ? undefined
       : `uses for ${id} the presignature ${presignature}, which ${user} has used`;
@@ -147,27 +147,27 @@ export class Agreement {
     lost: ReadonlyMap<PartyName, string>,
     comesLater?: (name: string) => boolean,
   ): void {
-    for (const presignature of this.#users.keys())
-      if (!comesLater?.(presignature)) this.#users.delete(presignature);
+    for (const presignature of this.#requestByPresignature.keys())
+      if (!comesLater?.(presignature)) this.#requestByPresignature.delete(presignature);
     for (const [id, logged] of this.#requests) {
       if (comesLater?.(id)) continue;
       this.#requests.delete(id);
       this.#evaluate(id, logged);
       for (const party of parties)
-        if (lacks(logged, party) && logged.time > (lost.get(party) ?? ''))
+        if (lacksRecords(logged, party) && logged.time > (lost.get(party) ?? ''))
           this.#noteGap(party, id, logged.time);
     }
   }
 
   #evaluate(id: string, logged: LoggedRequest): void {
     if (logged.done === undefined) {
-      if (isShared(logged) && mayBeSigned(logged)) this.signatures.undecided.push(id);
+      if (hasAnyPartyReleased(logged) && mayBeSigned(logged)) this.signatures.undecided.push(id);
       return;
     }
     this.signatures.made += 1;
     if (signersOf(logged).every((name) => hasSigned(logged, name))) this.signatures.confirmed += 1;
     for (const name of signersOf(logged)) {
-      const denial = denialOf(logged, name);
+      const denial = contradictionOf(logged, name);
       if (denial !== undefined)
         this.faults.push({
           ...logged.done,
@@ -187,7 +187,7 @@ export class Agreement {
   /**
    * Returns, for each of `parties`, the evaluated requests that its log lacks although the party took part.
    */
-  missing(parties: readonly PartyName[]): Missing[] {
+  missing(parties: readonly PartyName[]): MissingRecords[] {
     return parties.flatMap((party) => {
       const gap = this.#gaps.get(party);
       if (gap === undefined) return [];
@@ -217,8 +217,8 @@ function asRequestRecord(
  * and that can differ: a party that exited before it could notify the others finishes again with them, and
  * another refresh may have happened in between.
  */
-function comparableFacts(record: AuditRecord, { attempts }: LoggedRequest): Facts {
-  const facts = factsOf(record);
+function comparableFacts(record: AuditRecord, { attempts }: LoggedRequest): ComparedFields {
+  const facts = comparedFieldsOf(record);
   if (record.event !== 'signing') delete facts.epoch;
   if (attempts === undefined && record.event !== 'proposed') return facts;
   const { quorum: _quorum, receivers: _receivers, presignatures: _used, epoch: _epoch, ...common } = facts;
@@ -234,13 +234,13 @@ const PAYEES = ['to', 'contract', 'names'];
  * With these risk flags, the recipient also depends on a party's own lists, so it is not compared. The lists
  * determine which argument of a call is the recipient, and which output is not change.
  */
-const BY_LISTS = ['calls', 'other-scripts'];
+const LIST_DEPENDENT_FLAGS = ['calls', 'other-scripts'];
 
 /**
  * Returns the messages of a record and their inner calls, each with a title. A call's title includes the
  * number of calls, because a party with other lists may decode a different number.
  */
-const partsOf = ({ facts, readings: decodings }: AuditRecord & { event: 'facts' }) =>
+const messagesAndCallsOf = ({ facts, readings: decodings }: AuditRecord & { event: 'facts' }) =>
   facts.flatMap((each, at) => {
     const title = `message ${at + 1}`;
     const calls = unpackCalls(decodings?.[at]) ?? [];
@@ -257,9 +257,12 @@ const partsOf = ({ facts, readings: decodings }: AuditRecord & { event: 'facts' 
 function takePayees(record: AuditRecord, logged: LoggedRequest): string | undefined {
   if (record.event !== 'facts' || (record.omitted !== undefined && !record.onlyArguments)) return undefined;
   logged.payees ??= new Map();
-  for (const { title, facts, grave: riskFlags } of partsOf(record))
+  for (const { title, facts, grave: riskFlags } of messagesAndCallsOf(record))
     for (const name of PAYEES) {
-      if (facts[name] === undefined || (name === 'to' && riskFlags.some((each) => BY_LISTS.includes(each))))
+      if (
+        facts[name] === undefined ||
+        (name === 'to' && riskFlags.some((each) => LIST_DEPENDENT_FLAGS.includes(each)))
+      )
         continue;
       const [what, value] = [`"${name}" of ${title} is`, asciiJson(facts[name])];
       const before = logged.payees.get(what) ?? value;
@@ -274,9 +277,9 @@ function takePayees(record: AuditRecord, logged: LoggedRequest): string | undefi
  * from the other records of that attempt, if there is one.
  */
 function takeAttempt(record: AuditRecord, party: PartyName, { attempts }: LoggedRequest): string | undefined {
-  if (attempts === undefined || !isSharing(record)) return undefined;
-  const facts = factsOf(record);
-  const isSame = ({ facts: { quorum, presignatures }, signers }: Attempt): boolean =>
+  if (attempts === undefined || !releasesPartialSignature(record)) return undefined;
+  const facts = comparedFieldsOf(record);
+  const isSame = ({ facts: { quorum, presignatures }, signers }: LoggedAttempt): boolean =>
     signers.has(party) ||
     quorum === facts.quorum ||
     (presignatures !== undefined && presignatures === facts.presignatures);
@@ -302,28 +305,32 @@ function takeSignature(logged: LoggedRequest, party: PartyName, place: RecordLoc
   return undefined;
 }
 
-const isSharing = (record: AuditRecord): record is AuditRecord & AuditEventOf<'signing' | 'carried'> =>
+const releasesPartialSignature = (
+  record: AuditRecord,
+): record is AuditRecord & AuditEventOf<'signing' | 'carried'> =>
   record.event === 'signing' || (record.event === 'carried' && record.signing);
 
 const isUnneeded = (record: AuditRecord): boolean => 'unneeded' in record && record.unneeded === true;
 
-function partAfter(record: AuditRecord, before: Part | undefined): Part {
-  if (isSharing(record)) return 'shared';
+function progressAfter(record: AuditRecord, before: PartyProgress | undefined): PartyProgress {
+  if (releasesPartialSignature(record)) return 'shared';
   const isRejected = record.event === 'decided' && record.decision === 'rejected';
-  if (isRejected || record.event === 'failed') return hasShared(before) ? 'shared, and failed' : 'ended';
-  if (hasShared(before)) return before;
+  if (isRejected || record.event === 'failed')
+    return hasReleasedPartial(before) ? 'shared, and failed' : 'ended';
+  if (hasReleasedPartial(before)) return before;
   return isUnneeded(record) ? 'ended' : 'open';
 }
 
-const hasShared = (part: Part | undefined): part is 'shared' | 'shared, and failed' =>
+const hasReleasedPartial = (part: PartyProgress | undefined): part is 'shared' | 'shared, and failed' =>
   part === 'shared' || part === 'shared, and failed';
 
-const isShared = ({ parts }: LoggedRequest): boolean => [...parts.values()].some(hasShared);
+const hasAnyPartyReleased = ({ parts }: LoggedRequest): boolean =>
+  [...parts.values()].some(hasReleasedPartial);
 
 const namesIn = (list: string | undefined): readonly PartyName[] => list?.split(',') ?? [];
 
 /** Returns the recorded fields of each attempt. */
-const attemptsOf = (logged: LoggedRequest): readonly Facts[] =>
+const attemptsOf = (logged: LoggedRequest): readonly ComparedFields[] =>
   (logged.attempts ?? [logged]).map(({ facts }) => facts);
 
 /** Returns the quorum that produced the signature. */
@@ -332,16 +339,18 @@ const signersOf = (logged: LoggedRequest): readonly PartyName[] =>
 
 /** Whether the log of `party` says that the party contributed its partial signature to the signature. */
 const hasSigned = ({ parts, signed }: LoggedRequest, party: PartyName): boolean =>
-  signed?.signers.has(party) ?? hasShared(parts.get(party));
+  signed?.signers.has(party) ?? hasReleasedPartial(parts.get(party));
 
 /**
  * Describes how the log of `party`, a member of the quorum, contradicts the signature. Returns undefined if
  * it does not.
  */
-function denialOf(logged: LoggedRequest, party: PartyName): string | undefined {
+function contradictionOf(logged: LoggedRequest, party: PartyName): string | undefined {
   const part = logged.parts.get(party);
   if (part === 'ended') return `which ended before ${party} signed`;
-  return hasShared(part) && !hasSigned(logged, party) ? `for which ${party} signed with others` : undefined;
+  return hasReleasedPartial(part) && !hasSigned(logged, party)
+    ? `for which ${party} signed with others`
+    : undefined;
 }
 
 /**
@@ -361,13 +370,13 @@ const mayBeSigned = (logged: LoggedRequest): boolean =>
  * - An initiator records its partial signature before it notifies holders that they were not needed.
  * - No partial signature is released before all signers have recorded their approval.
  */
-function lacks(logged: LoggedRequest, party: PartyName): boolean {
+function lacksRecords(logged: LoggedRequest, party: PartyName): boolean {
   const part = logged.parts.get(party);
   const isInitiator = logged.facts.from === party;
   if (logged.done !== undefined && signersOf(logged).includes(party))
     return part === undefined || part === 'open';
-  if (logged.isSignedByOthers && isInitiator) return !hasShared(part);
+  if (logged.isSignedByOthers && isInitiator) return !hasReleasedPartial(part);
   if (part !== undefined) return false;
   const isSigner = attemptsOf(logged).some(({ quorum }) => namesIn(quorum).includes(party));
-  return isInitiator || (isSigner && isShared(logged));
+  return isInitiator || (isSigner && hasAnyPartyReleased(logged));
 }

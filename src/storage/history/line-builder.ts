@@ -3,20 +3,29 @@
 import { unpackCalls } from '../audit/facts.js';
 import { clampedDate } from '../audit/fields.js';
 import type { AuditRecord } from '../audit/record.js';
-import { type Entry, HISTORY_VERSION, LINE_VERSION, type Line, type Update } from './entry.js';
+import {
+  HISTORY_VERSION,
+  type HistoryLine,
+  LINE_VERSION,
+  type StoredHistoryEntry,
+  type TransactionUpdateLine,
+} from './entry.js';
 
 type RecordOf<E extends AuditRecord['event']> = Extract<AuditRecord, { event: E }>;
-type Asked = RecordOf<'requested' | 'carried' | 'rejection'>;
-type End = Pick<Entry, 'state' | 'code' | 'reason' | 'unneeded' | 'signatures'>;
+type RequestRecord = RecordOf<'requested' | 'carried' | 'rejection'>;
+type RequestOutcome = Pick<StoredHistoryEntry, 'state' | 'code' | 'reason' | 'unneeded' | 'signatures'>;
 
 /** The data collected so far about a request that has not ended. */
-type Draft = Omit<Entry, keyof End | 'time'> &
-  Pick<Line, 'hasAllPayees'> & { readonly newName: string | undefined; passkeySignatures?: Set<string> };
+type EntryDraft = Omit<StoredHistoryEntry, keyof RequestOutcome | 'time'> &
+  Pick<HistoryLine, 'hasAllPayees'> & {
+    readonly newName: string | undefined;
+    passkeySignatures?: Set<string>;
+  };
 
 /** A line that has not yet been given its sequence number. */
-export type NewLine = Omit<Line, 'n'>;
+export type NewRequestLine = Omit<HistoryLine, 'n'>;
 
-export type NewUpdate = Omit<Update, 'n'>;
+export type NewUpdate = Omit<TransactionUpdateLine, 'n'>;
 
 export const updateOf = ({ time, request, transaction, n, hash }: RecordOf<'transaction'>): NewUpdate => ({
   version: HISTORY_VERSION,
@@ -44,7 +53,7 @@ const REMEMBERED_WHOLE = 1_000;
 const shortId = (id: string): number => Number.parseInt(id.slice(0, 6) + id.slice(-7), 16);
 
 /** A bounded map by request id. It keeps at least the newest `size` entries, and at most twice as many. */
-class Recent<V> {
+class RecentMap<V> {
   #newer = new Map<number, V>();
   #older = new Map<number, V>();
 
@@ -62,18 +71,18 @@ class Recent<V> {
 }
 
 /** Follows the requests in an audit log, and produces a history line when a request ends. */
-export class Ends {
+export class HistoryLineBuilder {
   readonly #nameOf: KeyNames;
-  readonly #open = new Map<string, Draft>();
+  readonly #open = new Map<string, EntryDraft>();
   /** For each ended request, whether a late rejection by an approver would still change its final state. */
-  readonly #mayBeRejected = new Recent<boolean>(REMEMBERED / 2);
+  readonly #mayBeRejected = new RecentMap<boolean>(REMEMBERED / 2);
   /**
    * The requests that ended here without a result. They are kept because an initiator may send them again.
    */
-  readonly #failed = new Recent<Draft>(REMEMBERED_WHOLE / 2);
+  readonly #failed = new RecentMap<EntryDraft>(REMEMBERED_WHOLE / 2);
 
   /** The names of new keys, by key id. The records of their requests may not contain the name. */
-  readonly #newKeys = new Recent<string | undefined>(REMEMBERED_WHOLE);
+  readonly #newKeys = new RecentMap<string | undefined>(REMEMBERED_WHOLE);
   /** Whether the log's current settings record decoded fields. */
   #recordsFacts = false;
 
@@ -85,7 +94,7 @@ export class Ends {
    * Processes the next record of a log. If the record ends a request, returns the history line of that
    * request.
    */
-  take(record: AuditRecord): NewLine | undefined {
+  take(record: AuditRecord): NewRequestLine | undefined {
     if (record.event === 'opened' || record.event === 'settings') this.#recordsFacts = record.facts === true;
     if (record.event === 'holders') this.#newKeys.set(record.key, record.name);
     if (record.event === 'unfreeze') this.#lifted(record);
@@ -98,7 +107,7 @@ export class Ends {
     }
     const draft = this.#open.get(id);
     if (draft === undefined) return undefined;
-    complete(draft, record);
+    addRecordToDraft(draft, record);
     if ((record.event === 'done' || record.event === 'generated') && draft.key === undefined) {
       draft.key = record.key;
       draft.keyName ??= record.key && (this.#newKeys.get(record.key) ?? this.#nameOf(record.key));
@@ -107,7 +116,7 @@ export class Ends {
     return end && this.#end(draft, end, record);
   }
 
-  #draftOf(asked: Asked): Draft {
+  #draftOf(asked: RequestRecord): EntryDraft {
     const { id, from, client, operation, key, quorum, receivers, time } = asked;
     const earlier = this.#failed.get(id);
     if (earlier?.id === id && earlier.lot === asked.lot)
@@ -146,7 +155,7 @@ export class Ends {
   }
 
   /** Handles an approver's rejection of a request that is not open here. */
-  #rejected(record: RecordOf<'rejection'>): NewLine | undefined {
+  #rejected(record: RecordOf<'rejection'>): NewRequestLine | undefined {
     if (this.#mayBeRejected.get(record.id) === false) return undefined;
     const draft = this.#draftOf(record);
     draft.keyName ??= draft.key && this.#nameOf(draft.key);
@@ -155,7 +164,7 @@ export class Ends {
     return this.#end(draft, { state: 'rejected', code: 'REJECTED', reason }, record);
   }
 
-  #end(draft: Draft, end: End, { time, n, hash }: AuditRecord): NewLine {
+  #end(draft: EntryDraft, end: RequestOutcome, { time, n, hash }: AuditRecord): NewRequestLine {
     const { id, key, messages, people } = draft;
     const isAgain = this.#mayBeRejected.get(id) !== undefined;
     const mayBeSigned = end.state === 'done' || end.state === 'undecided';
@@ -200,7 +209,7 @@ export class Ends {
   }
 }
 
-function messagesOf({ items, messageHash, messageBytes = 0 }: Asked): Entry['messages'] {
+function messagesOf({ items, messageHash, messageBytes = 0 }: RequestRecord): StoredHistoryEntry['messages'] {
   if (messageHash !== undefined) return [{ kind: 'bytes', hash: messageHash, bytes: messageBytes }];
   return items?.map((item) => {
     const [kind = '', hash = '', bytes, path] = item.split(' ');
@@ -209,7 +218,7 @@ function messagesOf({ items, messageHash, messageBytes = 0 }: Asked): Entry['mes
 }
 
 /** Adds the data of a record to the draft of its request. */
-function complete(draft: Draft, record: AuditRecord): void {
+function addRecordToDraft(draft: EntryDraft, record: AuditRecord): void {
   if (record.event === 'approval') addApprover(draft, record);
   if (record.event === 'facts') {
     draft.note = record.note;
@@ -246,7 +255,7 @@ function complete(draft: Draft, record: AuditRecord): void {
  * consoles, and because each file of the log repeats the decisions on open requests.
  */
 function addApprover(
-  draft: Draft,
+  draft: EntryDraft,
   { person, decision, time, reason, signature }: RecordOf<'approval' | 'rejection'>,
 ): void {
   const { people = [] } = draft;
@@ -261,7 +270,7 @@ function addApprover(
   else if (decision === 'approved') draft.people = people.with(at, entry);
 }
 
-function endOf(record: AuditRecord, { people }: Draft): End | undefined {
+function endOf(record: AuditRecord, { people }: EntryDraft): RequestOutcome | undefined {
   switch (record.event) {
     case 'done':
       return { state: 'done', unneeded: record.unneeded, signatures: record.signatures };

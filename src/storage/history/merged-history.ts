@@ -7,16 +7,16 @@ import { type PartyName, throwIfAborted } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
 import { asciiJson } from '../../core/untrusted.js';
 import type { AuditRecord } from '../audit/record.js';
-import { Sorter } from '../files/sorter.js';
-import { Ends, type NewLine } from './ends.js';
-import { type Entry, entryOf } from './entry.js';
-import type { Filter } from './filter.js';
-import { mergedLine, type Report } from './merged-entry.js';
-import { matcherOf, type SearchOptions } from './search.js';
+import { ExternalSorter } from '../files/sorter.js';
+import { entryOf, type StoredHistoryEntry } from './entry.js';
+import type { ValidatedHistoryFilter } from './filter.js';
+import { HistoryLineBuilder, type NewRequestLine } from './line-builder.js';
+import { mergedLine, type PartyReport } from './merged-entry.js';
+import { type HistorySearchOptions, matcherOf } from './search.js';
 
 const valueIn = <T>(text: string): T => jsonOf(text.slice(text.indexOf('{')), 'the ledger', 'FILE') as T;
 
-export class Ledger implements Disposable {
+export class MergedHistory implements Disposable {
   /** All parties that the logs name. */
   readonly parties = new Set<PartyName>();
   /**
@@ -28,13 +28,16 @@ export class Ledger implements Disposable {
    * The state of each party's log. `open` maps each open request to the record with which the party passed
    * the gate, if it did.
    */
-  readonly #logs = new Map<PartyName, { ends: Ends; open: Map<string, AuditRecord | undefined> }>();
-  readonly #reports = new Sorter();
-  readonly #lastNamed = new Map<string, Pick<NewLine, 'key' | 'time'>>();
+  readonly #logs = new Map<
+    PartyName,
+    { ends: HistoryLineBuilder; open: Map<string, AuditRecord | undefined> }
+  >();
+  readonly #reports = new ExternalSorter();
+  readonly #lastNamed = new Map<string, Pick<NewRequestLine, 'key' | 'time'>>();
   #count = 0;
 
   take(party: PartyName, record: AuditRecord): void {
-    const log = this.#logs.get(party) ?? { ends: new Ends(), open: new Map() };
+    const log = this.#logs.get(party) ?? { ends: new HistoryLineBuilder(), open: new Map() };
     this.#logs.set(party, log);
     const { event } = record;
     if (event === 'holders') for (const holder of record.holders) this.parties.add(holder);
@@ -72,10 +75,13 @@ export class Ledger implements Disposable {
   }
 
   /** Yields the merged entries that match the filter, newest first. */
-  async *search(filter: Filter, { signal, warn }: Omit<SearchOptions, 'folder'>): AsyncGenerator<Entry> {
+  async *search(
+    filter: ValidatedHistoryFilter,
+    { signal, warn }: Omit<HistorySearchOptions, 'folder'>,
+  ): AsyncGenerator<StoredHistoryEntry> {
     const matches = matcherOf(filter, this.#lastNamed.get(filter.key ?? ''), warn);
     if (matches === undefined) return;
-    using found = new Sorter();
+    using found = new ExternalSorter();
     let count = 0;
     for (const reports of this.#byRequest()) {
       if (++count % 1_000 === 0) await setImmediate();
@@ -91,12 +97,12 @@ export class Ledger implements Disposable {
     this.#reports[Symbol.dispose]();
   }
 
-  #add(id: string, report: Report): void {
+  #add(id: string, report: PartyReport): void {
     this.#reports.add(`${id} ${String(this.#count++).padStart(12, '0')} ${asciiJson(report)}`);
   }
 
-  *#byRequest(): Generator<readonly Report[]> {
-    const reports: Report[] = [];
+  *#byRequest(): Generator<readonly PartyReport[]> {
+    const reports: PartyReport[] = [];
     let current: string | undefined;
     for (const text of this.#reports.descending()) {
       const [id] = text.split(' ', 1);
