@@ -10,7 +10,7 @@
 import type { KeyObject, X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import type { PartyName } from '../core/errors.js';
-import type { Refusal } from './refusal.js';
+import type { ConnectionRefusal } from './refusal.js';
 
 /**
  * The ALPN protocol name (RFC 7301). Every connection must use it, so that no other type of server is
@@ -35,7 +35,7 @@ export interface CertificateVerdict {
    */
   readonly names: readonly PartyName[];
   /** The reason why the certificate does not identify a party. Undefined if it is valid. */
-  readonly fault?: Refusal | undefined;
+  readonly fault?: ConnectionRefusal | undefined;
 }
 
 const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
@@ -62,7 +62,7 @@ function problemOfIssue(
   certificate: X509Certificate,
   authorities: readonly X509Certificate[],
   now: Date,
-): Refusal | undefined {
+): ConnectionRefusal | undefined {
   // Require the CA itself as the issuer. OpenSSL also accepts a certificate from an intermediate CA if the
   // peer sends the whole chain. Anybody who can obtain an intermediate from a company's CA could then
   // impersonate any party.
@@ -77,7 +77,10 @@ function problemOfIssue(
   return isWeak(certificate.publicKey) ? 'weak-key' : undefined;
 }
 
-function problemOfNames(certificate: X509Certificate, named: readonly KnownParty[]): Refusal | undefined {
+function problemOfNames(
+  certificate: X509Certificate,
+  named: readonly KnownParty[],
+): ConnectionRefusal | undefined {
   const [party, another] = named;
   if (party === undefined) return 'no-name';
   if (another !== undefined) return 'several-names';
@@ -108,19 +111,19 @@ export const fingerprintOf = (certificate: X509Certificate): string =>
   plainFingerprint(certificate.fingerprint256);
 
 /** The details that are kept of the certificate which a peer has presented. */
-export interface ShownCertificate {
+export interface PresentedCertificate {
   readonly expires: Date;
   /** SHA-256 of the certificate (DER), 64 lower-case hex digits. */
   readonly fingerprint: string;
 }
 
-export type Verdict =
-  | { readonly party: PartyName; readonly certificate: ShownCertificate; readonly refusal?: undefined }
+export type PeerVerdict =
+  | { readonly party: PartyName; readonly certificate: PresentedCertificate; readonly refusal?: undefined }
   /**
    * `claimed` is the party name in a refused certificate. It is not authenticated, because anybody can create
    * such a certificate.
    */
-  | { readonly refusal: Refusal; readonly claimed?: PartyName | undefined };
+  | { readonly refusal: ConnectionRefusal; readonly claimed?: PartyName | undefined };
 
 /**
  * Identifies the party at the other end of `socket`, or returns the reason for refusing the connection. The
@@ -131,7 +134,7 @@ export function identifyPeer(
   authorities: readonly X509Certificate[],
   self: PartyName,
   parties: readonly KnownParty[],
-): Verdict {
+): PeerVerdict {
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) return { refusal: 'no-certificate' };
   const { names, fault: problem } = evaluateCertificate(certificate, authorities, parties);
@@ -149,7 +152,7 @@ export function identifyPeer(
     : { refusal: refusal ?? 'no-name', claimed: party };
 }
 
-function problemOfConnection(socket: TLSSocket): Refusal | undefined {
+function problemOfConnection(socket: TLSSocket): ConnectionRefusal | undefined {
   // A resumed TLS session would skip the certificate checks. This side never offers resumption, and refuses a
   // session that was resumed anyway.
   return socket.getProtocol() !== 'TLSv1.3' ||

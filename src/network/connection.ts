@@ -5,7 +5,7 @@ import { encodeFrame, type Frame, FrameDecoder, FrameError } from './frame.js';
 /** How long a gracefully ended connection waits for the other side to close it. */
 const LINGER_MILLIS = 300;
 
-export interface ConnectionUser {
+export interface ConnectionHandler {
   frame(frame: Frame): void;
   /** Called whenever bytes arrive, even if they do not complete a frame. */
   heard(): void;
@@ -18,7 +18,7 @@ export class Connection {
   readonly closed: Promise<string>;
   readonly #socket: Duplex;
   readonly #decoder = new FrameDecoder();
-  #user: ConnectionUser | undefined;
+  #user: ConnectionHandler | undefined;
   #reason: string | undefined;
   #ended = false;
   #linger: NodeJS.Timeout | undefined;
@@ -68,7 +68,7 @@ export class Connection {
   }
 
   /** Passes all frames to `user` from now on. */
-  use(user: ConnectionUser): void {
+  use(user: ConnectionHandler): void {
     this.#user = user;
     if (this.#ended) return;
     this.#socket.resume();

@@ -4,13 +4,17 @@ import { MpcError } from '../core/errors.js';
 import { displayPath, readPem } from '../storage/files/files.js';
 import { checkPrivateFile } from '../storage/files/private.js';
 
-type Pair = Readonly<Record<'cert' | 'key', string>>;
+type CertificateAndKey = Readonly<Record<'cert' | 'key', string>>;
 
 /**
  * Returns the console's certificate and key, or undefined if none are configured. Throws `FILE` if TLS cannot
  * use them, or if other users can read the key.
  */
-export function consoleIdentity({ tls }: { readonly tls?: Pair | undefined }): Pair | undefined {
+export function consoleIdentity({
+  tls,
+}: {
+  readonly tls?: CertificateAndKey | undefined;
+}): CertificateAndKey | undefined {
   if (tls === undefined) return undefined;
   checkPrivateFile(tls.key, 'name another key as `console.key`');
   const identity = { cert: readPem(tls.cert), key: readPem(tls.key) };

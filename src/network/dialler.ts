@@ -11,13 +11,13 @@ import type { Link } from './link.js';
 import { formatAddress, type ListenAddress } from './listener.js';
 
 /** The address of a peer, and the TLS options for dialling it. */
-export interface Route extends ListenAddress {
+export interface DialTarget extends ListenAddress {
   readonly tls: ConnectionOptions;
 }
 
 export class Dialler {
   readonly #link: Link;
-  readonly #route: () => Route;
+  readonly #route: () => DialTarget;
   readonly #limits: TransportLimits;
   readonly #greet: (socket: TLSSocket) => Promise<Connection>;
   readonly #stopped = new AbortController();
@@ -33,7 +33,7 @@ export class Dialler {
    */
   constructor(
     link: Link,
-    route: () => Route,
+    route: () => DialTarget,
     limits: TransportLimits,
     greet: (socket: TLSSocket) => Promise<Connection>,
   ) {

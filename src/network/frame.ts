@@ -32,9 +32,9 @@ export type Frame =
   | { readonly kind: 'pong'; readonly number: number }
   | { readonly kind: 'bye' };
 
-type Kind = Frame['kind'];
+type FrameKind = Frame['kind'];
 
-interface Layout {
+interface FrameLayout {
   readonly code: number;
   readonly numbered: boolean;
   /** The minimum and maximum size of the body, not counting the sequence number. */
@@ -45,7 +45,7 @@ interface Layout {
  * The layout of each type of frame. The codes of `hello` and `refusal` must never change, so that different
  * versions can still refuse each other.
  */
-const LAYOUTS: Readonly<Record<Kind, Layout>> = {
+const LAYOUTS: Readonly<Record<FrameKind, FrameLayout>> = {
   hello: { code: 1, numbered: false, body: [1, MAX_HELLO_BYTES] },
   refusal: { code: 2, numbered: false, body: [1, 64] },
   message: { code: 3, numbered: true, body: [1, MAX_MESSAGE_BYTES] },
@@ -55,8 +55,8 @@ const LAYOUTS: Readonly<Record<Kind, Layout>> = {
   bye: { code: 7, numbered: false, body: [0, 0] },
 };
 
-const KIND_BY_CODE: ReadonlyMap<number, Kind> = new Map(
-  (Object.keys(LAYOUTS) as Kind[]).map((kind) => [LAYOUTS[kind].code, kind]),
+const KIND_BY_CODE: ReadonlyMap<number, FrameKind> = new Map(
+  (Object.keys(LAYOUTS) as FrameKind[]).map((kind) => [LAYOUTS[kind].code, kind]),
 );
 
 /** Thrown for bytes that are not a valid frame. Their sender has a bug, or is not a party. */
@@ -126,7 +126,7 @@ export class FrameDecoder {
    * Returns the frame type for the code in a header. Throws if the type is unknown, or if the length or the
    * position in the stream is not allowed for that type.
    */
-  #checkHeader(code: number, length: number): Kind {
+  #checkHeader(code: number, length: number): FrameKind {
     if (length > MAX_FRAME_BYTES) throw new FrameError(`a frame of ${length} bytes announced`);
     const kind = KIND_BY_CODE.get(code);
     if (kind === undefined) throw new FrameError(`a frame of unknown kind ${code}`);
@@ -141,7 +141,7 @@ export class FrameDecoder {
 }
 
 /** Parses the bytes that follow a checked header. The body of the returned frame is a copy. */
-function parse(kind: Kind, bytes: Buffer): Frame {
+function parse(kind: FrameKind, bytes: Buffer): Frame {
   switch (kind) {
     case 'hello':
     case 'refusal':

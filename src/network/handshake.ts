@@ -10,22 +10,22 @@ import { equalBytes } from '../core/bytes.js';
 import { UndecodableError } from '../core/codec.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { versionsDiffer } from '../protocol/session/hello.js';
-import { identifyPeer, type KnownParty, type ShownCertificate } from './certificate.js';
+import { identifyPeer, type KnownParty, type PresentedCertificate } from './certificate.js';
 import { Connection } from './connection.js';
 import type { Frame } from './frame.js';
 import { decodeHello, encodeHello, type Hello, helloVersion, TRANSPORT_VERSION } from './hello.js';
 import type { Link } from './link.js';
 import {
+  type ConnectionRefusal,
   decodeRefusal,
   encodeRefusal,
   REFUSALS,
-  type Refusal,
   refusalByPeer,
   refusalOfPeer,
 } from './refusal.js';
 
 /** The information about the cluster that a handshake needs. */
-export interface Cluster {
+export interface HandshakeCluster {
   readonly self: PartyName;
   readonly parties: readonly KnownParty[];
   readonly authorities: readonly X509Certificate[];
@@ -34,63 +34,68 @@ export interface Cluster {
 
 /** The reason why a connection cannot be used. If `refusal` is set, it is sent to the peer. */
 export class HandshakeError extends Error {
-  readonly refusal: Refusal | undefined;
+  readonly refusal: ConnectionRefusal | undefined;
 
-  constructor(problem: string, refusal?: Refusal) {
+  constructor(problem: string, refusal?: ConnectionRefusal) {
     super(problem);
     this.name = 'HandshakeError';
     this.refusal = refusal;
   }
 }
 
-const refused = (refusal: Refusal): HandshakeError => new HandshakeError(refusalOfPeer(refusal), refusal);
+const refused = (refusal: ConnectionRefusal): HandshakeError =>
+  new HandshakeError(refusalOfPeer(refusal), refusal);
 
 /**
  * Runs the handshake at the dialling side. Attaches the connection over `socket` to `link`, and returns it.
  * Throws {@link HandshakeError}, `DISAGREEMENT`, or the error that closed the socket.
  */
-export async function greet(cluster: Cluster, link: Link, socket: TLSSocket): Promise<Connection> {
+export async function handshakeAsDialler(
+  cluster: HandshakeCluster,
+  link: Link,
+  socket: TLSSocket,
+): Promise<Connection> {
   const connection = new Connection(socket);
   try {
     const verdict = identifyPeer(socket, cluster.authorities, cluster.self, cluster.parties);
     if (verdict.refusal !== undefined) throw refused(verdict.refusal);
     if (verdict.party !== link.peer) throw refused('other-party');
     const introduction = link.introduction();
-    sayHello(cluster, connection, introduction);
+    sendHello(cluster, connection, introduction);
     const hello = readHello(link, await connection.next());
     // This side may have declared the peer lost in the meantime. The incarnation in the hello that it has
     // sent is then out of date.
     if (!equalBytes(introduction.incarnation, link.introduction().incarnation)) {
       throw new HandshakeError('given up during the handshake');
     }
-    const refusal = link.meet(hello);
+    const refusal = link.acceptHello(hello);
     if (refusal !== undefined) throw refused(refusal);
     link.attach(connection, verdict.certificate);
     return connection;
   } catch (error) {
     if (error instanceof MpcError) link.disagree(error);
-    turnAway(connection, error);
+    refuseConnection(connection, error);
     throw error;
   }
 }
 
 /**
  * Runs the handshake at the listening side. Attaches the connection to the link of the party that has
- * dialled. Throws like {@link greet}.
+ * dialled. Throws like {@link handshakeAsDialler}.
  */
-export async function welcome(cluster: Cluster, socket: TLSSocket): Promise<void> {
+export async function handshakeAsListener(cluster: HandshakeCluster, socket: TLSSocket): Promise<void> {
   const connection = new Connection(socket);
   try {
     const { link, certificate } = callerOf(cluster, socket);
     try {
-      await meetCaller(cluster, link, connection);
+      await exchangeHellos(cluster, link, connection);
       link.attach(connection, certificate);
     } catch (error) {
       if (!(error instanceof MpcError)) link.note((error as Error).message);
       throw error;
     }
   } catch (error) {
-    turnAway(connection, error);
+    refuseConnection(connection, error);
     throw error;
   }
 }
@@ -99,9 +104,9 @@ export async function welcome(cluster: Cluster, socket: TLSSocket): Promise<void
  * Returns the link and the certificate of the party that has dialled. Throws if its certificate is refused.
  */
 function callerOf(
-  cluster: Cluster,
+  cluster: HandshakeCluster,
   socket: TLSSocket,
-): { readonly link: Link; readonly certificate: ShownCertificate } {
+): { readonly link: Link; readonly certificate: PresentedCertificate } {
   const verdict = identifyPeer(socket, cluster.authorities, cluster.self, cluster.parties);
   if (verdict.refusal === undefined)
     return { link: cluster.link(verdict.party), certificate: verdict.certificate };
@@ -113,24 +118,24 @@ function callerOf(
 }
 
 /** Exchanges hellos with the party that has dialled. */
-async function meetCaller(cluster: Cluster, link: Link, connection: Connection): Promise<void> {
+async function exchangeHellos(cluster: HandshakeCluster, link: Link, connection: Connection): Promise<void> {
   const hello = await receiveHello(cluster, link, connection);
   // In each pair of parties, the one whose name sorts later must dial. In version 0.1.0 it was the one listed
   // later in cluster.json.
   if (link.peer < cluster.self) throw refused('malformed');
-  const refusal = link.meet(hello);
+  const refusal = link.acceptHello(hello);
   if (refusal !== undefined) throw refused(refusal);
-  sayHello(cluster, connection, link.introduction());
+  sendHello(cluster, connection, link.introduction());
 }
 
-async function receiveHello(cluster: Cluster, link: Link, connection: Connection): Promise<Hello> {
+async function receiveHello(cluster: HandshakeCluster, link: Link, connection: Connection): Promise<Hello> {
   const frame = await connection.next();
   try {
     return readHello(link, frame);
   } catch (error) {
     if (error instanceof MpcError) {
       // Send a hello anyway, so that the peer's operator also sees the mismatch with both version numbers.
-      sayHello(cluster, connection, link.introduction());
+      sendHello(cluster, connection, link.introduction());
       // Report the mismatch only after the connection has closed. The process may exit as soon as it learns
       // of the mismatch, and the hello must be sent first.
       void connection.closed.then(() => link.disagree(error));
@@ -139,8 +144,8 @@ async function receiveHello(cluster: Cluster, link: Link, connection: Connection
   }
 }
 
-function sayHello(
-  { self }: Cluster,
+function sendHello(
+  { self }: HandshakeCluster,
   connection: Connection,
   introduction: Pick<Hello, 'incarnation' | 'resume'>,
 ): void {
@@ -168,7 +173,7 @@ function readHello(link: Link, frame: Frame): Hello {
 }
 
 /** Ends a connection that cannot be used. If the error carries a refusal, it is sent to the peer. */
-function turnAway(connection: Connection, error: unknown): void {
+function refuseConnection(connection: Connection, error: unknown): void {
   const refusal = error instanceof HandshakeError ? error.refusal : undefined;
   if (refusal === undefined) connection.end('the handshake failed');
   else connection.end(refusalOfPeer(refusal), { kind: 'refusal', body: encodeRefusal(refusal) });

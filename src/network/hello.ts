@@ -41,7 +41,7 @@ export const helloSchema = z.strictObject({
 
 const versionSchema = z.object({ version: z.int() });
 
-export interface Resume {
+export interface ResumePoint {
   readonly incarnation: Uint8Array;
   readonly received: number;
 }
@@ -50,7 +50,7 @@ export interface Hello {
   readonly version: number;
   readonly from: PartyName;
   readonly incarnation: Uint8Array;
-  readonly resume: Resume | null;
+  readonly resume: ResumePoint | null;
 }
 
 export const encodeHello = (hello: Omit<Hello, 'version'>): Uint8Array =>

@@ -12,14 +12,20 @@
 import { equalBytes, randomBytes, toHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { withHint } from '../core/with-hint.js';
-import type { ShownCertificate } from './certificate.js';
+import type { PresentedCertificate } from './certificate.js';
 import type { Connection } from './connection.js';
 import type { Frame } from './frame.js';
 import { type Hello, INCARNATION_BYTES } from './hello.js';
 import type { TransportLimits } from './limits.js';
 import type { TransportLogger } from './log.js';
 import { Outbox } from './outbox.js';
-import { decodeRefusal, encodeRefusal, type Refusal, refusalByPeer, refusalOfPeer } from './refusal.js';
+import {
+  type ConnectionRefusal,
+  decodeRefusal,
+  encodeRefusal,
+  refusalByPeer,
+  refusalOfPeer,
+} from './refusal.js';
 
 /** How many earlier incarnations of the peer are remembered, so that a replaced process cannot come back. */
 const RETIRED = 16;
@@ -38,9 +44,9 @@ export interface LinkEvents {
 }
 
 /** The details of a link's current connection. */
-interface Present {
+interface ConnectionDetails {
   readonly since: Date;
-  readonly certificate: ShownCertificate;
+  readonly certificate: PresentedCertificate;
 }
 
 export class Link {
@@ -56,7 +62,7 @@ export class Link {
   /** Number of the last message received from the known incarnation. */
   #received = 0;
   #connection: Connection | undefined;
-  #present: Present | undefined;
+  #present: ConnectionDetails | undefined;
   /** Set from the loss of the peer until its next connection. `send` rejects with this error. */
   #lost: MpcError | undefined;
   #problem: string | undefined;
@@ -100,7 +106,7 @@ export class Link {
     return this.#shortestMillis;
   }
 
-  get present(): Present | undefined {
+  get present(): ConnectionDetails | undefined {
     return this.#present;
   }
 
@@ -157,7 +163,7 @@ export class Link {
    * Handles the peer's hello. Resumes where both sides stopped, or starts from the beginning if the peer has
    * a new incarnation. Returns a refusal if the connection cannot be used.
    */
-  meet(hello: Hello): Refusal | undefined {
+  acceptHello(hello: Hello): ConnectionRefusal | undefined {
     if (this.#retired.includes(toHex(hello.incarnation))) return 'superseded';
     if (this.#known !== undefined && !equalBytes(this.#known, hello.incarnation)) {
       this.#retire(this.#known);
@@ -176,7 +182,7 @@ export class Link {
    * Makes `connection` the link's connection, replacing any earlier one. It is used at most until the peer's
    * `certificate` expires. Call this after both hellos have been exchanged.
    */
-  attach(connection: Connection, certificate: ShownCertificate): void {
+  attach(connection: Connection, certificate: PresentedCertificate): void {
     const previous = this.#connection;
     this.#connection = connection;
     this.#present = { since: new Date(), certificate };
@@ -210,7 +216,7 @@ export class Link {
    * Closes the current connection, so that a new one is established. Unacknowledged messages are sent again
    * on the new connection. Resolves when the old one is closed.
    */
-  async remake(reason: string): Promise<void> {
+  async reconnect(reason: string): Promise<void> {
     const connection = this.#connection;
     if (connection === undefined) return;
     connection.end(reason);
@@ -323,14 +329,14 @@ export class Link {
     this.#events.message(body);
   }
 
-  #refuse(connection: Connection, refusal: Refusal): void {
+  #refuse(connection: Connection, refusal: ConnectionRefusal): void {
     const reason = refusalOfPeer(refusal);
     this.#logger.warn({ peer: this.peer, reason }, 'connection refused');
     connection.end(reason, { kind: 'refusal', body: encodeRefusal(refusal) });
     this.#detached(connection, reason);
   }
 
-  #refused(connection: Connection, refusal: Refusal | undefined): void {
+  #refused(connection: Connection, refusal: ConnectionRefusal | undefined): void {
     const reason = refusalByPeer(refusal);
     this.#logger.warn({ peer: this.peer, reason }, 'connection refused by the peer');
     connection.destroy(reason);

@@ -47,14 +47,14 @@ export class Listener {
       this.#unauthenticated.add(socket);
     });
     this.#server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) =>
-      this.#unauthenticated.blame(connectionName(socket), error.code ?? 'the TLS handshake failed'),
+      this.#unauthenticated.setCloseReason(connectionName(socket), error.code ?? 'the TLS handshake failed'),
     );
     this.#server.on('secureConnection', (socket) => {
       const name = connectionName(socket);
       socket.on('error', () => {}); // The 'close' event reports the end.
       admit(socket).then(
         () => this.#unauthenticated.identified(name),
-        (error: Error) => this.#unauthenticated.blame(name, error.message),
+        (error: Error) => this.#unauthenticated.setCloseReason(name, error.message),
       );
     });
   }

@@ -88,7 +88,7 @@ export function signingCertificate(signed: PartySignature, digest: Uint8Array): 
   }
 }
 
-export interface Trust {
+export interface SignatureTrust {
   readonly authority: X509Certificate;
   readonly parties: readonly KnownParty[];
   /** The fingerprint of the certificate that the signer is using, if known. It matters in a cluster without pins. */
@@ -99,7 +99,7 @@ export interface Trust {
 export function verifyPartySignature(
   signed: PartySignature,
   digest: Uint8Array,
-  { authority, parties, inUse, now }: Trust,
+  { authority, parties, inUse, now }: SignatureTrust,
 ): SignatureStatus {
   const certificate = signingCertificate(signed, digest);
   if (certificate === undefined) return 'invalid';

@@ -29,21 +29,22 @@ const textsOf = (certificate: string) =>
 
 export const REFUSALS = textsOf('the certificate');
 
-export type Refusal = keyof typeof REFUSALS;
+export type ConnectionRefusal = keyof typeof REFUSALS;
 
-export const encodeRefusal = (refusal: Refusal): Uint8Array => new Uint8Array(Buffer.from(refusal, 'latin1'));
+export const encodeRefusal = (refusal: ConnectionRefusal): Uint8Array =>
+  new Uint8Array(Buffer.from(refusal, 'latin1'));
 
 /** Decodes the body of a `refusal` frame. Returns undefined if this version does not know the refusal. */
-export function decodeRefusal(body: Uint8Array): Refusal | undefined {
+export function decodeRefusal(body: Uint8Array): ConnectionRefusal | undefined {
   const text = Buffer.from(body).toString('latin1');
-  return Object.hasOwn(REFUSALS, text) ? (text as Refusal) : undefined;
+  return Object.hasOwn(REFUSALS, text) ? (text as ConnectionRefusal) : undefined;
 }
 
 /** Returns the text that this party shows when it refuses a peer. */
-export const refusalOfPeer = (refusal: Refusal): string => textsOf('its certificate')[refusal];
+export const refusalOfPeer = (refusal: ConnectionRefusal): string => textsOf('its certificate')[refusal];
 
 /** Returns the text that this party shows when a peer refuses it. */
-export function refusalByPeer(refusal: Refusal | undefined): string {
+export function refusalByPeer(refusal: ConnectionRefusal | undefined): string {
   const reason =
     refusal === undefined ? 'for an unknown reason' : textsOf("this party's certificate")[refusal];
   return `the peer refuses this party: ${reason}`;

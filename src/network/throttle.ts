@@ -13,7 +13,7 @@ export interface ThrottleLimits {
 /** With these limits, a malicious peer can cause at most a few megabytes of output a day. */
 const DEFAULT_LIMITS: ThrottleLimits = { atOnce: 10, millis: 300_000 };
 
-interface Kind<T> {
+interface ThrottleWindow<T> {
   written: number;
   /** The latest item that was held back. */
   latest?: T;
@@ -25,7 +25,7 @@ export class Throttle<T> {
   readonly #write: (item: T, count: number) => void;
   readonly #limits: ThrottleLimits;
   /** The categories that have an open time window, by name. */
-  readonly #kinds = new Map<string, Kind<T>>();
+  readonly #kinds = new Map<string, ThrottleWindow<T>>();
 
   /** `write` is called with an item and the number of items that it represents, including itself. */
   constructor(write: (item: T, count: number) => void, limits = DEFAULT_LIMITS) {
@@ -49,14 +49,14 @@ export class Throttle<T> {
     }
   }
 
-  #begin(name: string): Kind<T> {
-    const kind: Kind<T> = { written: 0, held: 0 };
+  #begin(name: string): ThrottleWindow<T> {
+    const kind: ThrottleWindow<T> = { written: 0, held: 0 };
     this.#kinds.set(name, kind);
     setTimeout(() => this.#end(name, kind), this.#limits.millis).unref();
     return kind;
   }
 
-  #end(name: string, { latest, held }: Kind<T>): void {
+  #end(name: string, { latest, held }: ThrottleWindow<T>): void {
     this.#kinds.delete(name);
     if (latest === undefined) return;
     this.#begin(name).written = 1;

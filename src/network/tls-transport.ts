@@ -25,9 +25,14 @@ import {
 } from 'node:tls';
 import { invariant, MpcError, type PartyName, throwIfAborted } from '../core/errors.js';
 import type { Network, NetworkHandler } from '../protocol/session/network.js';
-import { APPLICATION_PROTOCOL, type KnownParty, type ShownCertificate } from './certificate.js';
-import { Dialler, type Route } from './dialler.js';
-import { type Cluster, greet, HandshakeError, welcome } from './handshake.js';
+import { APPLICATION_PROTOCOL, type KnownParty, type PresentedCertificate } from './certificate.js';
+import { Dialler, type DialTarget } from './dialler.js';
+import {
+  type HandshakeCluster,
+  HandshakeError,
+  handshakeAsDialler,
+  handshakeAsListener,
+} from './handshake.js';
 import { DEFAULT_LIMITS, MAX_MESSAGE_BYTES, type TransportLimits } from './limits.js';
 import { Link } from './link.js';
 import { type ListenAddress, Listener } from './listener.js';
@@ -51,7 +56,7 @@ export interface TransportOptions extends TlsFiles {
 }
 
 /** The current state of the connection to one peer. */
-export interface PeerFacts {
+export interface PeerConnectionState {
   readonly up: boolean;
   /** The reason why the peer is not connected. Undefined while it is connected. */
   readonly problem: string | undefined;
@@ -60,7 +65,7 @@ export interface PeerFacts {
   /** When the current connection was established. */
   readonly connectedSince: Date | undefined;
   /** The certificate that the peer presented on the current connection. */
-  readonly certificate: ShownCertificate | undefined;
+  readonly certificate: PresentedCertificate | undefined;
 }
 
 export class TlsTransport implements Network {
@@ -77,7 +82,7 @@ export class TlsTransport implements Network {
   readonly #up = new Set<PartyName>();
   #parties: readonly TransportParty[] = [];
   /** Replaced when the certificates are renewed. */
-  #tls: UsedTls;
+  #tls: ActiveTls;
   #ticker: NodeJS.Timeout | undefined;
   #tickedAt = 0;
   #started = false;
@@ -135,7 +140,7 @@ export class TlsTransport implements Network {
     return this.#link(peer).shortestMillis;
   }
 
-  peerFacts(peer: PartyName): PeerFacts {
+  peerFacts(peer: PartyName): PeerConnectionState {
     const { up, problem, roundTripMillis, present } = this.#link(peer);
     return {
       up,
@@ -160,7 +165,7 @@ export class TlsTransport implements Network {
     });
     this.#restartHandshakes('this party has renewed its certificate');
     const links = [...this.#links.values()];
-    await Promise.all(links.map((link) => link.remake('replaced after the certificate was renewed')));
+    await Promise.all(links.map((link) => link.reconnect('replaced after the certificate was renewed')));
   }
 
   /**
@@ -177,7 +182,7 @@ export class TlsTransport implements Network {
       .map(({ name }) => this.#link(name));
     this.#list(parties);
     this.#restartHandshakes('this party has read another list of parties');
-    await Promise.all(links.map((link) => link.remake('replaced after its fingerprint was changed')));
+    await Promise.all(links.map((link) => link.reconnect('replaced after its fingerprint was changed')));
   }
 
   /**
@@ -265,14 +270,14 @@ export class TlsTransport implements Network {
       const link = this.#makeLink(name);
       this.#links.set(name, link);
       if (name > this.self) continue;
-      const greetPeer = (socket: TLSSocket) => greet(this.#cluster, link, socket);
+      const greetPeer = (socket: TLSSocket) => handshakeAsDialler(this.#cluster, link, socket);
       const dialler = new Dialler(link, () => this.#routeTo(name), this.#limits, greetPeer);
       this.#diallers.push(dialler);
       if (this.#started) this.#dial(dialler);
     }
   }
 
-  #routeTo(peer: PartyName): Route {
+  #routeTo(peer: PartyName): DialTarget {
     const { host, port } = this.#parties.find(({ name }) => name === peer)!;
     return { host, port, tls: this.#tls.dialling };
   }
@@ -286,7 +291,7 @@ export class TlsTransport implements Network {
     for (const dialler of this.#diallers) dialler.restart(reason);
   }
 
-  get #cluster(): Cluster {
+  get #cluster(): HandshakeCluster {
     const { authorities } = this.#tls;
     return { self: this.self, parties: this.#parties, authorities, link: (peer) => this.#link(peer) };
   }
@@ -347,12 +352,12 @@ export class TlsTransport implements Network {
       socket.destroy();
       throw new HandshakeError('this party is not ready yet');
     }
-    await welcome(this.#cluster, socket);
+    await handshakeAsListener(this.#cluster, socket);
   }
 }
 
 /** The data that is kept from the current TLS files. */
-interface UsedTls {
+interface ActiveTls {
   readonly dialling: ConnectionOptions;
   readonly authorities: readonly X509Certificate[];
 }
@@ -366,7 +371,7 @@ interface UsedTls {
  * was given, so it gets a copy of the key, which is wiped once the context has been created. Throws
  * `CERTIFICATE`, before calling `use`, if TLS refuses the files.
  */
-function withTls<T>(files: TlsFiles, use: (listening: TlsOptions, tls: UsedTls) => T): T {
+function withTls<T>(files: TlsFiles, use: (listening: TlsOptions, tls: ActiveTls) => T): T {
   const key = Buffer.from(files.key);
   const listening = {
     ca: files.ca,

@@ -63,7 +63,7 @@ export class UnauthenticatedConnections {
   }
 
   /** Stores the reason that is reported when this connection closes. */
-  blame(name: string, reason: string): void {
+  setCloseReason(name: string, reason: string): void {
     const connection = this.#unauthenticated.get(name);
     if (connection !== undefined) connection.reason = reason;
   }

@@ -20,7 +20,7 @@ import { onDemand } from '../core/on-demand.js';
 import { engineName } from '../crypto/math/modpow.js';
 import type { TransportLogger } from '../network/log.js';
 import { type PartyIdentity, verifyPartySignature } from '../network/party-signature.js';
-import { type PeerFacts, TlsTransport } from '../network/tls-transport.js';
+import { type PeerConnectionState, TlsTransport } from '../network/tls-transport.js';
 import { WorkerPool } from '../protocol/compute/pool.js';
 import type { Compute } from '../protocol/session/run.js';
 import { withSession } from '../protocol/session/session.js';
@@ -86,7 +86,7 @@ export interface Party {
    */
   setPeerHandler(handler: PeerHandler): void;
   /** Returns the current state of the connection to `peer`. */
-  peerFacts(peer: PartyName): PeerFacts;
+  peerFacts(peer: PartyName): PeerConnectionState;
   /** The shortest round trip to `peer` on its last connection, in milliseconds. */
   roundTripTo(peer: PartyName): number | undefined;
   /** When the certificate in use expires. */

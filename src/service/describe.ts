@@ -17,7 +17,7 @@ import type { DaemonContext, PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { MissingBackups } from '../daemon/keys/backup-coverage.js';
 import type { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
-import type { PeerFacts } from '../network/tls-transport.js';
+import type { PeerConnectionState } from '../network/tls-transport.js';
 import { lossesOf } from '../party/backups/losses.js';
 import type { MadeBackupFile } from '../party/backups/stored-backup.js';
 import { checkComplete, storedName } from '../party/choose-key.js';
@@ -444,7 +444,7 @@ export const describeBackups = (missing: readonly MissingBackups[], keys: number
 const describeLink = (
   peer: PartyName,
   clockAheadSeconds: number | undefined,
-  { up, roundTripMillis, certificate, problem }: PeerFacts,
+  { up, roundTripMillis, certificate, problem }: PeerConnectionState,
   version: string | undefined,
 ): Status['links'][number] => ({
   peer,

@@ -4,10 +4,10 @@ import { before, test } from 'node:test';
 import type { TLSSocket } from 'node:tls';
 import { APPLICATION_PROTOCOL, evaluateCertificate, identifyPeer } from '#src/network/certificate.js';
 import {
+  type ConnectionRefusal,
   decodeRefusal,
   encodeRefusal,
   REFUSALS,
-  type Refusal,
   refusalByPeer,
   refusalOfPeer,
 } from '#src/network/refusal.js';
@@ -56,7 +56,7 @@ test('a valid certificate identifies its party and gives its expiry', () => {
 });
 
 test('refuses each problem of the TLS connection with the matching reason', () => {
-  const cases: [Refusal, Seen][] = [
+  const cases: [ConnectionRefusal, Seen][] = [
     ['tls', { protocol: 'TLSv1.2' }],
     ['tls', { reused: true }],
     ['tls', { alpn: false }],
@@ -109,7 +109,7 @@ test('the refusal text on each side says whose certificate is refused', () => {
 });
 
 test('every refusal survives encoding and decoding, and an unknown one decodes to undefined', () => {
-  for (const refusal of Object.keys(REFUSALS) as Refusal[]) {
+  for (const refusal of Object.keys(REFUSALS) as ConnectionRefusal[]) {
     assert.ok(encodeRefusal(refusal).length <= 64);
     assert.equal(decodeRefusal(encodeRefusal(refusal)), refusal);
   }

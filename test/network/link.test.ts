@@ -593,7 +593,7 @@ test('stops writing to a socket whose buffer is full', async () => {
     incarnation: new Uint8Array(16),
     resume: null,
   };
-  assert.equal(link.meet(hello), undefined);
+  assert.equal(link.acceptHello(hello), undefined);
   link.attach(new Connection(socket), { expires: daysFromNow(1), fingerprint: 'ab'.repeat(32) });
   for (let count = 0; count < 100; count += 1) await link.send(new Uint8Array(400));
   await settled();

@@ -7,7 +7,7 @@ import {
   type PartySignature,
   partySignatureSchema,
   partySigner,
-  type Trust,
+  type SignatureTrust,
   verifyPartySignature,
 } from '#src/network/party-signature.js';
 import { daysFromNow, type LeafOptions, TestAuthority } from '../support/network/certs.js';
@@ -20,7 +20,7 @@ async function signed(party: string, names = [party], options: LeafOptions = {},
   const { cert, key } = await issuer.issue(names, options);
   return partySigner(party, new X509Certificate(cert), createPrivateKey(key))(gateDigest(ID));
 }
-const statusOf = (signature: PartySignature, trust: Partial<Trust> = {}, id = ID) =>
+const statusOf = (signature: PartySignature, trust: Partial<SignatureTrust> = {}, id = ID) =>
   verifyPartySignature(partySignatureSchema.parse(signature), gateDigest(id), {
     authority: new X509Certificate(authority.cert),
     parties,

@@ -13,10 +13,10 @@ import { APPLICATION_PROTOCOL } from '#src/network/certificate.js';
 import { encodeFrame, type Frame, FrameDecoder } from '#src/network/frame.js';
 import { encodeHello, type Hello, TRANSPORT_VERSION } from '#src/network/hello.js';
 import {
+  type ConnectionRefusal,
   decodeRefusal,
   encodeRefusal,
   REFUSALS,
-  type Refusal,
   refusalByPeer,
   refusalOfPeer,
 } from '#src/network/refusal.js';
@@ -109,7 +109,7 @@ async function call(options: CallOptions): Promise<{ frames: Frame[]; error: str
 }
 
 /** Dials alice, and asserts that her only answer is `refusal` and that her connection to bob still works. */
-async function assertRefused(refusal: Refusal, options: CallOptions): Promise<void> {
+async function assertRefused(refusal: ConnectionRefusal, options: CallOptions): Promise<void> {
   const { frames } = await call(options);
   assert.deepEqual(
     frames.map((frame) => (frame.kind === 'refusal' ? decodeRefusal(frame.body) : frame.kind)),

@@ -3,7 +3,7 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { encodeControl } from '#src/daemon/control-messages.js';
-import type { PeerFacts } from '#src/network/tls-transport.js';
+import type { PeerConnectionState } from '#src/network/tls-transport.js';
 import { printId } from '#src/protocol/key-share.js';
 import {
   describeKey,
@@ -31,7 +31,7 @@ const shared = new DaemonsWithKey(PARTIES, 2);
 after(() => shared[Symbol.dispose]());
 
 const expires = new Date(1e12);
-const FACTS: Readonly<Record<string, PeerFacts>> = {
+const FACTS: Readonly<Record<string, PeerConnectionState>> = {
   bob: {
     up: true,
     roundTripMillis: 5,
