@@ -1,6 +1,6 @@
 /** Warns about rules for contract calls that allow more or less than their authors probably intended. */
 import type { ChainId, Contract, ListedFunction } from '../content/catalog.js';
-import { signatureOf } from '../content/ethereum/entry.js';
+import { signatureOf } from '../content/ethereum/function-entry.js';
 import { APPROVE_HASH, SAFE_FUNCTIONS } from '../content/ethereum/safe.js';
 import { parseSignature, plainTypesOf } from '../content/ethereum/signature.js';
 import { memoized } from '../core/memoized.js';

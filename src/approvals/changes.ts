@@ -3,7 +3,7 @@
  * change. No difference is left out.
  */
 
-import { plainAddress } from '../content/addresses.js';
+import { normalizedAddress } from '../content/addresses.js';
 import type { Contract, ListedFunction } from '../content/catalog.js';
 import { chainText } from '../content/ethereum/assets.js';
 import type { DecodedMessage } from '../content/message-type.js';
@@ -259,7 +259,7 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
   const tokens = new Map(before.tokens.map((token) => [`${token.chain} ${token.symbol}`, token]));
   for (const token of after.tokens) {
     const { address, decimals } = tokens.get(`${token.chain} ${token.symbol}`) ?? token;
-    if (plainAddress(address) !== plainAddress(token.address) || decimals !== token.decimals)
+    if (normalizedAddress(address) !== normalizedAddress(token.address) || decimals !== token.decimals)
       yield `${word(token.symbol)} gets another address or other decimals, so its limits mean something else`;
   }
 }

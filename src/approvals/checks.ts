@@ -7,7 +7,7 @@ import { catalogProblems, spellingProblems } from '../config/catalog.js';
 import { type ConfigProblem, show } from '../config/json-file.js';
 import { OPERATION_NAMES, OPERATION_ROWS } from '../config/operations.js';
 import { checksumProblem, tokenProblems } from '../config/token-list.js';
-import { plainAddress } from '../content/addresses.js';
+import { normalizedAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import { memoized } from '../core/memoized.js';
@@ -324,7 +324,7 @@ function* referenceProblems(rule: Rule, field: string, policy: ApprovalPolicy): 
         };
   for (const name of ADDRESSES) {
     const texts = textsOf(rule, name).filter((text) => name !== 'account' || text !== ANY);
-    const other = itemsOf(texts, lists).find((text) => plainAddress(text) === undefined);
+    const other = itemsOf(texts, lists).find((text) => normalizedAddress(text) === undefined);
     if (other !== undefined)
       yield {
         what: `${field}.${name} has ${show(other)}, which is not an address`,

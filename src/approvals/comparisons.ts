@@ -2,7 +2,7 @@
  * Compares the values that a condition allows with the values of a request: strings, addresses, names and
  * times of day.
  */
-import { plainAddress } from '../content/addresses.js';
+import { normalizedAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import type { DecodedFields } from '../content/message-type.js';
 import { ANY_PURPOSE, purposeName, TLS_PURPOSES } from '../content/x509/purposes.js';
@@ -48,8 +48,8 @@ export const exactly: ValueComparison = { allowed: (text) => [text], forms: (val
  * policy that is already in force may contain such an address.
  */
 export const asAddress: ValueComparison = {
-  allowed: (text, lists) => (isMistyped(lists, text) ? [] : [plainAddress(text) ?? text]),
-  forms: (value) => [plainAddress(value) ?? value],
+  allowed: (text, lists) => (isMistyped(lists, text) ? [] : [normalizedAddress(text) ?? text]),
+  forms: (value) => [normalizedAddress(value) ?? value],
 };
 /**
  * Whether an address has a wrong checksum. The result is cached per policy, because a hundred rules can refer
@@ -171,7 +171,7 @@ const isOwn = (
   lists: NamedLists,
 ): boolean =>
   own !== undefined &&
-  (plainAddress(value) ?? value) === (plainAddress(own) ?? own) &&
+  (normalizedAddress(value) ?? value) === (normalizedAddress(own) ?? own) &&
   allowed.some((text) => meansOwn(text, lists));
 
 /**

@@ -8,7 +8,7 @@
  */
 
 import { show } from '../config/json-file.js';
-import { plainAddress } from '../content/addresses.js';
+import { normalizedAddress } from '../content/addresses.js';
 import type { ChainId, Token } from '../content/catalog.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import { normalName } from '../core/display-name.js';
@@ -193,7 +193,7 @@ function listNamed({ lists }: ApprovalPolicy, text: string): string {
 }
 
 function checkAddress(address: string): void {
-  if (plainAddress(address) === undefined)
+  if (normalizedAddress(address) === undefined)
     throw refusal(
       `${show(address)} is not an Ethereum, Bitcoin or Solana address`,
       'write the address in full',
@@ -206,7 +206,7 @@ function checkAddress(address: string): void {
 }
 
 const isSameAddress = (one: string, other: string): boolean =>
-  (plainAddress(one) ?? one) === (plainAddress(other) ?? other);
+  (normalizedAddress(one) ?? one) === (normalizedAddress(other) ?? other);
 
 export const addPayee: PolicyTextEdit<NewPayee> = edit((policy, { address, name, list: named }) => {
   checkAddress(address);
@@ -242,7 +242,7 @@ const isSameName = (one?: string, other?: string): boolean =>
 export const removePayee: PolicyTextEdit<{ readonly payee: string; readonly list?: string | undefined }> =
   edit((policy, { payee, list: named }) => {
     const isGone = (item: string): boolean =>
-      isSameAddress(item, payee) || isSameName(policy.names.get(plainAddress(item) ?? ''), payee);
+      isSameAddress(item, payee) || isSameName(policy.names.get(normalizedAddress(item) ?? ''), payee);
     const lists = named === undefined ? payeeLists(policy) : [listNamed(policy, named)];
     let { text } = policy;
     for (const list of lists) text = without(text, ['lists', list], policy.lists.get(list) ?? [], isGone);

@@ -7,7 +7,7 @@
 import { z } from 'zod';
 import { spellingProblems } from '../config/catalog.js';
 import { type ConfigProblem, rule, show } from '../config/json-file.js';
-import { plainAddress } from '../content/addresses.js';
+import { normalizedAddress } from '../content/addresses.js';
 import { isDisplayName, keepsBrackets, skeleton } from '../core/display-name.js';
 import { text, textField } from './fields.js';
 
@@ -35,7 +35,7 @@ const itemName = textField(
 
 export const namedItemSchema = z.strictObject({
   address: textField(
-    (address) => plainAddress(address) !== undefined,
+    (address) => normalizedAddress(address) !== undefined,
     'is no address',
     'write the address in full; write other texts without a name',
   ).describe('an Ethereum, Bitcoin or Solana address'),
@@ -64,13 +64,13 @@ export const textsIn = (lists: ListsWithNames): ReadonlyMap<string, readonly str
   new Map(Object.entries(lists).map(([list, items]) => [list, items.map(textOf)]));
 
 /**
- * Yields the list items that are addresses, each normalised by `plainAddress` and with its position in the
+ * Yields the list items that are addresses, each normalised by `normalizedAddress` and with its position in the
  * file.
  */
 function* addressesIn(lists: ListsWithNames) {
   for (const [list, items] of Object.entries(lists))
     for (const [index, item] of items.entries()) {
-      const address = plainAddress(textOf(item));
+      const address = normalizedAddress(textOf(item));
       const name = typeof item === 'string' ? undefined : item.name;
       if (address !== undefined) yield { address, name, list, field: `lists.${list}[${index}]` };
     }

@@ -216,7 +216,7 @@ export interface ApprovalPolicy extends Catalog {
   readonly people: ReadonlyMap<string, Approver>;
   readonly groups: ReadonlyMap<string, readonly string[]>;
   readonly lists: ReadonlyMap<string, readonly string[]>;
-  /** The label that approvers see next to each listed address. The keys are normalised by `plainAddress`. */
+  /** The label that approvers see next to each listed address. The keys are normalised by `normalizedAddress`. */
   readonly names: ReadonlyMap<string, string>;
   /** The recipient addresses that rules contain directly, and not through a list. */
   readonly payees: ReadonlySet<string>;

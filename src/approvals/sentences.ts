@@ -4,7 +4,7 @@
  */
 
 import type { RuleOperation } from '../config/operations.js';
-import { plainAddress } from '../content/addresses.js';
+import { normalizedAddress } from '../content/addresses.js';
 import { CLOCK_TOLERANCE, durationText } from '../content/duration.js';
 import { chainText, coinName } from '../content/ethereum/assets.js';
 import { shownName } from '../content/names.js';
@@ -94,7 +94,7 @@ const listed = (
       if (meansOwn(text, policy.lists)) return own;
       if (text.startsWith('@') && policy.lists.has(text.slice(1)))
         return `${item} in the list ${text.slice(1)}`;
-      const name = policy.names.get(plainAddress(text) ?? '');
+      const name = policy.names.get(normalizedAddress(text) ?? '');
       return name === undefined ? word(text) : `${text} (${shownName(name)})`;
     }),
     'or',

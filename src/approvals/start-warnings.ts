@@ -4,7 +4,7 @@
  */
 import { coinOf, tokenAt } from '../content/ethereum/assets.js';
 import { FACTORY } from '../content/ethereum/deployment.js';
-import { signatureOf } from '../content/ethereum/entry.js';
+import { signatureOf } from '../content/ethereum/function-entry.js';
 import { WRAPPERS } from '../content/ethereum/wrappers.js';
 import { BASIC_FUNCTIONS } from './call-conditions.js';
 import { entriesOf, type ListedContractFunction, openAddresses } from './call-warnings.js';

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import type { Catalog, Contract } from '../content/catalog.js';
 import { hasWrongChecksum } from '../content/checksums.js';
-import { rolesOf, signatureOf } from '../content/ethereum/entry.js';
+import { rolesOf, signatureOf } from '../content/ethereum/function-entry.js';
 import { skeleton } from '../core/display-name.js';
 import { MpcError } from '../core/errors.js';
 import { nameSchema } from './chain-list.js';

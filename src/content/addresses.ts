@@ -91,7 +91,7 @@ export const isSegwit = (text: string): boolean =>
  * case-sensitive, and are returned unchanged. Returns undefined if the text cannot be an address. Does not
  * verify checksums.
  */
-export function plainAddress(text: string): string | undefined {
+export function normalizedAddress(text: string): string | undefined {
   if (/^0x[0-9a-fA-F]{40}$/.test(text)) return text.toLowerCase();
   if (isSegwit(text)) return text.toLowerCase();
   if (isSolanaAddress(text)) return text;

@@ -3,7 +3,7 @@
  */
 import { toHex } from '../core/bytes.js';
 import { visible } from '../core/untrusted.js';
-import { countOf, excerpt, type MessageType, one, sha256, utf8 } from './message-type.js';
+import { countOf, excerpt, type MessageType, sha256, singleDigest, utf8 } from './message-type.js';
 
 /** The maximum size of a message that is shown in hex. No approver would compare a longer hex string. */
 const MAX_HEX_BYTES = 1024;
@@ -28,7 +28,7 @@ export const bytes: MessageType = {
         text === undefined ? hexField(message) : { name: 'as text', value: visible(text) },
       ],
       facts: {},
-      digests: one(digest, context),
+      digests: singleDigest(digest, context),
     };
   },
 };

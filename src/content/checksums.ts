@@ -6,7 +6,7 @@
 
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { bigintToBytes, bytesToBigint, toHex } from '../core/bytes.js';
-import { isSegwit, plainAddress } from './addresses.js';
+import { isSegwit, normalizedAddress } from './addresses.js';
 import { sha256 } from './message-type.js';
 import { isSolanaAddress } from './solana/address.js';
 
@@ -19,7 +19,7 @@ export function hasWrongChecksum(text: string): boolean {
   // A Solana address has no checksum. Test for it first, because it can begin like a Bitcoin address.
   if (isSolanaAddress(text) && !isSegwit(text)) return false;
   if (/^(bc|tb|bcrt)1[0-9a-z]{11,87}$/i.test(text)) return !isBech32(text);
-  return plainAddress(text) !== undefined && base58Payload(text, 21) === undefined;
+  return normalizedAddress(text) !== undefined && base58Payload(text, 21) === undefined;
 }
 
 const hasOneCase = (text: string): boolean => text === text.toLowerCase() || text === text.toUpperCase();

@@ -34,7 +34,13 @@ import { ethereumTypedData } from './ethereum/typed-data.js';
 import { decoded, formatProblemOf, textIn } from './forms.js';
 import { jwt } from './jwt.js';
 import { withMarks } from './marks.js';
-import { type Context, type DecodedMessage, type Forms, type MessageType, refusal } from './message-type.js';
+import {
+  type DecodedMessage,
+  type DecoderContext,
+  type InputFormats,
+  type MessageType,
+  refusal,
+} from './message-type.js';
 import type { MessageTypeName } from './message-type-names.js';
 import { solana } from './solana/message-type.js';
 import { sshCertificate } from './ssh/certificate.js';
@@ -47,11 +53,11 @@ import { ocsp } from './x509/ocsp.js';
 
 export type { Token } from './catalog.js';
 export type {
-  Context,
   DecodedFields,
   DecodedMessage,
-  Digest,
-  Field,
+  DecoderContext,
+  DigestToSign,
+  DisplayField,
   MessageType,
   SigningKey,
 } from './message-type.js';
@@ -104,10 +110,10 @@ export function plainMessage(name: MessageTypeName, message: Uint8Array): Uint8A
  * Guesses the type of `message` from its shape, in any input format. The guess is used only in error
  * messages, and never selects the type that is signed.
  */
-export function kindByLooks(message: Uint8Array): MessageTypeName | undefined {
+export function guessMessageType(message: Uint8Array): MessageTypeName | undefined {
   const text = textIn(message);
   // Skip the raw-bytes test for `digest`, because it would match every 32-byte message.
-  const isOf = (name: MessageTypeName, forms: Forms) =>
+  const isOf = (name: MessageTypeName, forms: InputFormats) =>
     (name !== 'digest' && forms.fits(message)) || decoded(forms, text) !== undefined;
   return ALL.find(([name, { forms }]) => forms !== undefined && isOf(name, forms))?.[0];
 }
@@ -116,9 +122,9 @@ export function kindByLooks(message: Uint8Array): MessageTypeName | undefined {
  * Adds a likely cause to a decoder's error: the message looks like another type, or its text encoding is
  * malformed.
  */
-function explained(error: MpcError, name: MessageTypeName, message: Uint8Array): MpcError {
+function withLikelyCause(error: MpcError, name: MessageTypeName, message: Uint8Array): MpcError {
   const { forms }: MessageType = MESSAGE_TYPES[name];
-  const other = kindByLooks(message);
+  const other = guessMessageType(message);
   if (other === name) return error;
   if (other !== undefined)
     return refusal(
@@ -143,7 +149,7 @@ function explained(error: MpcError, name: MessageTypeName, message: Uint8Array):
 export async function decodeMessage(
   name: MessageTypeName,
   message: Uint8Array,
-  context: Context,
+  context: DecoderContext,
 ): Promise<DecodedMessage> {
   const kind: MessageType = MESSAGE_TYPES[name];
   const { curve } = context.key;
@@ -170,7 +176,7 @@ export async function decodeMessage(
     return withMarks(await kind.read(message, context));
   } catch (error) {
     const isMisfit = error instanceof MpcError && error.code === 'CONTENT' && !kind.forms?.fits(message);
-    throw isMisfit ? explained(error, name, message) : error;
+    throw isMisfit ? withLikelyCause(error, name, message) : error;
   }
 }
 

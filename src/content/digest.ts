@@ -4,7 +4,7 @@
  */
 import { toHex } from '../core/bytes.js';
 import { HEX } from './forms.js';
-import { countOf, type MessageType, one, refusal } from './message-type.js';
+import { countOf, type MessageType, refusal, singleDigest } from './message-type.js';
 
 export const digest: MessageType = {
   about: 'a raw 32-byte digest (blind signing): approvers cannot see the message',
@@ -27,7 +27,7 @@ export const digest: MessageType = {
         { name: 'stands for', value: 'unknown: whoever approves it trusts whoever asks for it' },
       ],
       facts: {},
-      digests: one(Uint8Array.from(message), context),
+      digests: singleDigest(Uint8Array.from(message), context),
     };
   },
 };

@@ -16,10 +16,10 @@ import {
   countOf,
   excerpt,
   type MessageType,
-  one,
   refusal,
   sha256,
-  type TextForm,
+  singleDigest,
+  type TextFormat,
   utf8,
 } from './message-type.js';
 import { decodeText } from './text.js';
@@ -38,7 +38,7 @@ const latin1 = (bytes: Uint8Array, most: number): string =>
   Buffer.from(bytes.subarray(0, most)).toString('latin1');
 
 /** The input format for an unsigned DSSE envelope in JSON. */
-const ENVELOPE: TextForm = {
+const ENVELOPE: TextFormat = {
   name: 'an envelope of JSON',
   decode: (text) => {
     const { payloadType, payload, signatures = null, ...others } = objectIn(text) ?? {};
@@ -70,7 +70,7 @@ export const dsse: MessageType = {
       summary,
       fields: [...fields, { name: 'payload type', value: visible(type) }],
       facts,
-      digests: one(sha256(message), context),
+      digests: singleDigest(sha256(message), context),
     };
   },
 };

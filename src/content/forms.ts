@@ -4,18 +4,18 @@
  */
 import { isSavedText, savedBase64, savedHex, savedText, unwrapped } from '../core/saved-text.js';
 import { quoted } from '../core/untrusted.js';
-import { type Forms, type TextForm, utf8 } from './message-type.js';
+import { type InputFormats, type TextFormat, utf8 } from './message-type.js';
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-export const HEX: TextForm = { name: 'hex', decode: savedHex };
+export const HEX: TextFormat = { name: 'hex', decode: savedHex };
 
-export const BASE64: TextForm = { name: 'base64', decode: savedBase64 };
+export const BASE64: TextFormat = { name: 'base64', decode: savedBase64 };
 
 /**
  * A single PEM block (RFC 7468). Any label is accepted, because no label is registered for unsigned content.
  */
-export const PEM: TextForm = {
+export const PEM: TextFormat = {
   name: 'PEM',
   decode: (text) => {
     const [, body, ...others] = text.split(/-----(?:BEGIN|END) [^-\n]{1,64}-----/, 4);
@@ -27,13 +27,16 @@ export const PEM: TextForm = {
  * The format for a message that is itself a text, but may have been saved in another encoding, such as
  * UTF-16.
  */
-export const TEXT: TextForm = { name: 'text', decode: encode };
+export const TEXT: TextFormat = { name: 'text', decode: encode };
 
 /**
  * The format for an unsigned JWT. Line breaks are removed, and so is a final dot, which some tools write
  * before the missing signature.
  */
-export const TOKEN: TextForm = { name: 'text', decode: (text) => encode(unwrapped(text).replace(/\.$/, '')) };
+export const TOKEN: TextFormat = {
+  name: 'text',
+  decode: (text) => encode(unwrapped(text).replace(/\.$/, '')),
+};
 
 /**
  * The maximum size of encoded input. It is enough for the largest PSBT in hex and UTF-16. A larger input is
@@ -49,7 +52,7 @@ export const textIn = (message: Uint8Array): string | undefined =>
  * Converts `text` with the first input format that yields bytes of the expected shape. Returns undefined if
  * no format does. The result passes `fits`, so it is never converted a second time.
  */
-export function decoded({ fits, texts }: Forms, text: string | undefined): Uint8Array | undefined {
+export function decoded({ fits, texts }: InputFormats, text: string | undefined): Uint8Array | undefined {
   if (text === undefined) return undefined;
   for (const { decode } of texts) {
     const bytes = decode(text);
@@ -62,7 +65,7 @@ export function decoded({ fits, texts }: Forms, text: string | undefined): Uint8
  * Explains why `text` is not valid in any of these input formats. Returns undefined if the text shows no
  * specific cause.
  */
-export function formatProblemOf({ texts }: Forms, text: string): string | undefined {
+export function formatProblemOf({ texts }: InputFormats, text: string): string | undefined {
   const word = unwrapped(text);
   if (word === '') return 'the message is empty';
   if (texts.includes(TEXT) || texts.includes(TOKEN)) return undefined;

@@ -6,7 +6,7 @@ import type { JsonPath } from '../core/json.js';
 import { quoted, visible } from '../core/untrusted.js';
 import { isObject, type Json, type JsonObject } from './json.js';
 import { jsonLines } from './json-lines.js';
-import { countOf, type DecodedMessage, excerpt, type Field, refusal } from './message-type.js';
+import { countOf, type DecodedMessage, type DisplayField, excerpt, refusal } from './message-type.js';
 
 /** The decoded payload of a DSSE envelope. */
 export type DecodedPayload = Pick<DecodedMessage, 'summary' | 'fields' | 'facts'>;
@@ -89,7 +89,7 @@ interface Artifact {
   readonly name: string | undefined;
   /** The artifact's short description for the summary. */
   readonly title: string;
-  readonly fields: readonly Field[];
+  readonly fields: readonly DisplayField[];
 }
 
 /** The number of hex digits of each well-known digest algorithm. */
@@ -133,7 +133,7 @@ function digestText(label: string, algorithm: string, value: Json): string {
  * Returns one display field with all members that the decoder does not interpret. Throws `CONTENT` if a
  * lenient consumer could mistake one of them for a member in `known`.
  */
-function otherFields(label: string, others: JsonObject, known: readonly string[]): Field[] {
+function otherFields(label: string, others: JsonObject, known: readonly string[]): DisplayField[] {
   const names = Object.keys(others);
   const twin = names.find((name) => known.includes(folded(name)));
   if (twin !== undefined)

@@ -9,7 +9,14 @@ import { visible } from '../core/untrusted.js';
 import { validatedKey } from '../core/validated-key.js';
 import { isObject, type Json, type JsonObject } from './json.js';
 import { ALGORITHMS, type Jwk, jwkOf } from './jwk.js';
-import { type Context, excerpt, type Field, publicKeyOf, refusal, sha256 } from './message-type.js';
+import {
+  type DecoderContext,
+  type DisplayField,
+  excerpt,
+  publicKeyOf,
+  refusal,
+  sha256,
+} from './message-type.js';
 import type { RiskFlag } from './risk-flags.js';
 
 /**
@@ -32,12 +39,12 @@ const JWK_LABELS = ['kid', 'alg', 'use', 'key_ops', 'ext'];
 const MAX_CERTIFICATES = 10;
 const MAX_CERTIFICATE_BYTES = 16 * 1024;
 
-export interface Header {
-  readonly fields: readonly Field[];
+export interface DecodedJwtHeader {
+  readonly fields: readonly DisplayField[];
   readonly riskFlags: readonly RiskFlag[] | undefined;
 }
 
-export function decodeJwtHeader(header: JsonObject, context: Context): Header {
+export function decodeJwtHeader(header: JsonObject, context: DecoderContext): DecodedJwtHeader {
   const { curve } = context.key;
   if (!ALGORITHMS[curve].some((alg) => alg === header.alg))
     throw refusal(
@@ -58,7 +65,7 @@ export function decodeJwtHeader(header: JsonObject, context: Context): Header {
 /**
  * Returns the signing key in the encoding that {@link jwkOf} expects: uncompressed, or 32 bytes for Ed25519.
  */
-function wholePoint(context: Context): Uint8Array {
+function wholePoint(context: DecoderContext): Uint8Array {
   const [{ curve }, point] = [context.key, publicKeyOf(context)];
   if (curve === 'Ed25519') return point.subarray(1);
   return ECDH.convertKey(
@@ -70,7 +77,7 @@ function wholePoint(context: Context): Uint8Array {
   ) as Buffer;
 }
 
-function textField(name: string, value: Json): Field {
+function textField(name: string, value: Json): DisplayField {
   if (!TEXTS.includes(name))
     throw refusal(
       `the JWT header has the field ${excerpt(name)}`,
@@ -91,7 +98,7 @@ function textField(name: string, value: Json): Field {
 const isSameKey = (key: Readonly<Record<string, unknown>>, own: Jwk): boolean =>
   (['kty', 'crv', 'x', 'y'] as const).every((name) => key[name] === own[name]);
 
-function keyField(jwk: Json, own: Jwk): Field {
+function keyField(jwk: Json, own: Jwk): DisplayField {
   const hint = 'give the key as `ecdsa-mpc keys export-public --format jwk` prints it';
   if (!isObject(jwk)) throw refusal('jwk in the JWT header is not an object', hint);
   const { kty, crv, x, y, ...labels } = jwk;
@@ -103,7 +110,7 @@ function keyField(jwk: Json, own: Jwk): Field {
   return { name: 'header jwk', value: `the key that signs: ${visible(JSON.stringify(jwk))}` };
 }
 
-function chainFields(chain: Json, header: JsonObject, own: Jwk): Field[] {
+function chainFields(chain: Json, header: JsonObject, own: Jwk): DisplayField[] {
   if (!Array.isArray(chain) || chain.length === 0 || chain.length > MAX_CERTIFICATES)
     throw refusal(
       `x5c in the JWT header is not a list of 1 to ${MAX_CERTIFICATES} certificates`,

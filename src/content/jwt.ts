@@ -8,12 +8,12 @@ import { matches, TOKEN } from './forms.js';
 import { hasExactValue, type Json, type JsonObject, parseStrictObject } from './json.js';
 import { decodeJwtHeader } from './jwt-header.js';
 import {
+  type DisplayField,
   excerpt,
-  type Field,
   type MessageType,
-  one,
   refusal,
   sha256,
+  singleDigest,
   timeText,
   utf8,
 } from './message-type.js';
@@ -62,7 +62,7 @@ export const jwt: MessageType = {
       ],
       facts: { issuer, subject, audience, expires },
       riskFlags,
-      digests: one(sha256(message), context),
+      digests: singleDigest(sha256(message), context),
     };
   },
 };
@@ -150,10 +150,10 @@ const LAST_SECOND = 253_402_300_799;
 
 const named = (text: string | undefined): string => (text === undefined ? 'nobody named' : excerpt(text));
 
-const field = (name: string, text: string | undefined): readonly Field[] =>
+const field = (name: string, text: string | undefined): readonly DisplayField[] =>
   text === undefined ? [] : [{ name, value: visible(text) }];
 
-const timeField = (name: string, seconds: number | undefined): readonly Field[] =>
+const timeField = (name: string, seconds: number | undefined): readonly DisplayField[] =>
   seconds === undefined ? [] : [{ name, value: timeText(seconds) }];
 
 /**
@@ -166,7 +166,7 @@ const REGISTERED = /^(iss|sub|aud|exp|nbf|iat|jti)$/i;
  * Returns the display field for a custom claim. The value is shown as JSON, so that a string cannot be
  * mistaken for a number.
  */
-function otherClaim([name, value]: readonly [string, Json]): Field {
+function otherClaim([name, value]: readonly [string, Json]): DisplayField {
   if (!/^[!-~]+$/.test(name) || REGISTERED.test(name))
     throw refusal(
       `the name of the claim ${excerpt(name)} can be mistaken for another`,

@@ -27,7 +27,7 @@ export const marked = (is: Mark['is'], text: string): string =>
 
 export const unmarked = (text: string): string => text.replace(MARKED, '$2');
 
-interface Texts {
+interface MarkedTexts {
   readonly summary: string;
   readonly fields: readonly { readonly name: string; readonly value: string }[];
 }
@@ -36,7 +36,7 @@ interface Texts {
  * Removes the marker characters from the summary and the field values, and records their positions in
  * `marks`.
  */
-export function withMarks<T extends Texts>(texts: T): T & { readonly marks?: Mark[] } {
+export function withMarks<T extends MarkedTexts>(texts: T): T & { readonly marks?: Mark[] } {
   const marks: Mark[] = [];
   const plain = (text: string, field?: number): string => {
     const before = marks.length;

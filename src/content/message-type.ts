@@ -31,12 +31,12 @@ export interface SigningKey {
 }
 
 /** The inputs of a decoder besides the message. */
-export interface Context extends Partial<Catalog> {
+export interface DecoderContext extends Partial<Catalog> {
   readonly key: SigningKey;
   /** The derivation path that the request names. By default, the key itself signs. */
   readonly path?: Path | undefined;
   /**
-   * The names that the approval policy's lists give to addresses, keyed by `plainAddress`. Undefined if the
+   * The names that the approval policy's lists give to addresses, keyed by `normalizedAddress`. Undefined if the
    * party does not decide by an approval policy.
    */
   readonly names?: ReadonlyMap<string, string> | undefined;
@@ -53,7 +53,7 @@ export interface Context extends Partial<Catalog> {
  * A display field: one named value that an approver sees. The name and the value are printable ASCII, except
  * for display names from the configuration. A value may have several lines.
  */
-export interface Field {
+export interface DisplayField {
   readonly name: string;
   readonly value: string;
 }
@@ -186,7 +186,7 @@ export interface InnerCall {
 }
 
 /** The input for one signature. */
-export interface Digest {
+export interface DigestToSign {
   /**
    * The 32-byte digest, which ECDSA and BIP-340 sign without further hashing. Ed25519 signs the whole message
    * instead, and this is then the message's SHA-256.
@@ -211,7 +211,7 @@ export interface DecodedMessage {
    */
   readonly gist?: string | undefined;
   /** The display fields, which show the whole content of the message, in reading order. */
-  readonly fields: readonly Field[];
+  readonly fields: readonly DisplayField[];
   /**
    * The typed parts, such as amounts and addresses, of the summary and the field values, in order of
    * appearance.
@@ -241,7 +241,7 @@ export interface DecodedMessage {
   readonly consumes?: readonly string[] | undefined;
   /** The derivation paths of the keys that receive change. */
   readonly change?: readonly Path[] | undefined;
-  readonly digests: readonly Digest[];
+  readonly digests: readonly DigestToSign[];
 }
 
 /**
@@ -251,14 +251,14 @@ export interface DecodedMessage {
 export type HashName = 'SHA-256' | 'Keccak-256' | 'double SHA-256' | 'none';
 
 /** An input format: a text encoding of a message's bytes. */
-export interface TextForm {
+export interface TextFormat {
   readonly name: string;
   /** Returns the bytes, or undefined if the text is not in this format. */
   readonly decode: (text: string) => Uint8Array | undefined;
 }
 
 /** The input formats that a message type accepts. */
-export interface Forms {
+export interface InputFormats {
   /**
    * Whether raw bytes have the outer shape of this message type, signed or not. Must return false for any
    * text encoding of such bytes.
@@ -268,7 +268,7 @@ export interface Forms {
    * The text formats that are accepted instead of raw bytes. The text may have any supported character
    * encoding and any line endings.
    */
-  readonly texts: readonly TextForm[];
+  readonly texts: readonly TextFormat[];
   /**
    * Extracts the message from an empty container that tools put around it, such as a Solana transaction with
    * all-zero signatures. It is applied to bytes that pass `fits`.
@@ -277,7 +277,7 @@ export interface Forms {
 }
 
 /** The signatures and the public key from which a signed message is assembled. */
-export interface Signer {
+export interface SignatureSource {
   /** Returns the next signature. A message has one signature for each of its digests. */
   readonly next: () => Signature;
   /** The 33-byte public key of the key, or the derived key, that the request names. */
@@ -296,7 +296,7 @@ export interface SignedForm {
    */
   readonly isBinary?: true;
   /** Assembles the signed result. The decoder must already have accepted `message`. */
-  readonly write: (message: Uint8Array, signer: Signer) => string | Promise<string>;
+  readonly write: (message: Uint8Array, signer: SignatureSource) => string | Promise<string>;
 }
 
 /** A message type: its properties, its decoder, and its input and output formats. */
@@ -322,11 +322,11 @@ export interface MessageType {
    * The accepted input formats. Undefined if every input byte is part of the message, so that nothing is
    * converted.
    */
-  readonly forms: Forms | undefined;
+  readonly forms: InputFormats | undefined;
   /** The signed form. Undefined if the signature is detached from the message. */
   readonly signed: SignedForm | undefined;
   /** Decodes a message. Throws `CONTENT` unless the whole message can be decoded. */
-  readonly read: (message: Uint8Array, context: Context) => DecodedMessage | Promise<DecodedMessage>;
+  readonly read: (message: Uint8Array, context: DecoderContext) => DecodedMessage | Promise<DecodedMessage>;
 }
 
 /**
@@ -343,13 +343,15 @@ export const sha256 = (message: Uint8Array): Uint8Array =>
  * Returns the digest list of a message that needs a single signature, by the key or derived key that the
  * request names.
  */
-export const one = (digest: Uint8Array, { path = [] }: Context): readonly Digest[] => [{ digest, path }];
+export const singleDigest = (digest: Uint8Array, { path = [] }: DecoderContext): readonly DigestToSign[] => [
+  { digest, path },
+];
 
 /**
  * Returns the 33-byte public key that signs. Throws `CONTENT` if the request names a path at which no key can
  * be derived.
  */
-export function publicKeyOf({ key, path = [] }: Context): Uint8Array {
+export function publicKeyOf({ key, path = [] }: DecoderContext): Uint8Array {
   const publicKey = key.publicKey(path);
   if (publicKey === undefined)
     throw refusal(

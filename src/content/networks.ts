@@ -4,12 +4,12 @@ import { MAIN_NETWORK, type NetworkName } from '../core/bitcoin-networks.js';
 export { MAIN_NETWORK, NETWORK_NAMES, type NetworkName } from '../core/bitcoin-networks.js';
 
 /** The version bytes, which are the first four bytes of an extended key. */
-export interface Versions {
+export interface ExtendedKeyVersions {
   readonly private: number;
   readonly public: number;
 }
 
-export interface Network {
+export interface BitcoinNetwork {
   /** The symbol of the network's coin, as rules and approvers see it. */
   readonly asset: 'BTC' | 'tBTC';
   /** The prefixes of addresses and WIF keys, in the format that @scure/btc-signer expects. */
@@ -20,19 +20,19 @@ export interface Network {
     readonly wif: number;
   };
   /** The BIP-32 versions: `xpub…` or `tpub…`. */
-  readonly xpub: Versions;
+  readonly xpub: ExtendedKeyVersions;
   /** The SLIP-0132 versions for P2WPKH: `zpub…` or `vpub…`. */
-  readonly zpub: Versions;
+  readonly zpub: ExtendedKeyVersions;
 }
 
-const TEST: Network = {
+const TEST: BitcoinNetwork = {
   asset: 'tBTC',
   prefixes: { bech32: 'tb', pubKeyHash: 0x6f, scriptHash: 0xc4, wif: 0xef },
   xpub: { private: 0x04358394, public: 0x043587cf },
   zpub: { private: 0x045f18bc, public: 0x045f1cf6 },
 };
 
-export const NETWORKS: Readonly<Record<NetworkName, Network>> = {
+export const NETWORKS: Readonly<Record<NetworkName, BitcoinNetwork>> = {
   mainnet: {
     asset: 'BTC',
     prefixes: { bech32: 'bc', pubKeyHash: 0x00, scriptHash: 0x05, wif: 0x80 },
@@ -50,4 +50,4 @@ export const networkOf = ({
   network = MAIN_NETWORK,
 }: {
   readonly network?: NetworkName | undefined;
-}): Network => NETWORKS[network];
+}): BitcoinNetwork => NETWORKS[network];

@@ -31,7 +31,7 @@ export interface Outflow {
  * The total of one asset that one recipient gets. The first of `parts` is the largest outflow that has the
  * total's qualifier.
  */
-export type Total<T> = Outflow & { readonly parts: readonly T[] };
+export type RecipientTotal<T> = Outflow & { readonly parts: readonly T[] };
 
 const bySize = (a: Outflow, b: Outflow): number => Number(unitsOf(b.amount) - unitsOf(a.amount));
 
@@ -53,16 +53,23 @@ export function grouped<T>(items: readonly T[], keyOf: (item: T) => unknown): T[
  * unlisted recipient come first, so that they remain visible if the summary is truncated. No prices are
  * known, so different assets are ordered by their plain numbers.
  */
-export function largestOutflows<T extends Outflow>(outflows: readonly T[]): Total<T>[] {
+export function largestOutflows<T extends Outflow>(outflows: readonly T[]): RecipientTotal<T>[] {
   const keyOf = (each: Outflow): string => groupOf(each) + each.to.address;
   const groups = new Map(grouped(outflows.toSorted(bySize), keyOf).map((parts) => [keyOf(parts[0]!), parts]));
   // A guessed total also includes the amounts that the same recipient is known to receive.
   const certain = (each: T): T[] =>
     (each.qualifier === 'probably' && groups.get(keyOf({ ...each, qualifier: undefined }))) || [];
   const totals = Array.from(groups.values(), (parts) => [...parts, ...certain(parts[0]!)])
-    .map((parts): Total<T> => ({ ...parts[0]!, amount: sumOf(parts.map(({ amount }) => amount)), parts }))
+    .map(
+      (parts): RecipientTotal<T> => ({
+        ...parts[0]!,
+        amount: sumOf(parts.map(({ amount }) => amount)),
+        parts,
+      }),
+    )
     .sort((a, b) => Number(!b.to.isOwn) - Number(!a.to.isOwn) || bySize(a, b));
-  const largestOf = (all: Total<T>[], by = groupOf): Total<T>[] => grouped(all, by).map(([first]) => first!);
+  const largestOf = (all: RecipientTotal<T>[], by = groupOf): RecipientTotal<T>[] =>
+    grouped(all, by).map(([first]) => first!);
   const [largest, losses] = [largestOf(totals), largestOf(totals.filter(({ to }) => to.loss))];
   const unlisted = largest.filter(({ to }) => !to.name && !to.loss && !to.isOwn);
   const ofAssets = largestOf(largest, ({ asset }) => asset);
@@ -105,7 +112,7 @@ export const SHORT_SUMMARY = 300;
  */
 const MIN_WARNINGS_LENGTH = 120;
 
-export type Summary = Pick<DecodedMessage, 'summary' | 'gist'>;
+export type SummaryWithGist = Pick<DecodedMessage, 'summary' | 'gist'>;
 
 const briefly = ({ address, loss }: Recipient): Recipient => ({ address, loss: loss && 'no wallet' });
 
@@ -117,7 +124,7 @@ export function withGist(
   summary: string,
   warnings: readonly (string | undefined)[],
   outflows: readonly Outflow[],
-): Summary {
+): SummaryWithGist {
   if (legible(unmarked(summary), 2 * SHORT_SUMMARY).length <= SHORT_SUMMARY) return { summary };
   const paid = largestOutflows(outflows)
     .map((each) => `${unmarked(outflowText({ ...each, to: briefly(each.to) }))}; `)

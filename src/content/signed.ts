@@ -10,13 +10,13 @@ import type { MessageType } from './message-type.js';
  * Returns the signed form of each message. `signatures` holds the signatures of all messages, in order.
  * `publicKey` has the format described in {@link Signer}.
  */
-export type Finish = (signatures: readonly Signature[], publicKey: Uint8Array) => Promise<string[]>;
+export type AssembleSigned = (signatures: readonly Signature[], publicKey: Uint8Array) => Promise<string[]>;
 
 /**
  * Returns the function that assembles `messages` once they are signed. Throws `USAGE` if they have no signed
  * form. Call this before signing, so that such an error occurs before anything is signed.
  */
-export function finisherOf(name: MessageTypeName, messages: readonly Uint8Array[]): Finish {
+export function finisherOf(name: MessageTypeName, messages: readonly Uint8Array[]): AssembleSigned {
   const { signed }: MessageType = MESSAGE_TYPES[name];
   const refuse = (what: string): MpcError =>
     new MpcError('USAGE', `${what} has no signed form: its signature is detached`, {

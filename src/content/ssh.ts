@@ -7,17 +7,17 @@ import { concatBytes, equalBytes, toHex } from '../core/bytes.js';
 import { visible } from '../core/untrusted.js';
 import { armored } from './forms.js';
 import {
-  type Context,
   type DecodedMessage,
+  type DecoderContext,
   excerpt,
   type MessageType,
-  one,
   refusal,
-  type Signer,
+  type SignatureSource,
   sha256,
+  singleDigest,
 } from './message-type.js';
 import { decodeSshLogin } from './ssh/login.js';
-import { Fields, keyBlob, signatureBlob, string } from './ssh/wire.js';
+import { keyBlob, SshCursor, signatureBlob, string } from './ssh/wire.js';
 
 export { keyBlob, string };
 
@@ -45,16 +45,16 @@ const isForFile = (message: Uint8Array): boolean =>
   equalBytes(message.subarray(0, SIGNATURE.length), SIGNATURE);
 
 /** Builds the armored signature file that `ssh-keygen -Y verify` and git read. */
-function signatureFile(message: Uint8Array, { next, publicKey }: Signer): string {
-  const fields = new Fields(message.subarray(SIGNATURE.length));
+function signatureFile(message: Uint8Array, { next, publicKey }: SignatureSource): string {
+  const fields = new SshCursor(message.subarray(SIGNATURE.length));
   const [namespace, reserved, algorithm] = [fields.string(), fields.string(), fields.string()];
   const signature = signatureBlob(publicKey, next().compact);
   const parts = [keyBlob(publicKey), namespace, reserved, algorithm, signature].map(string);
   return armored('SSH SIGNATURE', concatBytes(SIGNATURE, VERSION, ...parts), 70);
 }
 
-function decodeSshSignature(message: Uint8Array, context: Context): DecodedMessage {
-  const fields = new Fields(message.subarray(SIGNATURE.length));
+function decodeSshSignature(message: Uint8Array, context: DecoderContext): DecodedMessage {
+  const fields = new SshCursor(message.subarray(SIGNATURE.length));
   const namespace = fields.text();
   const reserved = fields.string();
   const algorithm = fields.text();
@@ -73,6 +73,6 @@ function decodeSshSignature(message: Uint8Array, context: Context): DecodedMessa
       { name: 'content', value: 'not known: programs hand over its hash only' },
     ],
     facts: { namespace },
-    digests: one(sha256(message), context),
+    digests: singleDigest(sha256(message), context),
   };
 }

@@ -3,7 +3,7 @@
  */
 import { encodingOf, isSavedText } from '../core/saved-text.js';
 import { visible } from '../core/untrusted.js';
-import { countOf, excerpt, type MessageType, one, refusal, sha256, utf8 } from './message-type.js';
+import { countOf, excerpt, type MessageType, refusal, sha256, singleDigest, utf8 } from './message-type.js';
 
 const FOR_FILES =
   'sign a list of checksums of binary files (docs/integrations/releases.md), or use a key that signs the message type bytes';
@@ -20,7 +20,7 @@ export const text: MessageType = {
       summary: checksumSummary(content) ?? `the text ${excerpt(content)}`,
       fields: [{ name: 'text', value: visible(content) }],
       facts: {},
-      digests: one(sha256(message), context),
+      digests: singleDigest(sha256(message), context),
     };
   },
 };

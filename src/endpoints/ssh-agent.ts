@@ -8,7 +8,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import type { SshAgentSettings } from '../config/settings.js';
 import { certificateTypeOf, issuedCertificate } from '../content/ssh/certificate-fields.js';
 import { SESSION_BIND } from '../content/ssh/login.js';
-import { Fields, keyBlob, signatureBlob, string, uint32 } from '../content/ssh/wire.js';
+import { keyBlob, SshCursor, signatureBlob, string, uint32 } from '../content/ssh/wire.js';
 import { bytesToBigint, concatBytes, equalBytes, fromHex } from '../core/bytes.js';
 import { UndecodableError } from '../core/codec.js';
 import { CollectedBytes } from '../core/collected-bytes.js';
@@ -127,7 +127,7 @@ export class SshAgent {
       case SIGN_REQUEST:
         return await this.#answerSignRequest(body, client);
       case EXTENSION:
-        return this.#answerExtension(new Fields(body), client);
+        return this.#answerExtension(new SshCursor(body), client);
       default:
         return answerOf(FAILURE);
     }
@@ -148,7 +148,7 @@ export class SshAgent {
     return answerOf(IDENTITIES_ANSWER, uint32(entries.length), ...entries);
   }
 
-  #answerExtension(fields: Fields, { binding }: Client): Uint8Array {
+  #answerExtension(fields: SshCursor, { binding }: Client): Uint8Array {
     const name = Buffer.from(fields.string()).toString();
     // The response to `query` starts with the name `query` itself, and then lists the supported extensions.
     if (name === QUERY) return answerOf(EXTENSION_RESPONSE, ...[QUERY, SESSION_BIND].map(string));
@@ -158,7 +158,7 @@ export class SshAgent {
   }
 
   async #answerSignRequest(body: Uint8Array, { socket, binding, gone }: Client): Promise<Uint8Array> {
-    const fields = new Fields(body);
+    const fields = new SshCursor(body);
     const [blob, data] = [fields.string(), fields.string()];
     const key = this.#keyOf(blob);
     if (key === undefined) return answerOf(FAILURE);

@@ -3,7 +3,7 @@
  * lists. The whole object to sign is sent to the daemon, so approvers can review it.
  */
 import { createPublicKey, webcrypto } from 'node:crypto';
-import { type Subject, subjectOf } from '../content/x509/forms.js';
+import { contentTypeOf, type X509ContentType } from '../content/x509/forms.js';
 import { MpcError } from '../core/errors.js';
 import { checkArgument } from './arguments.js';
 import type { Key } from './connect.js';
@@ -65,10 +65,10 @@ const KINDS = {
   request: 'certificate-request',
   'revocation list': 'crl',
   'OCSP response': 'ocsp',
-} as const satisfies Record<Subject, string>;
+} as const satisfies Record<X509ContentType, string>;
 
 function kindOf(der: Uint8Array): string {
-  const subject = subjectOf(der);
+  const subject = contentTypeOf(der);
   if (subject !== undefined) return KINDS[subject];
   throw new MpcError('CONTENT', 'the message is not a certificate, CSR, revocation list or OCSP response', {
     hint: 'sign other messages with key.sign, and specify their message type',

@@ -3,7 +3,7 @@
 import { clusterParty, partiesOf } from '../config/cluster.js';
 import { addressesOf, extendedPublicKeysOf } from '../content/addresses.js';
 import { watchedKeyOf } from '../content/descriptors.js';
-import { SHORT_SUMMARY, type Summary } from '../content/outflows.js';
+import { SHORT_SUMMARY, type SummaryWithGist } from '../content/outflows.js';
 import { signingKeyOf } from '../content/signing-key.js';
 import { solanaAddressOf } from '../content/solana/address.js';
 import { equalBytes, toHex } from '../core/bytes.js';
@@ -202,8 +202,8 @@ export const SUMMARY_BUDGET = 256 * 1024;
  */
 function contentsOf({ valid }: ListedRequest, max: number): Pick<RequestDescription, 'contents' | 'cut'> {
   const messages = valid?.messages.slice(0, LISTED) ?? [];
-  const isCut = ({ summary }: Summary): boolean => legible(summary, 2 * max).length > max;
-  const textOf = (read: Summary): string =>
+  const isCut = ({ summary }: SummaryWithGist): boolean => legible(summary, 2 * max).length > max;
+  const textOf = (read: SummaryWithGist): string =>
     read.gist && isCut(read) ? `${read.gist}in ${read.summary}` : read.summary;
   return {
     contents: messages.map((read) => legible(textOf(read), max)),

@@ -7,7 +7,7 @@ import { catalogProblems } from '#src/config/catalog.js';
 import { walletList } from '#src/config/wallet-list.js';
 import { decodeMessage } from '#src/content/content.js';
 import { descriptorChecksum } from '#src/content/descriptors.js';
-import type { Context, DecodedMessage } from '#src/content/message-type.js';
+import type { DecodedMessage, DecoderContext } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
 import { refused } from '../support/input/content.js';
 import {
@@ -27,7 +27,7 @@ import {
   type WalletScript,
 } from '../support/input/psbts.js';
 
-const listing = (...descriptors: string[]): Context => ({
+const listing = (...descriptors: string[]): DecoderContext => ({
   key: keyOf(own),
   wallets: descriptors.map((descriptor) => ({ name: 'Reserve', descriptor })),
 });

@@ -9,7 +9,7 @@ import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { Transaction as Draft } from '@scure/btc-signer';
 import { address, networks, Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { decodeMessage } from '#src/content/content.js';
-import type { Context, DecodedMessage } from '#src/content/message-type.js';
+import type { DecodedMessage, DecoderContext } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
 import { refused } from '../support/input/content.js';
 import { cutInList } from '../support/input/cut-summary.js';
@@ -35,7 +35,7 @@ const payment = { address: PAYEE, value: 30_000_000n };
 const rest = (place: WalletScript): Output => ({ ...place, value: 69_990_000n });
 const hex = (text: string): Buffer => Buffer.from(text, 'hex');
 
-const read = (psbt: Psbt, by: Context = context): Promise<DecodedMessage> =>
+const read = (psbt: Psbt, by: DecoderContext = context): Promise<DecodedMessage> =>
   decodeMessage('bitcoin', psbt.toBuffer(), by);
 const refuses = (psbt: Psbt, why: RegExp): Promise<void> => refused('bitcoin', psbt.toBuffer(), context, why);
 const finished = async (psbt: Psbt): Promise<Transaction> =>

@@ -14,7 +14,7 @@ import { Attributes, CertificationRequest, CertificationRequestInfo } from '@pec
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
 import { decodeMessage, describe } from '#src/content/content.js';
-import type { Context } from '#src/content/message-type.js';
+import type { DecoderContext } from '#src/content/message-type.js';
 import { bytesToBigint, toHex } from '#src/core/bytes.js';
 import { keyOn, lacks, refused } from '../support/input/content.js';
 
@@ -54,7 +54,7 @@ interface Made {
   readonly der: Uint8Array;
   readonly key: KeyObject;
   readonly secret: Uint8Array;
-  readonly context: Context;
+  readonly context: DecoderContext;
 }
 
 /** Runs `openssl req` with {@link CONFIG} and a new key, and returns the result. */

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { Address } from '@scure/btc-signer';
 import fc from 'fast-check';
 import { bytesToHex, getAddress } from 'viem';
-import { plainAddress } from '#src/content/addresses.js';
+import { normalizedAddress } from '#src/content/addresses.js';
 import { hasWrongChecksum } from '#src/content/checksums.js';
 import { NETWORKS } from '#src/content/networks.js';
 
@@ -58,7 +58,7 @@ test('accepts valid addresses of each network, and detects a change of one chara
           script as Parameters<ReturnType<typeof Address>['encode']>[0],
         );
         assert.equal(hasWrongChecksum(address), false, address);
-        assert.equal(plainAddress(address), address);
+        assert.equal(normalizedAddress(address), address);
         const at = 5 + (place % (address.length - 5));
         assert.equal(hasWrongChecksum(replaced(address, at, address[at] === 'q' ? 'p' : 'q')), true, address);
       },

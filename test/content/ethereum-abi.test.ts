@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { FunctionFragment } from 'ethers';
 import fc from 'fast-check';
 import { type AbiParameter, bytesToHex, concatHex, type Hex, hexToBytes, stringToHex, toHex } from 'viem';
-import { decodeCall, type Value } from '#src/content/ethereum/abi.js';
+import { type AbiValue, decodeCall } from '#src/content/ethereum/abi.js';
 import { loadLibrary } from '#src/content/ethereum/library.js';
 import { parseSignature } from '#src/content/ethereum/signature.js';
 import {
@@ -92,7 +92,7 @@ function withHex(parameter: AbiParameter, value: unknown): unknown {
   return parameter.type === 'string' ? stringToHex(value as string) : value;
 }
 
-const asHex = (value: Value): unknown =>
+const asHex = (value: AbiValue): unknown =>
   value instanceof Uint8Array ? bytesToHex(value) : Array.isArray(value) ? value.map(asHex) : value;
 
 test('decodes the arguments that viem encodes for random functions to the same values', () => {

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Address, concatHex, getContractAddress, type Hex, keccak256, parseEther, toHex } from 'viem';
-import type { Context, DecodedFields, DecodedMessage } from '#src/content/message-type.js';
+import type { DecodedFields, DecodedMessage, DecoderContext } from '#src/content/message-type.js';
 import {
   BOB,
   CAROL,
@@ -24,7 +24,7 @@ import {
 } from '../support/input/abi-calls.js';
 import { refused } from '../support/input/content.js';
 
-const refuses = (sent: Sent, context: Context, why: RegExp): Promise<void> =>
+const refuses = (sent: Sent, context: DecoderContext, why: RegExp): Promise<void> =>
   refused('ethereum', transactionOf(sent), context, why);
 
 /** Returns the decoded fields that describe a payment. */

@@ -17,7 +17,7 @@ import {
 } from 'viem';
 import { privateKeyToAccount } from 'viem/accounts';
 import { hashAuthorization, recoverAuthorizationAddress } from 'viem/utils';
-import { decodeMessage, kindByLooks, plainMessage } from '#src/content/content.js';
+import { decodeMessage, guessMessageType, plainMessage } from '#src/content/content.js';
 import { finisherOf } from '#src/content/signed.js';
 import { refused, utf8 } from '../support/input/content.js';
 import {
@@ -126,7 +126,7 @@ test('each Ethereum message type rejects the messages of the others', async () =
     ['ethereum-typed-data', json(safeTx(usdc(1n)))],
   ] as const;
   for (const [own, bytes] of messages) {
-    assert.equal(kindByLooks(bytes), own);
+    assert.equal(guessMessageType(bytes), own);
     for (const [kind] of messages)
       if (kind !== own) await refused(kind, bytes, CONTEXT, new RegExp(`looks like one of type ${own}$`));
   }

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { computeAddress, toBeHex } from 'ethers';
 import { decodeMessage } from '#src/content/content.js';
-import type { Context, DecodedFields, DecodedMessage } from '#src/content/message-type.js';
+import type { DecodedFields, DecodedMessage, DecoderContext } from '#src/content/message-type.js';
 import { keyOn } from '../support/input/content.js';
 import { digestOf, digestsOfLibraries, json, membersOf } from '../support/input/typed-data.js';
 
@@ -17,7 +17,7 @@ const [BOB, OTHER] = [`0x${'35'.repeat(20)}`, `0x${'46'.repeat(20)}`];
 const [SOON, SOON_TEXT] = [1_800_000_000, '2027-01-15 08:00:00 UTC'];
 const MAX = 2n ** 256n - 1n;
 
-const context: Context = {
+const context: DecoderContext = {
   key: keyOn('secp256k1'),
   tokens: [
     { chain: 1, address: USDC, symbol: 'USDC', decimals: 6 },
@@ -30,7 +30,7 @@ async function read(
   whole: string,
   domain: object,
   message: object,
-  more?: Partial<Context>,
+  more?: Partial<DecoderContext>,
 ): Promise<DecodedMessage> {
   const types = [...whole.matchAll(/(\w+)\((.*?)\)/g)].map(
     ([, name, list]) => [name!, membersOf(list!)] as const,

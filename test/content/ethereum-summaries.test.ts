@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Address, getAddress, maxUint256, zeroAddress } from 'viem';
-import type { Context } from '#src/content/message-type.js';
+import type { DecoderContext } from '#src/content/message-type.js';
 import type { MpcError } from '#src/core/errors.js';
 import { cutInList } from '../support/input/cut-summary.js';
 import {
@@ -48,7 +48,7 @@ const [DEPOSIT, DISPERSE] = [
   'pay(address[] all, uint256[] sums)',
 ];
 
-const context: Context = {
+const context: DecoderContext = {
   ...CONTEXT,
   names: new Map([[BOB, 'Acme']]),
   contracts: [

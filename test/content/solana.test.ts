@@ -9,7 +9,7 @@ import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { evaluatePolicy } from '#src/approvals/rules.js';
 import { warningsOf } from '#src/approvals/warnings.js';
-import { plainAddress } from '#src/content/addresses.js';
+import { normalizedAddress } from '#src/content/addresses.js';
 import { hasWrongChecksum } from '#src/content/checksums.js';
 import { checkKinds, decodeMessage, describe, plainMessage } from '#src/content/content.js';
 import { addressOf } from '#src/content/solana/address.js';
@@ -361,6 +361,6 @@ test('addresses are case-sensitive, and are not mistaken for Bitcoin addresses',
     assert.ok(!(await allows([{ to }], [sol(twin, 1)])));
   }
   for (const address of ['1'.repeat(32), `bc1${'A'.repeat(40)}`])
-    assert.deepEqual([plainAddress(address), hasWrongChecksum(address)], [address, false]);
+    assert.deepEqual([normalizedAddress(address), hasWrongChecksum(address)], [address, false]);
   assert.ok(hasWrongChecksum('1BvBMSEYstWetqTFn5Au4m4GFg7xJaNVN3'));
 });

@@ -27,7 +27,7 @@ import { hashAuthorization } from 'viem/utils';
 import { createCsrPem, issueAuthority, issueParty } from '#src/certificates/issue.js';
 import type { ClusterParty } from '#src/config/cluster.js';
 import { decodeMessage, describe, MESSAGE_TYPES, type MessageTypeName } from '#src/content/content.js';
-import type { Context, DecodedMessage } from '#src/content/message-type.js';
+import type { DecodedMessage, DecoderContext } from '#src/content/message-type.js';
 import { keyBlob } from '#src/content/ssh/wire.js';
 import { concatBytes, toHex } from '#src/core/bytes.js';
 import { sequenceOf } from '#src/core/der.js';
@@ -63,7 +63,7 @@ async function unlessRefused(read: Promise<DecodedMessage>): Promise<DecodedMess
 /** Reads spoiled copies of `honest` messages, and has `agrees` compare what others read in those that pass. */
 async function fuzz(
   kind: MessageTypeName,
-  context: Context,
+  context: DecoderContext,
   honest: readonly Uint8Array[],
   agrees: (message: Uint8Array, decoded: DecodedMessage) => void = () => {},
 ): Promise<void> {

@@ -11,7 +11,7 @@ import { HDKey } from '@scure/bip32';
 import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { transactionOf } from '#src/content/bitcoin/transaction.js';
 import { decodeMessage } from '#src/content/content.js';
-import type { Context } from '#src/content/message-type.js';
+import type { DecoderContext } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
 import { refused } from '../support/input/content.js';
 import { ann, ben, finalised, fingerprintOf, keyOf, own, signedBy } from '../support/input/psbts.js';
@@ -39,7 +39,7 @@ function extended(key: HDKey, version: keyof typeof VERSIONS = 'tpub'): string {
   return new HDKey({ depth, index, parentFingerprint, publicKey, chainCode, versions }).publicExtendedKey;
 }
 
-const contextOf = (root: HDKey, descriptor?: string): Context => ({
+const contextOf = (root: HDKey, descriptor?: string): DecoderContext => ({
   key: { ...keyOf(root, descriptor?.startsWith('tr(') ? 'BIP-340' : 'secp256k1'), network: 'regtest' },
   wallets: descriptor?.includes('multi') ? [{ descriptor }] : [],
 });

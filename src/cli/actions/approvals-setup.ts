@@ -30,7 +30,7 @@ import { summaryOf } from '../../approvals/summary.js';
 import { warningsOf } from '../../approvals/warnings.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
 import { show } from '../../config/json-file.js';
-import { plainAddress } from '../../content/addresses.js';
+import { normalizedAddress } from '../../content/addresses.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { asciiJson, folded, terminalSafe, visible } from '../../core/untrusted.js';
 import type { CommandName, CommandParams, CommandResult } from '../../service/schemas.js';
@@ -403,7 +403,7 @@ function* listsOf({
   for (const [party, origin] of next?.consoles ?? []) yield `next console of ${party}: ${origin}`;
   for (const [list, items] of lists)
     for (const item of items)
-      yield `in @${list}: ${visible(item)} ${names.get(plainAddress(item) ?? '') ?? ''}`.trimEnd();
+      yield `in @${list}: ${visible(item)} ${names.get(normalizedAddress(item) ?? '') ?? ''}`.trimEnd();
   for (const [what, entries] of Object.entries({
     token: tokens,
     chain: chains,

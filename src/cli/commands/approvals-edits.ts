@@ -141,9 +141,9 @@ function payeeCommands(context: CommandContext): Command[] {
     .option('--name <name>', 'alternative to the positional argument')
     .option('--list <list>', 'name of the allowlist; required if the policy has several')
     .action(async (first: string | undefined, second: string | undefined, own, self: Command) => {
-      const { plainAddress } = await import('../../content/addresses.js');
+      const { normalizedAddress } = await import('../../content/addresses.js');
       // The user may give the name before the address.
-      const isAddress = own.address === undefined && plainAddress(second ?? '') === undefined;
+      const isAddress = own.address === undefined && normalizedAddress(second ?? '') === undefined;
       const [address, name] = isAddress ? [first, second] : [second, first];
       const payee = {
         address: either(address, own.address, 'the address'),

@@ -1,15 +1,15 @@
 /** Decodes a PSBT into the decoded fields that rules evaluate, the risk flags, and the digests to sign. */
 import type { Transaction } from '@scure/btc-signer';
 import { decimal } from '../amount.js';
-import { type Context, type DecodedMessage, refusal } from '../message-type.js';
+import { type DecodedMessage, type DecoderContext, refusal } from '../message-type.js';
 import { networkOf } from '../networks.js';
-import { FINAL, inputsOf } from './inputs.js';
+import { type DecodedBitcoinTransaction, fieldsOf, sum, summaryOf } from './display.js';
+import { FINAL_SEQUENCE, inputsOf } from './inputs.js';
 import { outputsOf } from './outputs.js';
 import { OwnKeys } from './own-keys.js';
 import { transactionOf } from './transaction.js';
-import { fieldsOf, type Spending, sum, summaryOf } from './words.js';
 
-export function decodePsbt(psbt: Uint8Array, context: Context): DecodedMessage {
+export function decodePsbt(psbt: Uint8Array, context: DecoderContext): DecodedMessage {
   if (context.path !== undefined && context.path.length > 0)
     throw refusal('a PSBT names the derived keys itself', 'leave out the path');
   const spending = spendingOf(psbt, context);
@@ -33,7 +33,7 @@ export function decodePsbt(psbt: Uint8Array, context: Context): DecodedMessage {
   };
 }
 
-function spendingOf(psbt: Uint8Array, context: Context): Spending {
+function spendingOf(psbt: Uint8Array, context: DecoderContext): DecodedBitcoinTransaction {
   const { key } = context;
   const transaction = transactionOf(psbt);
   const keys = new OwnKeys(key);
@@ -49,6 +49,7 @@ function spendingOf(psbt: Uint8Array, context: Context): Spending {
  * ignore the lock time.
  */
 function lockTimeOf(transaction: Transaction): number {
-  const isFinal = (_: unknown, index: number) => (transaction.getInput(index).sequence ?? FINAL) === FINAL;
+  const isFinal = (_: unknown, index: number) =>
+    (transaction.getInput(index).sequence ?? FINAL_SEQUENCE) === FINAL_SEQUENCE;
   return Array.from({ length: transaction.inputsLength }, isFinal).every(Boolean) ? 0 : transaction.lockTime;
 }

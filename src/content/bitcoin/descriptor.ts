@@ -10,7 +10,7 @@ import { MpcError } from '../../core/errors.js';
 import { MAX_PATH_LENGTH, type Path } from '../../crypto/curve/derivation.js';
 import { base58Payload } from '../checksums.js';
 import { descriptorChecksum } from '../descriptors.js';
-import type { Origin } from './scripts.js';
+import type { KeyOrigin } from './scripts.js';
 import { fingerprintOf, HARDENED, uncompressed } from './scripts.js';
 
 export interface Cosigner {
@@ -18,14 +18,14 @@ export interface Cosigner {
   readonly publicKey: Uint8Array;
   /** The BIP-32 chain code. Empty if the key is given in hex, in which case no keys are derived from it. */
   readonly chainCode: Uint8Array;
-  readonly origin: Origin;
+  readonly origin: KeyOrigin;
   /** The derivation paths below the key: the first for receiving addresses, the second for change. */
   readonly branches: readonly [Path, Path];
   /** Whether the path ends with a wildcard, which is replaced by the address index. */
   readonly isRanged: boolean;
 }
 
-export interface Descriptor {
+export interface MultisigDescriptor {
   readonly threshold: number;
   readonly cosigners: readonly Cosigner[];
   readonly isSorted: boolean;
@@ -49,7 +49,7 @@ const descriptorError = (what: string, hint: string): MpcError => new MpcError('
  * Parses a descriptor. Throws `CONFIG` if it is invalid. The error message has no subject, because the caller
  * puts the name of the field before it.
  */
-export function parseDescriptor(text: string): Descriptor {
+export function parseDescriptor(text: string): MultisigDescriptor {
   if (text.length > MAX_LENGTH) throw descriptorError(`has more than ${MAX_LENGTH} characters`, COPY_AGAIN);
   const [body = '', ...checksums] = text.trim().split('#');
   const [, wrapper, sorted, list, end] =

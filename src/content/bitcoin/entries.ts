@@ -3,11 +3,11 @@
  * because it would re-encode some entries, drop others, and reject some.
  */
 import { concatBytes } from '../../core/bytes.js';
-import { Cursor } from './size.js';
+import { BitcoinCursor } from './size.js';
 
 export const PSBT_MAGIC = Uint8Array.of(0x70, 0x73, 0x62, 0x74, 0xff);
 
-export interface Entry {
+export interface PsbtEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   /** The serialised entry: the key and the value, each with its length prefix. */
@@ -15,7 +15,7 @@ export interface Entry {
 }
 
 /** Creates an entry. The key and the value must be short enough for a one-byte length prefix. */
-export const entry = (key: Uint8Array, value: Uint8Array): Entry => ({
+export const entry = (key: Uint8Array, value: Uint8Array): PsbtEntry => ({
   key,
   value,
   whole: Uint8Array.of(key.length, ...key, value.length, ...value),
@@ -29,13 +29,13 @@ export const entry = (key: Uint8Array, value: Uint8Array): Entry => ({
 export function withEntries(
   psbt: Uint8Array,
   count: number,
-  change: (entries: readonly Entry[], map: number) => readonly Entry[],
+  change: (entries: readonly PsbtEntry[], map: number) => readonly PsbtEntry[],
 ): Uint8Array {
-  const cursor = new Cursor(psbt);
+  const cursor = new BitcoinCursor(psbt);
   cursor.skip(PSBT_MAGIC.length);
   const parts = [psbt.subarray(0, cursor.at)];
   let [done, map] = [cursor.at, 0];
-  let entries: Entry[] = [];
+  let entries: PsbtEntry[] = [];
   while (map < count && !cursor.isAtEnd) {
     const start = cursor.at;
     const key = cursor.bytes();

@@ -6,11 +6,11 @@ import type { Transaction } from '@scure/btc-signer';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import type { Path } from '../../crypto/curve/derivation.js';
 import type { Wallet } from '../catalog.js';
-import { type Context, type Digest, refusal } from '../message-type.js';
+import { type DecoderContext, type DigestToSign, refusal } from '../message-type.js';
 import { catalogFile } from '../names.js';
-import { Multisig } from './multisig.js';
-import { notOfKey, type OwnKeys } from './own-keys.js';
-import { isP2wsh, isTaproot, type Lock, lockOfKey } from './scripts.js';
+import { MultisigWallet } from './multisig.js';
+import { type OwnKeys, otherKeyError } from './own-keys.js';
+import { isP2wsh, isTaproot, type LockingScript, lockOfKey } from './scripts.js';
 import { SIGHASH_DEFAULT, taprootDigestOf } from './taproot.js';
 import { taprootOwner } from './taproot-inputs.js';
 import { type Coin, coinOf, digestOf, type PsbtInput, SIGHASH_ALL } from './transaction.js';
@@ -19,17 +19,17 @@ import { type Coin, coinOf, digestOf, type PsbtInput, SIGHASH_ALL } from './tran
  * The owner of a coin: the signing key, a key derived from it, or a multisig wallet in which such a key is a
  * cosigner.
  */
-interface Holder {
-  readonly lock: Lock;
+interface CoinOwner {
+  readonly lock: LockingScript;
   /** The derivation path of the key that signs the input. */
   readonly path: Path;
   /** The index of the address in its wallet. */
   readonly index: number;
   /** The multisig wallet that owns the coin. Undefined if the key can spend the coin alone. */
-  readonly wallet?: Multisig | undefined;
+  readonly wallet?: MultisigWallet | undefined;
 }
 
-export interface Input extends Holder, Digest {
+export interface DecodedInput extends CoinOwner, DigestToSign {
   /** The outpoint that the input spends, as `txid:index`. */
   readonly name: string;
   readonly amount: bigint;
@@ -40,15 +40,19 @@ export interface Input extends Holder, Digest {
   readonly confirmations: number;
 }
 
-export const FINAL = 2 ** 32 - 1;
+export const FINAL_SEQUENCE = 2 ** 32 - 1;
 
 /**
  * Decodes all inputs. Throws `CONTENT` unless they have one owner: either all coins belong to the key alone
  * (including its derived keys), or all belong to the same listed multisig wallet.
  */
-export function inputsOf(transaction: Transaction, keys: OwnKeys, context: Context): readonly Input[] {
+export function inputsOf(
+  transaction: Transaction,
+  keys: OwnKeys,
+  context: DecoderContext,
+): readonly DecodedInput[] {
   const { wallets = [] } = context;
-  const inputs: Omit<Input, 'digest'>[] = [];
+  const inputs: Omit<DecodedInput, 'digest'>[] = [];
   for (let index = 0; index < transaction.inputsLength; index += 1) {
     const input = transaction.getInput(index);
     const which = `input ${index + 1} of the transaction`;
@@ -61,13 +65,13 @@ export function inputsOf(transaction: Transaction, keys: OwnKeys, context: Conte
       );
     const first = inputs[0]?.wallet;
     const holder =
-      singleHolder(input, coin, which, keys) ??
-      (first && sharedHolder(input, coin, which, [first])) ??
-      sharedHolder(input, coin, which, listed(wallets, keys));
+      singleKeyOwner(input, coin, which, keys) ??
+      (first && multisigOwner(input, coin, which, [first])) ??
+      multisigOwner(input, coin, which, listed(wallets, keys));
     // Reject inputs that appear to be foreign, because nobody can prove that they are. A coin of this key
     // could be presented as foreign in one PSBT, and then be signed in a second PSBT for the same
     // transaction.
-    if (holder === undefined) throw foreign(input, coin, which, catalogFile(context));
+    if (holder === undefined) throw foreignInputError(input, coin, which, catalogFile(context));
     if (index > 0 && holder.wallet !== first)
       throw refusal(
         `${which} spends from a different wallet than input 1`,
@@ -90,23 +94,28 @@ export function inputsOf(transaction: Transaction, keys: OwnKeys, context: Conte
   }));
 }
 
-function singleHolder(input: PsbtInput, { script }: Coin, which: string, keys: OwnKeys): Holder | undefined {
+function singleKeyOwner(
+  input: PsbtInput,
+  { script }: Coin,
+  which: string,
+  keys: OwnKeys,
+): CoinOwner | undefined {
   const own = keys.isTaproot
     ? taprootOwner(input, script, which, keys)
     : keys.ownerOf(script, input.bip32Derivation ?? []);
   return own && { ...own, index: own.path.at(-1) ?? 0 };
 }
 
-function* listed(wallets: readonly Wallet[], keys: OwnKeys): Generator<Multisig> {
-  for (const wallet of wallets) yield new Multisig(wallet, keys);
+function* listed(wallets: readonly Wallet[], keys: OwnKeys): Generator<MultisigWallet> {
+  for (const wallet of wallets) yield new MultisigWallet(wallet, keys);
 }
 
-function sharedHolder(
+function multisigOwner(
   { bip32Derivation = [], partialSig = [], witnessScript }: PsbtInput,
   { script }: Coin,
   which: string,
-  wallets: Iterable<Multisig>,
-): Holder | undefined {
+  wallets: Iterable<MultisigWallet>,
+): CoinOwner | undefined {
   for (const wallet of wallets) {
     const found = wallet.find(script, bip32Derivation);
     if (found === undefined) continue;
@@ -130,7 +139,7 @@ function sharedHolder(
 }
 
 /** Returns the error for an input that belongs neither to the key nor to a listed wallet. */
-function foreign(
+function foreignInputError(
   { bip32Derivation = [], witnessScript }: PsbtInput,
   { script }: Coin,
   which: string,
@@ -146,7 +155,7 @@ function foreign(
           `${which} spends from a script of no wallet in the list \`wallets\``,
           `list the descriptor of the multisig wallet in ${file}`,
         );
-  return notOfKey(
+  return otherKeyError(
     which,
     bip32Derivation.find(([publicKey]) => lockOfKey(publicKey, script)),
     'spend P2WPKH or P2PKH outputs of this key; for derived keys, add their BIP-32 paths (PSBT_IN_BIP32_DERIVATION)',
@@ -168,7 +177,7 @@ const lacksCoin = (which: string, { isTaproot }: OwnKeys): Error =>
     : lacksPrevious(which, 'nobody can tell the amount, and so the fee');
 
 /** The total supply of 21 million bitcoins, in satoshis. No output can hold more. */
-const ALL_COINS = 2_100_000_000_000_000n;
+const MAX_SATOSHIS = 2_100_000_000_000_000n;
 
 /**
  * Throws unless the amount of the input can be trusted. Without the previous transaction, the amount is only
@@ -181,13 +190,19 @@ const ALL_COINS = 2_100_000_000_000_000n;
  *   approver has seen (CVE-2020-14199).
  * - A Taproot signature covers the amounts of all inputs, so one false amount invalidates all signatures.
  */
-function checkAmount(input: PsbtInput, { amount }: Coin, lock: Lock, count: number, which: string): void {
+function checkAmount(
+  input: PsbtInput,
+  { amount }: Coin,
+  lock: LockingScript,
+  count: number,
+  which: string,
+): void {
   if (input.nonWitnessUtxo === undefined && lock.internalKey === undefined) {
     if (lock.isLegacy)
       throw lacksPrevious(which, 'the fee could be any, since a signature for P2PKH covers no amount');
     if (count > 1) throw lacksPrevious(which, 'the fee of a transaction with several inputs could be any');
   }
-  if (amount > ALL_COINS)
+  if (amount > MAX_SATOSHIS)
     throw refusal(`${which} claims more than 21 million bitcoins`, 'have the wallet write the PSBT again');
   if (amount <= 0n)
     throw refusal(
@@ -222,7 +237,7 @@ const [NO_DELAY, DELAY] = [2 ** 31, 0xffff];
  * other relative timelock.
  */
 function confirmationsOf(
-  { sequence = FINAL }: PsbtInput,
+  { sequence = FINAL_SEQUENCE }: PsbtInput,
   version: number,
   { isTaproot }: OwnKeys,
   which: string,

@@ -9,7 +9,14 @@
 
 import { concatBytes } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
-import { excerpt, type MessageType, one, publicKeyOf, type Signer, sha256 } from '../message-type.js';
+import {
+  excerpt,
+  type MessageType,
+  publicKeyOf,
+  type SignatureSource,
+  sha256,
+  singleDigest,
+} from '../message-type.js';
 import { MAIN_NETWORK, networkOf } from '../networks.js';
 import { loadBtcSigner } from '../packages.js';
 import { decodeText } from '../text.js';
@@ -43,13 +50,13 @@ export const bitcoinMessage: MessageType = {
         ...(network === MAIN_NETWORK ? [] : [{ name: 'network', value: network }]),
       ],
       facts: {},
-      digests: one(sha256(sha256(signed)), context),
+      digests: singleDigest(sha256(sha256(signed)), context),
     };
   },
 };
 
 /** Encodes the signature as wallets expect it: the header byte, r and s, in base64. */
-function walletSignature(_message: Uint8Array, { next }: Signer): string {
+function walletSignature(_message: Uint8Array, { next }: SignatureSource): string {
   const { recovery, compact } = next();
   return Buffer.from(concatBytes(Uint8Array.of(P2WPKH_HEADER + recovery), compact)).toString('base64');
 }

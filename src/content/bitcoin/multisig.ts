@@ -6,20 +6,20 @@ import { equalBytes } from '../../core/bytes.js';
 import { curveByName } from '../../crypto/curve/curve.js';
 import { deriveKey, type ExtendedKey, type Path } from '../../crypto/curve/derivation.js';
 import type { Wallet } from '../catalog.js';
-import { type Descriptor, parseDescriptor } from './descriptor.js';
+import { type MultisigDescriptor, parseDescriptor } from './descriptor.js';
 import type { OwnKeys } from './own-keys.js';
 import {
   type Derivations,
   HARDENED,
-  type Lock,
+  type KeyOrigin,
+  type LockingScript,
   locksOfScript,
   multisigScript,
-  type Origin,
 } from './scripts.js';
 
 /** One address of a multisig wallet. */
-export interface SharedScript {
-  readonly lock: Lock;
+export interface MultisigAddress {
+  readonly lock: LockingScript;
   readonly index: number;
   /** The signers of this address that are the signing key or are derived from it. */
   readonly own: readonly { readonly publicKey: Uint8Array; readonly path: Path }[];
@@ -27,13 +27,13 @@ export interface SharedScript {
 
 interface DerivedCosigner {
   readonly publicKey: Uint8Array;
-  readonly origin: Origin;
+  readonly origin: KeyOrigin;
 }
 
 /** A listed multisig wallet. An instance caches derived keys while one PSBT is decoded. */
-export class Multisig {
+export class MultisigWallet {
   readonly name: string | undefined;
-  readonly descriptor: Descriptor;
+  readonly descriptor: MultisigDescriptor;
   readonly #keys: OwnKeys;
   /**
    * A cache of the cosigners' parent keys for each branch (receiving and change). Address keys are their
@@ -51,7 +51,7 @@ export class Multisig {
    * Returns the address of this wallet that has `script`, or undefined if none is found. Tries only the
    * indexes with which the paths in `derivations` end.
    */
-  find(script: Uint8Array, derivations: Derivations): SharedScript | undefined {
+  find(script: Uint8Array, derivations: Derivations): MultisigAddress | undefined {
     const { threshold, cosigners, isSorted, isWrapped } = this.descriptor;
     const named = derivations
       .map(([, { path }]) => path.at(-1) ?? HARDENED)
@@ -94,7 +94,7 @@ export class Multisig {
    * Returns the signer and its path if it is derived from the signing key, and an empty list otherwise. Tries
    * the key origin from the descriptor first, and then the one from the PSBT.
    */
-  #asOwn({ publicKey, origin }: DerivedCosigner, derivations: Derivations): SharedScript['own'] {
+  #asOwn({ publicKey, origin }: DerivedCosigner, derivations: Derivations): MultisigAddress['own'] {
     const named = derivations.find(([other]) => equalBytes(other, publicKey))?.[1];
     const path = this.#keys.pathOf(publicKey, origin) ?? (named && this.#keys.pathOf(publicKey, named));
     return path === undefined ? [] : [{ publicKey, path }];

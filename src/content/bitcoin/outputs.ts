@@ -3,23 +3,23 @@ import { Address, OutScript, type Transaction } from '@scure/btc-signer';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import type { Path } from '../../crypto/curve/derivation.js';
-import { type Context, refusal } from '../message-type.js';
-import { type Network, networkOf } from '../networks.js';
-import type { Input } from './inputs.js';
-import { Multisig } from './multisig.js';
+import { type DecoderContext, refusal } from '../message-type.js';
+import { type BitcoinNetwork, networkOf } from '../networks.js';
+import type { DecodedInput } from './inputs.js';
+import { MultisigWallet } from './multisig.js';
 import { OwnKeys, type OwnScript, SUB_ACCOUNTS } from './own-keys.js';
 import type { Derivations } from './scripts.js';
 import { namesOtherKey, scriptsIn, taprootDerivations } from './taproot.js';
 
-export interface Payment {
+export interface PaymentOutput {
   readonly address: string;
   readonly amount: bigint;
   /** The listed multisig wallet that owns the address, if the paths in the PSBT prove the ownership. */
-  readonly home?: Home | undefined;
+  readonly home?: RecipientWallet | undefined;
 }
 
-export interface Home {
-  readonly wallet: Multisig;
+export interface RecipientWallet {
+  readonly wallet: MultisigWallet;
   readonly index: number;
 }
 
@@ -38,12 +38,12 @@ interface ChangeLocation {
   readonly branch?: string | undefined;
 }
 
-export interface Change extends Payment, ChangeLocation {}
+export interface ChangeOutput extends PaymentOutput, ChangeLocation {}
 
-export interface Outputs {
-  readonly payments: readonly Payment[];
+export interface ClassifiedOutputs {
+  readonly payments: readonly PaymentOutput[];
   /** The change outputs, largest first, because an audit record may be too small to hold all their paths. */
-  readonly change: readonly Change[];
+  readonly change: readonly ChangeOutput[];
   /** The scripts of outputs that begin with OP_RETURN. They have no value. */
   readonly data: readonly Uint8Array[];
 }
@@ -52,14 +52,14 @@ const OP_RETURN = 0x6a;
 
 export function outputsOf(
   transaction: Transaction,
-  inputs: readonly Input[],
+  inputs: readonly DecodedInput[],
   keys: OwnKeys,
-  context: Context,
-): Outputs {
+  context: DecoderContext,
+): ClassifiedOutputs {
   const network = networkOf(context.key);
-  const homeOf = homesIn(context);
-  const [payments, change, data]: [Payment[], Change[], Uint8Array[]] = [[], [], []];
-  const outputs: (readonly [Payment, ChangeLocation | undefined])[] = [];
+  const recipientWalletOf = recipientWalletFinder(context);
+  const [payments, change, data]: [PaymentOutput[], ChangeOutput[], Uint8Array[]] = [[], [], []];
+  const outputs: (readonly [PaymentOutput, ChangeLocation | undefined])[] = [];
   /** For each branch, the total of its inputs minus the total of its outputs. */
   const surplus = new Map<string, bigint>();
   const add = (branch: string, amount: bigint): unknown =>
@@ -80,7 +80,10 @@ export function outputsOf(
       throw refusal(`${which} has no address`, 'pay to an address: raw scripts cannot be decoded');
     const place = changeLocationOf(script, output, inputs, keys);
     if (place?.branch !== undefined) add(place.branch, -amount);
-    outputs.push([{ address, amount, home: place ? undefined : homeOf(script, bip32Derivation) }, place]);
+    outputs.push([
+      { address, amount, home: place ? undefined : recipientWalletOf(script, bip32Derivation) },
+      place,
+    ]);
   }
   // Outputs to a non-standard branch count as change only if they do not exceed that branch's inputs. An
   // input does not prove that the wallet watches its branch: an attacker can send a tiny coin to a secret
@@ -114,7 +117,7 @@ function branchOf({ lock: { script }, path }: OwnScript): string {
 }
 
 /** Returns the address of `script`, or undefined if no address decodes to exactly this script. */
-function addressOn({ prefixes }: Network, script: Uint8Array): string | undefined {
+function addressOn({ prefixes }: BitcoinNetwork, script: Uint8Array): string | undefined {
   try {
     const coder = Address(prefixes);
     const address = coder.encode(OutScript.decode(script));
@@ -132,12 +135,12 @@ const MAX_INDEX = 1_000_000;
  * labels the recipient for approvers, so the search must not cause a refusal. It therefore has its own budget
  * of derivation steps, and returns undefined when that budget is used up.
  */
-function homesIn({
+function recipientWalletFinder({
   key,
   wallets = [],
-}: Context): (script: Uint8Array, derivations: Derivations) => Home | undefined {
+}: DecoderContext): (script: Uint8Array, derivations: Derivations) => RecipientWallet | undefined {
   const keys = new OwnKeys(key);
-  const listed = wallets.map((wallet) => new Multisig(wallet, keys));
+  const listed = wallets.map((wallet) => new MultisigWallet(wallet, keys));
   return (script, derivations) => {
     try {
       for (const wallet of listed) {
@@ -158,7 +161,7 @@ function homesIn({
 function changeLocationOf(
   script: Uint8Array,
   output: ReturnType<Transaction['getOutput']>,
-  inputs: readonly Input[],
+  inputs: readonly DecodedInput[],
   keys: OwnKeys,
 ): ChangeLocation | undefined {
   const derivations = keys.isTaproot ? taprootDerivations(output) : (output.bip32Derivation ?? []);
@@ -188,10 +191,10 @@ function changeLocationOf(
  * the path is in the same account as an input, such as `1/7` for an input at `0/5`. Without this check, the
  * author of a PSBT could hide the change at a secret path and demand a ransom for it.
  */
-export function isFindable(path: Path, inputs: readonly Input[]): boolean {
+export function isFindable(path: Path, inputs: readonly DecodedInput[]): boolean {
   const [last = 0, chain = 0] = path.toReversed();
   const account = (of: Path) => of.slice(0, -2).join('/');
-  const isBeside = ({ path: other }: Input) =>
+  const isBeside = ({ path: other }: DecodedInput) =>
     other.length === path.length &&
     account(other) === account(path) &&
     (chain <= 1 || chain === other.at(-2));

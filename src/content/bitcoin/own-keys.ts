@@ -10,9 +10,9 @@ import {
   encodingsOf,
   fingerprintOf,
   HARDENED,
-  type Lock,
+  type KeyOrigin,
+  type LockingScript,
   lockOfKey,
-  type Origin,
 } from './scripts.js';
 import { lockOfInternalKey, taprootLock, xOnly } from './taproot.js';
 
@@ -25,7 +25,7 @@ const pathText = (path: Path): string => ['m', ...path.slice(-12).map(stepText)]
  * Returns the error for an input that belongs to another key. `named` is the PSBT's derivation entry for the
  * coin's public key. `hint` is used only if the PSBT has no such entry.
  */
-export const notOfKey = (which: string, named: Derivations[number] | undefined, hint: string): Error =>
+export const otherKeyError = (which: string, named: Derivations[number] | undefined, hint: string): Error =>
   named === undefined
     ? refusal(`${which} does not spend from this key`, hint)
     : refusal(
@@ -43,7 +43,7 @@ export const SUB_ACCOUNTS = 100;
 
 /** A script that the signing key, or a key derived from it, can spend without cosigners. */
 export interface OwnScript {
-  readonly lock: Lock;
+  readonly lock: LockingScript;
   readonly path: Path;
 }
 
@@ -59,7 +59,7 @@ export class OwnKeys {
   readonly isTaproot: boolean;
   readonly #key: SigningKey;
   readonly #encodings: readonly Uint8Array[];
-  readonly #taproot: Lock | undefined;
+  readonly #taproot: LockingScript | undefined;
   readonly #derived = new Map<string, Uint8Array | undefined>();
   #subAccounts: readonly (number | undefined)[] | undefined;
   #steps = 0;
@@ -112,7 +112,7 @@ export class OwnKeys {
    * Returns the path from the signing key to `publicKey`, which may be x-only. Returns undefined if no path
    * that `origin` suggests leads to that key.
    */
-  pathOf(publicKey: Uint8Array, origin: Origin, isWanted = (_: Path) => true): Path | undefined {
+  pathOf(publicKey: Uint8Array, origin: KeyOrigin, isWanted = (_: Path) => true): Path | undefined {
     for (const path of this.#pathsFor(origin)) {
       const whole = isWanted(path) ? this.#at(path) : undefined;
       const derived = whole !== undefined && publicKey.length === 32 ? xOnly(whole) : whole;
@@ -128,7 +128,7 @@ export class OwnKeys {
    * candidate. Also, a wallet that knows only the extended key of a sub-account writes paths relative to that
    * sub-account, which is then identified by its fingerprint.
    */
-  *#pathsFor({ fingerprint, path }: Origin): Generator<Path> {
+  *#pathsFor({ fingerprint, path }: KeyOrigin): Generator<Path> {
     const end = path.slice(path.findLastIndex((step) => step >= HARDENED) + 1).slice(-MAX_PATH_LENGTH);
     for (let start = 0; start <= end.length; start += 1) yield end.slice(start);
     if (end.length < path.length) return;

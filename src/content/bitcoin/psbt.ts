@@ -7,7 +7,7 @@
  *
  * - `decode.ts` decodes a PSBT, using `transaction.ts`, `inputs.ts` and `outputs.ts`.
  * - `own-keys.ts` and `multisig.ts` determine which scripts belong to the key or to a listed wallet.
- * - `words.ts` writes the summary and the fields that approvers see.
+ * - `display.ts` writes the summary and the fields that approvers see.
  * - `signed.ts` inserts the signatures into the PSBT.
  * - `message.ts` is the message type `bitcoin-message`.
  */

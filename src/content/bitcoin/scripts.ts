@@ -6,7 +6,7 @@ import type { Path } from '../../crypto/curve/derivation.js';
 import { sha256 } from '../message-type.js';
 
 /** An output script, with the data that is needed to spend the output. */
-export interface Lock {
+export interface LockingScript {
   readonly script: Uint8Array;
   /** The script that a signature covers. */
   readonly scriptCode: Uint8Array;
@@ -19,19 +19,22 @@ export interface Lock {
 }
 
 /** The origin of a key (BIP-32), as a wallet states it. */
-export interface Origin {
+export interface KeyOrigin {
   /** The fingerprint of the key at which the path begins. */
   readonly fingerprint: number;
   readonly path: Path;
 }
 
 /** The public keys, with their origins, that a PSBT lists for an input or output. */
-export type Derivations = readonly (readonly [publicKey: Uint8Array, Origin])[];
+export type Derivations = readonly (readonly [publicKey: Uint8Array, KeyOrigin])[];
 
 export const hash160 = (bytes: Uint8Array): Uint8Array => ripemd160(sha256(bytes));
 
 /** Builds a version 0 witness program (BIP-141) in two forms: native, and wrapped in P2SH. */
-function segwitLocks(hash: Uint8Array, scriptCode: Uint8Array): readonly [plain: Lock, wrapped: Lock] {
+function segwitLocks(
+  hash: Uint8Array,
+  scriptCode: Uint8Array,
+): readonly [plain: LockingScript, wrapped: LockingScript] {
   const program = Uint8Array.of(0, hash.length, ...hash);
   const wrapped = Uint8Array.of(0xa9, 20, ...hash160(program), 0x87);
   return [
@@ -44,10 +47,10 @@ function segwitLocks(hash: Uint8Array, scriptCode: Uint8Array): readonly [plain:
  * Returns the spending data for `script` if it pays to `publicKey` as P2PKH, P2WPKH or P2WPKH in P2SH. The
  * two SegWit forms are tried only for a compressed key, because SegWit allows no others.
  */
-export function lockOfKey(publicKey: Uint8Array, script: Uint8Array): Lock | undefined {
+export function lockOfKey(publicKey: Uint8Array, script: Uint8Array): LockingScript | undefined {
   const hash = hash160(publicKey);
   const p2pkh = Uint8Array.of(0x76, 0xa9, 20, ...hash, 0x88, 0xac);
-  const legacy: Lock = { script: p2pkh, scriptCode: p2pkh, isLegacy: true };
+  const legacy: LockingScript = { script: p2pkh, scriptCode: p2pkh, isLegacy: true };
   const locks = publicKey.length === 33 ? [legacy, ...segwitLocks(hash, p2pkh)] : [legacy];
   return locks.find((lock) => equalBytes(lock.script, script));
 }
@@ -74,7 +77,9 @@ export const encodingsOf = (publicKey: Uint8Array): readonly Uint8Array[] => [
 ];
 
 /** Builds the P2WSH output script for `witnessScript` in two forms: native, and wrapped in P2SH. */
-export const locksOfScript = (witnessScript: Uint8Array): readonly [plain: Lock, wrapped: Lock] =>
+export const locksOfScript = (
+  witnessScript: Uint8Array,
+): readonly [plain: LockingScript, wrapped: LockingScript] =>
   segwitLocks(sha256(witnessScript), witnessScript);
 
 const OP_CHECKMULTISIG = 0xae;

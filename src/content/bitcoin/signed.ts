@@ -5,8 +5,8 @@ import { concatBytes, equalBytes } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import { curveByName } from '../../crypto/curve/curve.js';
 import { isSignature } from '../../crypto/curve/ecdsa.js';
-import { type Entry, entry, withEntries } from './entries.js';
-import { encodingsOf, isTaproot, type Lock, lockOfKey, locksOfScript } from './scripts.js';
+import { entry, type PsbtEntry, withEntries } from './entries.js';
+import { encodingsOf, isTaproot, type LockingScript, lockOfKey, locksOfScript } from './scripts.js';
 import { lockOfInternalKey, taprootDerivations, xOnly } from './taproot.js';
 import { type Coin, coinOf, digestOf, SIGHASH_ALL, transactionOf } from './transaction.js';
 
@@ -39,13 +39,13 @@ interface EcdsaInput {
 }
 
 /** The signatures for a PSBT, one for each input, and the compressed public key of the signing key. */
-interface Signatures {
+interface PsbtSignatures {
   readonly next: () => { readonly der: Uint8Array; readonly compact: Uint8Array };
   readonly publicKey: Uint8Array;
 }
 
 /** Returns the data to add to each input of `psbt`. The decoder must already have accepted `psbt`. */
-export function signedInputs(psbt: Uint8Array, signatures: Signatures): readonly SignedInput[] {
+export function signedInputs(psbt: Uint8Array, signatures: PsbtSignatures): readonly SignedInput[] {
   const transaction = transactionOf(psbt);
   const own = encodingsOf(signatures.publicKey);
   return Array.from({ length: transaction.inputsLength }, (_, index): SignedInput => {
@@ -65,9 +65,9 @@ export function signedInputs(psbt: Uint8Array, signatures: Signatures): readonly
   });
 }
 
-interface Signer {
+interface InputSigner {
   readonly publicKey: Uint8Array;
-  readonly lock: Lock;
+  readonly lock: LockingScript;
 }
 
 /**
@@ -78,7 +78,7 @@ function singleSigner(
   transaction: Transaction,
   index: number,
   own: readonly Uint8Array[],
-): Signer | undefined {
+): InputSigner | undefined {
   const input = transaction.getInput(index);
   for (const publicKey of [...own, ...(input.bip32Derivation ?? []).map(([named]) => named)]) {
     const lock = lockOfKey(publicKey, coinOf(input)!.script);
@@ -88,7 +88,7 @@ function singleSigner(
 }
 
 /** Finds the public key in a multisig input's witness script under which the signature `der` verifies. */
-function cosigner(transaction: Transaction, index: number, der: Uint8Array): Signer | undefined {
+function cosigner(transaction: Transaction, index: number, der: Uint8Array): InputSigner | undefined {
   const input = transaction.getInput(index);
   const { script, amount } = coinOf(input)!;
   const lock = locksOfScript(input.witnessScript!).find((each) => equalBytes(each.script, script))!;
@@ -100,7 +100,7 @@ function cosigner(transaction: Transaction, index: number, der: Uint8Array): Sig
   return publicKey && { publicKey, lock };
 }
 
-function entriesOf(input: SignedInput): readonly Entry[] {
+function entriesOf(input: SignedInput): readonly PsbtEntry[] {
   if ('tapKeySig' in input)
     return [
       entry(Uint8Array.of(IN_WITNESS_UTXO), RawOutput.encode(input.coin)),
@@ -117,7 +117,7 @@ function entriesOf(input: SignedInput): readonly Entry[] {
  * Adds one signature to each input of `psbt`, and returns the result in base64. An existing signature by the
  * same key is replaced. All unrelated entries are kept.
  */
-export function signedPsbt(psbt: Uint8Array, signatures: Signatures): string {
+export function signedPsbt(psbt: Uint8Array, signatures: PsbtSignatures): string {
   const inputs = signedInputs(psbt, signatures);
   const signed = withEntries(psbt, 1 + inputs.length, (entries, map) => {
     if (map === 0)

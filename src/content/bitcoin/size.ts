@@ -20,7 +20,7 @@ const MAX_OTHER_BYTES = 256 * 1024;
 
 /** Throws `CONTENT` if parsing `psbt` would take too much time or memory. */
 export function checkSize(psbt: Uint8Array): void {
-  const cursor = new Cursor(psbt);
+  const cursor = new BitcoinCursor(psbt);
   let [entries, parts, otherBytes] = [0, 0, psbt.length];
   cursor.skip('psbt!'.length);
   while (!cursor.isAtEnd) {
@@ -45,7 +45,7 @@ const tooLarge = (most: string) =>
 
 /** Counts the inputs, outputs and witness items of a serialised transaction (BIP-144). */
 function partsOf(transaction: Uint8Array): number {
-  const cursor = new Cursor(transaction);
+  const cursor = new BitcoinCursor(transaction);
   const hasWitnesses = transaction[4] === 0 && transaction[5] === 1;
   cursor.skip(hasWitnesses ? 6 : 4);
   // An input is a 36-byte outpoint, a script and a 4-byte sequence number. An output is an 8-byte amount and
@@ -59,7 +59,7 @@ function partsOf(transaction: Uint8Array): number {
 /**
  * Reads data in Bitcoin's serialisation format. It does not throw on truncated data, but stops at the end.
  */
-export class Cursor {
+export class BitcoinCursor {
   #at = 0;
 
   constructor(private readonly data: Uint8Array) {}

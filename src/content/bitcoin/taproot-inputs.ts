@@ -3,7 +3,7 @@
  * allowed.
  */
 import { refusal } from '../message-type.js';
-import { notOfKey, type OwnKeys, type OwnScript } from './own-keys.js';
+import { type OwnKeys, type OwnScript, otherKeyError } from './own-keys.js';
 import { isTaproot } from './scripts.js';
 import { lockOfInternalKey, namesOtherKey, scriptsIn, taprootDerivations } from './taproot.js';
 import type { PsbtInput } from './transaction.js';
@@ -32,7 +32,7 @@ export function taprootOwner(input: PsbtInput, script: Uint8Array, which: string
   const derivations = taprootDerivations(input);
   const own = keys.ownerOf(script, derivations);
   if (own === undefined)
-    throw notOfKey(
+    throw otherKeyError(
       which,
       derivations.find(([named]) => lockOfInternalKey(named, script)),
       'spend Taproot outputs of this key without scripts; for derived keys, add their BIP-32 paths (PSBT_IN_TAP_BIP32_DERIVATION)',

@@ -3,7 +3,7 @@ import type { Transaction } from '@scure/btc-signer';
 import { equalBytes } from '../../core/bytes.js';
 import { curveByName } from '../../crypto/curve/curve.js';
 import { targetOf } from '../../crypto/schnorr/target.js';
-import { type Derivations, isTaproot, type Lock } from './scripts.js';
+import { type Derivations, isTaproot, type LockingScript } from './scripts.js';
 import type { Coin, PsbtInput } from './transaction.js';
 
 /** The x coordinate of a compressed key. */
@@ -16,7 +16,7 @@ export const xOnly = (publicKey: Uint8Array): Uint8Array => publicKey.subarray(-
 export const outputKeyOf = (internalKey: Uint8Array): Uint8Array =>
   xOnly(targetOf(curveByName('BIP-340').point(Uint8Array.of(2, ...internalKey))!).K.toBytes());
 
-export function taprootLock(internalKey: Uint8Array): Lock {
+export function taprootLock(internalKey: Uint8Array): LockingScript {
   const script = Uint8Array.of(0x51, 32, ...outputKeyOf(internalKey));
   return { script, scriptCode: script, isLegacy: false, internalKey };
 }
@@ -25,13 +25,13 @@ export function taprootLock(internalKey: Uint8Array): Lock {
  * Returns the spending data for `script` if it is the Taproot output of `internalKey`, and undefined
  * otherwise.
  */
-export function lockOfInternalKey(internalKey: Uint8Array, script: Uint8Array): Lock | undefined {
+export function lockOfInternalKey(internalKey: Uint8Array, script: Uint8Array): LockingScript | undefined {
   const lock = isTaproot(script) ? taprootLock(internalKey) : undefined;
   return lock !== undefined && equalBytes(lock.script, script) ? lock : undefined;
 }
 
 /** The PSBT fields of an input or an output. */
-type Fields = PsbtInput & Pick<ReturnType<Transaction['getOutput']>, 'tapTree'>;
+type PsbtFields = PsbtInput & Pick<ReturnType<Transaction['getOutput']>, 'tapTree'>;
 
 /**
  * Returns the x-only keys that an input or output lists, with their origins. Also reads the SegWit field
@@ -40,7 +40,7 @@ type Fields = PsbtInput & Pick<ReturnType<Transaction['getOutput']>, 'tapTree'>;
 export const taprootDerivations = ({
   tapBip32Derivation = [],
   bip32Derivation = [],
-}: Pick<Fields, 'tapBip32Derivation' | 'bip32Derivation'>): Derivations => [
+}: Pick<PsbtFields, 'tapBip32Derivation' | 'bip32Derivation'>): Derivations => [
   ...tapBip32Derivation.map(([publicKey, { der }]) => [publicKey, der] as const),
   ...bip32Derivation.flatMap(([publicKey, origin]) =>
     publicKey.length === 33 ? [[xOnly(publicKey), origin] as const] : [],
@@ -51,7 +51,7 @@ export const taprootDerivations = ({
  * Describes the first PSBT field which shows that an input or output has Taproot scripts. Returns undefined
  * if there is no such field.
  */
-export function scriptsIn(fields: Omit<Fields, 'unknown' | 'proprietary'>): string | undefined {
+export function scriptsIn(fields: Omit<PsbtFields, 'unknown' | 'proprietary'>): string | undefined {
   const { tapMerkleRoot, tapTree, tapLeafScript, tapScriptSig, tapBip32Derivation = [] } = fields;
   if (tapMerkleRoot !== undefined) return 'a merkle root';
   if (tapTree !== undefined) return 'a script tree';
@@ -67,8 +67,8 @@ export function scriptsIn(fields: Omit<Fields, 'unknown' | 'proprietary'>): stri
  * from.
  */
 export const namesOtherKey = (
-  { tapInternalKey }: Pick<Fields, 'tapInternalKey'>,
-  { internalKey }: Lock,
+  { tapInternalKey }: Pick<PsbtFields, 'tapInternalKey'>,
+  { internalKey }: LockingScript,
 ): boolean => tapInternalKey !== undefined && !equalBytes(tapInternalKey, internalKey!);
 
 export const SIGHASH_DEFAULT = 0;

@@ -6,7 +6,7 @@ import { Transaction } from '@scure/btc-signer';
 import { printable } from '../../core/untrusted.js';
 import { countOf, refusal } from '../message-type.js';
 import { withEntries } from './entries.js';
-import type { Lock } from './scripts.js';
+import type { LockingScript } from './scripts.js';
 import { checkSize } from './size.js';
 
 /**
@@ -89,7 +89,12 @@ export const SIGHASH_ALL = 1;
  * Returns the digest to sign for an ECDSA input. It covers the whole transaction, and follows BIP-143 for
  * SegWit and the legacy algorithm for P2PKH.
  */
-export const digestOf = (transaction: Transaction, index: number, lock: Lock, amount: bigint): Uint8Array =>
+export const digestOf = (
+  transaction: Transaction,
+  index: number,
+  lock: LockingScript,
+  amount: bigint,
+): Uint8Array =>
   lock.isLegacy
     ? // biome-ignore lint/complexity/useLiteralKeys: the library declares the method private, and has no other way to the digest
       transaction['preimageLegacy'](index, lock.scriptCode, SIGHASH_ALL)

@@ -7,34 +7,34 @@ import { bytesToBigint, equalBytes, toHex } from '../../core/bytes.js';
 import type { MpcError } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import { refusal } from '../message-type.js';
-import type { Library } from './library.js';
-import type { AbiType, Parameter, Signature } from './signature.js';
+import type { EthereumLibrary } from './library.js';
+import type { AbiParameter, AbiType, FunctionSignature } from './signature.js';
 
 /**
  * A decoded argument. An address is a checksummed string. A Solidity `string` is kept as bytes, because it
  * need not be valid UTF-8. Tuples and lists are arrays.
  */
-export type Value = string | bigint | boolean | Uint8Array | readonly Value[];
+export type AbiValue = string | bigint | boolean | Uint8Array | readonly AbiValue[];
 
 /** A value that contains no other values: either an elementary value or an empty list. */
-export interface Leaf {
+export interface ArgumentLeaf {
   /** The full path with list indexes, such as `orders[2].receiver`. */
   readonly path: string;
   /** The path without list indexes, such as `orders.receiver`. */
   readonly name: string;
   /** The Solidity type. Undefined for an empty list. */
   readonly type: string | undefined;
-  readonly value: Value;
+  readonly value: AbiValue;
 }
 
 /** Leaves, nested in the same way as the tuples and lists that contain them. */
-export type Tree = Leaf | readonly Tree[];
+export type ArgumentTree = ArgumentLeaf | readonly ArgumentTree[];
 
-export interface Decoded {
+export interface DecodedArguments {
   /** The argument values, in the order of the parameters. */
-  readonly values: readonly Value[];
-  readonly leaves: readonly Leaf[];
-  readonly tree: readonly Tree[];
+  readonly values: readonly AbiValue[];
+  readonly leaves: readonly ArgumentLeaf[];
+  readonly tree: readonly ArgumentTree[];
   /** The bytes after the arguments. */
   readonly rest: Uint8Array;
 }
@@ -47,7 +47,7 @@ export const MAX_CALL_BYTES = 128 * 1024;
 const WORD = 32;
 
 /**
- * Returns the function selector (the first four bytes of the call data) in the format that {@link Signature}
+ * Returns the function selector (the first four bytes of the call data) in the format that {@link FunctionSignature}
  * uses.
  */
 export const selectorOf = (data: Uint8Array): string => `0x${toHex(data.subarray(0, 4))}`;
@@ -56,16 +56,20 @@ export const selectorOf = (data: Uint8Array): string => `0x${toHex(data.subarray
  * Decodes the arguments of a call whose selector matches the given function signature. Throws `CONTENT`
  * unless their encoding is canonical.
  */
-export const decodeCall = ({ parameters, text }: Signature, data: Uint8Array, library: Library): Decoded =>
+export const decodeCall = (
+  { parameters, text }: FunctionSignature,
+  data: Uint8Array,
+  library: EthereumLibrary,
+): DecodedArguments =>
   decodeArguments(parameters, data.subarray(4), library, `the call of ${printable(text, 120)}`);
 
 /** Like {@link decodeCall}, for bytes without a selector. Error messages begin with `subject`. */
 export function decodeArguments(
-  parameters: readonly Parameter[],
+  parameters: readonly AbiParameter[],
   bytes: Uint8Array,
-  library: Library,
+  library: EthereumLibrary,
   subject = 'the encoding of the arguments',
-): Decoded {
+): DecodedArguments {
   if (bytes.length > MAX_CALL_BYTES)
     throw refusal(`${subject} has more than ${MAX_CALL_BYTES} bytes`, 'make several shorter calls');
   const refuse = (why: string, cause?: unknown): MpcError =>
@@ -77,16 +81,16 @@ export function decodeArguments(
   const end = endOfAll(parameters.length, (index) => parameters[index]!.type, 0, { bytes, refuse });
   const encoded = bytes.subarray(0, end);
   const coder = coderOf(parameters, library);
-  let decoded: readonly Value[];
+  let decoded: readonly AbiValue[];
   try {
     decoded = coder.decode(encoded);
     if (!equalBytes(coder.encode(decoded), encoded)) throw new Error('another encoding');
   } catch (error) {
     throw refuse('has a value that does not fit its type, or padding that is not zero', error);
   }
-  const leaves: Leaf[] = [];
-  const visit = (type: AbiType, value: Value, path: string, name: string): Tree => {
-    const items = value as readonly Value[];
+  const leaves: ArgumentLeaf[] = [];
+  const visit = (type: AbiType, value: AbiValue, path: string, name: string): ArgumentTree => {
+    const items = value as readonly AbiValue[];
     if (type.kind === 'tuple')
       return type.members.map((member, index) =>
         visit(member.type, items[index]!, `${path}.${member.name}`, `${name}.${member.name}`),
@@ -104,20 +108,20 @@ export function decodeArguments(
   return { values: tree.map(valueIn), leaves, tree, rest: bytes.subarray(end) };
 }
 
-const valueIn = (tree: Tree): Value => ('path' in tree ? tree.value : tree.map(valueIn));
+const valueIn = (tree: ArgumentTree): AbiValue => ('path' in tree ? tree.value : tree.map(valueIn));
 
 /**
  * An ABI type in the library's format. Members have no names, so that the library returns tuples as arrays.
  */
-interface Component {
+interface AbiComponent {
   readonly type: string;
-  readonly components?: readonly Component[];
+  readonly components?: readonly AbiComponent[];
   readonly name?: string;
-  readonly inputs?: readonly Component[];
-  readonly outputs?: readonly Component[];
+  readonly inputs?: readonly AbiComponent[];
+  readonly outputs?: readonly AbiComponent[];
 }
 
-function componentOf(type: AbiType): Component {
+function componentOf(type: AbiType): AbiComponent {
   if (type.kind === 'plain') return { type: type.name === 'string' ? 'bytes' : type.name };
   if (type.kind === 'tuple')
     return { type: 'tuple', components: type.members.map((member) => componentOf(member.type)) };
@@ -125,21 +129,21 @@ function componentOf(type: AbiType): Component {
   return { ...item, type: `${item.type}[${type.length ?? ''}]` };
 }
 
-function coderOf(parameters: readonly Parameter[], { createContract }: Library) {
+function coderOf(parameters: readonly AbiParameter[], { createContract }: EthereumLibrary) {
   const inputs = parameters.map(({ type }) => componentOf(type));
-  const abi: readonly Component[] = [{ type: 'function', name: 'call', inputs, outputs: inputs }];
+  const abi: readonly AbiComponent[] = [{ type: 'function', name: 'call', inputs, outputs: inputs }];
   const { decodeOutput, encodeInput } = createContract(abi as ParsedAbi).call!;
   // If there is only one parameter, the library takes and returns the value itself, not an array.
   const isSingle = inputs.length === 1;
   return {
-    decode: (bytes: Uint8Array) => (isSingle ? [decodeOutput(bytes)] : decodeOutput(bytes)) as Value[],
-    encode: (values: readonly Value[]) => encodeInput(isSingle ? values[0] : values).subarray(4),
+    decode: (bytes: Uint8Array) => (isSingle ? [decodeOutput(bytes)] : decodeOutput(bytes)) as AbiValue[],
+    encode: (values: readonly AbiValue[]) => encodeInput(isSingle ? values[0] : values).subarray(4),
   };
 }
 
 type ParsedAbi = ReturnType<typeof import('micro-eth-signer/abi.js').parseAbi>;
 
-interface Input {
+interface EncodedArguments {
   readonly bytes: Uint8Array;
   readonly refuse: (why: string) => MpcError;
 }
@@ -167,7 +171,7 @@ const SIZES = new WeakMap<AbiType, number | undefined>();
  * Reads an offset or a length. Throws if it exceeds the size of the input, which no valid offset or length
  * does.
  */
-function numberAt(at: number, { bytes, refuse }: Input): number {
+function numberAt(at: number, { bytes, refuse }: EncodedArguments): number {
   const number = bytesToBigint(bytes.subarray(at, at + WORD));
   if (at + WORD > bytes.length || number > bytes.length) throw refuse(SHORT);
   return Number(number);
@@ -178,7 +182,12 @@ function numberAt(at: number, { bytes, refuse }: Input): number {
  * points exactly to the end of the preceding data. This ensures that no byte is decoded twice, and that the
  * library never sees a list length for which the data is missing.
  */
-function endOfAll(count: number, typeAt: (index: number) => AbiType, start: number, input: Input): number {
+function endOfAll(
+  count: number,
+  typeAt: (index: number) => AbiType,
+  start: number,
+  input: EncodedArguments,
+): number {
   const pointers: (readonly [at: number, type: AbiType])[] = [];
   let end = start;
   for (let index = 0; index < count; index += 1) {
@@ -198,7 +207,7 @@ function endOfAll(count: number, typeAt: (index: number) => AbiType, start: numb
 }
 
 /** Returns the end position of a dynamic value that begins at `start`. */
-function endOf(type: AbiType, start: number, input: Input): number {
+function endOf(type: AbiType, start: number, input: EncodedArguments): number {
   if (type.kind === 'tuple')
     return endOfAll(type.members.length, (index) => type.members[index]!.type, start, input);
   if (type.kind === 'list')

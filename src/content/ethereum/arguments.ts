@@ -1,28 +1,28 @@
 /** Converts the arguments of a call to display fields for approvers, and to decoded fields for rules. */
 
 import { marked } from '../marks.js';
-import { type Arguments, type Field, timeText, utf8 } from '../message-type.js';
-import type { Decoded, Leaf, Tree, Value } from './abi.js';
-import type { Scene } from './action.js';
-import { tokens, type Unit, unitAt } from './assets.js';
-import type { Roles } from './entry.js';
+import { type Arguments, type DisplayField, timeText, utf8 } from '../message-type.js';
+import type { AbiValue, ArgumentLeaf, ArgumentTree, DecodedArguments } from './abi.js';
+import type { CallContext } from './action.js';
+import { type AssetUnit, tokens, unitAt } from './assets.js';
+import { addressInSummary, addressText, hexText, quotation } from './display.js';
+import type { ArgumentRoles } from './function-entry.js';
 import { isLargest, isLikelyTime, likelyAmounts } from './likely-units.js';
 import { partnersIn, selected } from './selection.js';
-import { addressInSummary, addressText, hexText, quotation } from './shown.js';
-import { plainTypesOf, type Signature } from './signature.js';
+import { type FunctionSignature, plainTypesOf } from './signature.js';
 
 /** Returns the text of a `string` argument. Returns undefined for other types, and for invalid UTF-8. */
-const textOf = ({ type, value }: Leaf): string | undefined =>
+const textOf = ({ type, value }: ArgumentLeaf): string | undefined =>
   type === 'string' ? utf8(value as Uint8Array) : undefined;
 
 /** Whether a value is opaque to approvers: non-empty `bytes`, or a `string` that is not valid UTF-8. */
-export const isUnread = (leaf: Leaf): boolean =>
+export const isOpaque = (leaf: ArgumentLeaf): boolean =>
   (leaf.type === 'bytes' && (leaf.value as Uint8Array).length > 0) ||
   (leaf.type === 'string' && textOf(leaf) === undefined);
 
-const plainText = (value: Value): string => (value instanceof Uint8Array ? hexText(value) : String(value));
+const plainText = (value: AbiValue): string => (value instanceof Uint8Array ? hexText(value) : String(value));
 
-export function argumentFacts({ parameters }: Signature, { leaves }: Decoded): Arguments {
+export function argumentFacts({ parameters }: FunctionSignature, { leaves }: DecodedArguments): Arguments {
   const all = new Map([...plainTypesOf(parameters).keys()].map((name) => [name, [] as string[]]));
   for (const leaf of leaves)
     if (leaf.type !== undefined) all.get(leaf.name)!.push(textOf(leaf) ?? plainText(leaf.value));
@@ -33,10 +33,14 @@ export function argumentFacts({ parameters }: Signature, { leaves }: Decoded): A
  * Returns one display field for each value. The field names start with a dot, so that an argument cannot be
  * mistaken for a field that ecdsa-mpc adds itself.
  */
-export function argumentFields({ leaves, tree }: Decoded, roles: Roles, scene: Scene): readonly Field[] {
-  const counted = countedTexts(tree, roles, scene);
+export function argumentFields(
+  { leaves, tree }: DecodedArguments,
+  roles: ArgumentRoles,
+  scene: CallContext,
+): readonly DisplayField[] {
+  const counted = textsWithUnits(tree, roles, scene);
   const likely = likelyAmounts(leaves, scene);
-  const guessed = (leaf: Leaf): string | undefined => {
+  const guessed = (leaf: ArgumentLeaf): string | undefined => {
     const guess = likely.get(leaf);
     return guess && `${leaf.value} (${guess.amount}, if it counts .${guess.source})`;
   };
@@ -50,9 +54,13 @@ export function argumentFields({ leaves, tree }: Decoded, roles: Roles, scene: S
  * Returns a secondary amount for the summary, such as the minimum output of a swap. It is the first argument
  * in the catalog entry's `units` that is a single amount, not a time or a list.
  */
-export function otherAmount({ tree }: Decoded, roles: Roles, scene: Scene): string | undefined {
+export function otherAmount(
+  { tree }: DecodedArguments,
+  roles: ArgumentRoles,
+  scene: CallContext,
+): string | undefined {
   const units = roles.units.filter(([numbers, unit]) => unit !== 'time' && !numbers.includes('all'));
-  const [first] = countedTexts(tree, { ...roles, amount: undefined, units }, scene);
+  const [first] = textsWithUnits(tree, { ...roles, amount: undefined, units }, scene);
   return first && `${first[0].name.split('.').at(-1)} ${first[1]}`;
 }
 
@@ -66,12 +74,12 @@ export const secondsText = (seconds: bigint): string =>
  * Formats each number whose unit the catalog entry defines. An amount in a list of payments is followed by
  * its recipient.
  */
-function countedTexts(
-  tree: Tree,
-  { asset, amount, to, units }: Roles,
-  scene: Scene,
-): ReadonlyMap<Leaf, string> {
-  const texts = new Map<Leaf, string>();
+function textsWithUnits(
+  tree: ArgumentTree,
+  { asset, amount, to, units }: ArgumentRoles,
+  scene: CallContext,
+): ReadonlyMap<ArgumentLeaf, string> {
+  const texts = new Map<ArgumentLeaf, string>();
   const all = asset === undefined || amount === undefined ? units : [...units, [amount, asset] as const];
   for (const [numbers, source] of all) {
     const tokenOf =
@@ -93,7 +101,7 @@ function countedTexts(
   return texts;
 }
 
-function valueText(leaf: Leaf, scene: Scene): string {
+function valueText(leaf: ArgumentLeaf, scene: CallContext): string {
   if (leaf.type === undefined) return 'an empty list';
   if (leaf.type === 'address') return addressText(leaf.value as string, scene);
   if (isLargest(leaf)) return `${leaf.value} (the largest number)`;
@@ -105,7 +113,7 @@ function valueText(leaf: Leaf, scene: Scene): string {
 /** Permit2 amounts have 160 bits, and the maximum value means "unlimited". */
 const ALL_OF_160_BITS = 2n ** 160n - 1n;
 
-export function amountText(amount: bigint, unit: Unit | undefined, type?: string): string {
+export function amountText(amount: bigint, unit: AssetUnit | undefined, type?: string): string {
   if (unit === undefined)
     return `${marked('amount', String(amount))} in the smallest unit of a token that is not listed`;
   return type === 'uint160' && amount === ALL_OF_160_BITS ? `all ${unit.symbol}` : tokens(unit, amount);

@@ -34,37 +34,41 @@ export const COIN_DECIMALS = 18;
 export const hasDataFee = (chain: ChainId): boolean => chain === 10 || chain === 8453;
 
 /** Any object with a list of chains, such as a decoder's context or a configuration file. */
-type Listing = Partial<Pick<Catalog, 'chains'>>;
+type ChainCatalog = Partial<Pick<Catalog, 'chains'>>;
 
 /**
  * Returns the name and the native coin of a built-in or listed chain. The catalog may rename a built-in
  * chain, but cannot change its coin.
  */
-function known(chain: ChainId, { chains }: Listing = {}): readonly [name: string, coin: string] | undefined {
+function nameAndCoinOf(
+  chain: ChainId,
+  { chains }: ChainCatalog = {},
+): readonly [name: string, coin: string] | undefined {
   if (chain === 'solana') return ['Solana', 'SOL'];
   const listed = chains?.find((entry) => entry.chain === chain);
   return listed === undefined ? CHAINS[chain] : [shownName(listed.name), CHAINS[chain]?.[1] ?? listed.coin];
 }
 
-export const chainName = (chain: ChainId, listing?: Listing): string =>
-  known(chain, listing)?.[0] ?? `chain ${chain}`;
+export const chainName = (chain: ChainId, listing?: ChainCatalog): string =>
+  nameAndCoinOf(chain, listing)?.[0] ?? `chain ${chain}`;
 
 /** Formats a chain with its name and id, such as `Ethereum (chain 1)`. */
-export const chainText = (chain: ChainId, listing?: Listing): string =>
-  `${chainName(chain, listing)}${chain === 'solana' || known(chain, listing) === undefined ? '' : ` (chain ${chain})`}`;
+export const chainText = (chain: ChainId, listing?: ChainCatalog): string =>
+  `${chainName(chain, listing)}${chain === 'solana' || nameAndCoinOf(chain, listing) === undefined ? '' : ` (chain ${chain})`}`;
 
 /** Returns the symbol of the chain's native coin, or undefined if the chain is unknown. */
-export const coinOf = (chain: ChainId, listing?: Listing): string | undefined => known(chain, listing)?.[1];
+export const coinOf = (chain: ChainId, listing?: ChainCatalog): string | undefined =>
+  nameAndCoinOf(chain, listing)?.[1];
 
 /**
  * Returns the unit to print after an amount of the native coin: its symbol, or a description if the chain is
  * unknown.
  */
-export const coinName = (chain: ChainId, listing?: Listing): string =>
+export const coinName = (chain: ChainId, listing?: ChainCatalog): string =>
   coinOf(chain, listing) ?? `of the coin of chain ${chain}`;
 
 /** Formats an amount of the native coin, which is given in wei. */
-export const coins = (chain: number, wei: bigint, listing?: Listing): string =>
+export const coins = (chain: number, wei: bigint, listing?: ChainCatalog): string =>
   `${marked('amount', decimal(wei, COIN_DECIMALS))} ${coinName(chain, listing)}`;
 
 /** Formats a gas price in gwei. */
@@ -92,10 +96,10 @@ export const tokenAt = itemAt<Token>;
 export const contractAt = itemAt<Contract>;
 
 /** The unit of an amount: a token, or the native coin of a chain. */
-export type Unit = Pick<Token, 'symbol' | 'decimals'>;
+export type AssetUnit = Pick<Token, 'symbol' | 'decimals'>;
 
 /** Returns the native coin or the listed token that has `symbol` on the chain. */
-export function unitNamed(symbol: string, chain: number, catalog: Partial<Catalog>): Unit | undefined {
+export function unitNamed(symbol: string, chain: number, catalog: Partial<Catalog>): AssetUnit | undefined {
   if (symbol === coinOf(chain, catalog)) return { symbol, decimals: COIN_DECIMALS };
   return catalog.tokens?.find((token) => token.chain === chain && token.symbol === symbol);
 }
@@ -107,7 +111,7 @@ export function unitNamed(symbol: string, chain: number, catalog: Partial<Catalo
 export const COIN_ADDRESS = /^0x(0{40}|e{40})$/i;
 
 /** Returns the listed token at `address`, or the native coin if `address` is a placeholder for it. */
-export function unitAt(address: string, chain: number, catalog: Partial<Catalog>): Unit | undefined {
+export function unitAt(address: string, chain: number, catalog: Partial<Catalog>): AssetUnit | undefined {
   const coin = COIN_ADDRESS.test(address) ? coinOf(chain, catalog) : undefined;
   return coin === undefined ? tokenAt(catalog.tokens, chain, address) : unitNamed(coin, chain, catalog);
 }
@@ -116,7 +120,7 @@ export function unitAt(address: string, chain: number, catalog: Partial<Catalog>
 export const UNLIMITED = 2n ** 256n - 1n;
 
 /** Formats a token amount, which is given in the token's smallest unit. */
-export const tokens = ({ symbol, decimals }: Unit, value: bigint): string =>
+export const tokens = ({ symbol, decimals }: AssetUnit, value: bigint): string =>
   `${value === UNLIMITED ? 'all' : marked('amount', decimal(value, decimals))} ${symbol}`;
 
 /** Permit2 has this address on all chains. */

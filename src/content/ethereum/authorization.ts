@@ -6,7 +6,7 @@
 import { bigintToBytes, bytesToBigint, concatBytes, equalBytes, fromHex, toHex } from '../../core/bytes.js';
 import { HEX } from '../forms.js';
 import { type Json, parseStrictObject } from '../json.js';
-import { type MessageType, one, publicKeyOf, refusal, type TextForm } from '../message-type.js';
+import { type MessageType, publicKeyOf, refusal, singleDigest, type TextFormat } from '../message-type.js';
 import { loadSha3 } from '../packages.js';
 import { chainName, chainText } from './assets.js';
 import { decodeDelegation } from './delegation.js';
@@ -20,7 +20,7 @@ const MAX_JSON = 1000;
 const MAX_NONCE = 2n ** 64n - 2n;
 
 /** The JSON input format that viem and ethers use: `{"chainId": 1, "address": "0x…", "nonce": 0}`. */
-const JSON_FORM: TextForm = {
+const JSON_FORM: TextFormat = {
   name: 'JSON',
   decode: (text) => {
     if (text.length > MAX_JSON) return undefined;
@@ -66,7 +66,7 @@ export const ethereumAuthorization: MessageType = {
       facts: { chain, ...facts },
       riskFlags,
       signer,
-      digests: one(keccak_256(message), context),
+      digests: singleDigest(keccak_256(message), context),
     };
   },
 };

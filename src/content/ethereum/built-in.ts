@@ -4,22 +4,22 @@
  */
 import type { Contract, ListedFunction, Token } from '../catalog.js';
 import { countOf } from '../message-type.js';
-import type { Value } from './abi.js';
-import type { Call, Scene } from './action.js';
+import type { AbiValue } from './abi.js';
+import type { CallContext, EthereumCall } from './action.js';
 import { amountText } from './arguments.js';
 import { COIN_DECIMALS, coinOf, coins, PERMIT2, UNLIMITED } from './assets.js';
-import { signatureOf } from './entry.js';
-import type { Meaning } from './listed-call.js';
-import { addressInSummary, payeeText } from './shown.js';
+import { addressInSummary, payeeText } from './display.js';
+import { signatureOf } from './function-entry.js';
+import type { BuiltInWording } from './listed-call.js';
 
-export interface BuiltIn {
+export interface BuiltInFunction {
   /**
    * The function's declaration. `roles` identifies the parameters by position, because the contract's catalog
    * entry may give them different names.
    */
   readonly abi: ListedFunction;
   readonly roles: (names: readonly string[]) => Omit<ListedFunction, 'abi'>;
-  readonly meaning: Meaning;
+  readonly meaning: BuiltInWording;
 }
 
 /** The catalog's information about the called address. */
@@ -50,7 +50,11 @@ const TRANSFER_ITEM = { abi: 'transferFrom(address from, address to, uint256 tok
 const APPROVE_ITEM = { abi: 'approve(address to, uint256 tokenId)' };
 
 /** Returns the built-in functions that apply to the called contract. */
-export function builtInsOf(call: Call, callee: Callee, scene: Scene): readonly BuiltIn[] {
+export function builtInsOf(
+  call: EthereumCall,
+  callee: Callee,
+  scene: CallContext,
+): readonly BuiltInFunction[] {
   const { token, contract, name } = callee;
   const isPermit2 = call.to === PERMIT2 || (token === undefined && /permit.?2/i.test(name));
   if (isPermit2) return [permit2(scene)];
@@ -62,7 +66,7 @@ export function builtInsOf(call: Call, callee: Callee, scene: Scene): readonly B
  * Whether the called contract is the chain's wrapped native coin, judging by its listed name. The name must
  * match the chain's coin: on a chain whose coin is not ETH, WETH is a bridged token with different functions.
  */
-function isWrappedCoin({ token, name }: Callee, { chain, context }: Scene): boolean {
+function isWrappedCoin({ token, name }: Callee, { chain, context }: CallContext): boolean {
   const coin = (coinOf(chain, context) ?? 'ETH').toUpperCase();
   const coins = [coin, ...(coin === 'ETH' ? ['ETHER'] : []), ...(coin === 'POL' ? ['MATIC'] : [])];
   const word = (token?.symbol ?? name).toUpperCase();
@@ -71,10 +75,10 @@ function isWrappedCoin({ token, name }: Callee, { chain, context }: Scene): bool
 }
 
 function wrappedCoin(
-  { value }: Call,
+  { value }: EthereumCall,
   { token, name }: Callee,
-  { chain, context }: Scene,
-): readonly BuiltIn[] {
+  { chain, context }: CallContext,
+): readonly BuiltInFunction[] {
   const coin = coinOf(chain, context);
   return [
     {
@@ -98,7 +102,7 @@ function wrappedCoin(
   ];
 }
 
-const permit2 = (scene: Scene): BuiltIn => ({
+const permit2 = (scene: CallContext): BuiltInFunction => ({
   abi: PERMIT2_APPROVE,
   roles: ([asset, to, amount, expiration = '']) => ({ asset, to, amount, units: { [expiration]: 'time' } }),
   meaning: {
@@ -120,15 +124,15 @@ const ONLY_OF_COLLECTIONS = [
  * Returns the built-in functions of an NFT collection. They never set the decoded fields `asset` and
  * `amount`, so that a rule for a token cannot allow them.
  */
-function collection({ name, functions }: Contract, scene: Scene): readonly BuiltIn[] {
+function collection({ name, functions }: Contract, scene: CallContext): readonly BuiltInFunction[] {
   const listed = new Set(functions.map((entry) => signatureOf(entry).text));
   const isCollection = ONLY_OF_COLLECTIONS.some((entry) => listed.has(signatureOf(entry).text));
-  const who = (address: Value | undefined): string => addressInSummary(address as string, scene);
+  const who = (address: AbiValue | undefined): string => addressInSummary(address as string, scene);
   const transfer = (
     abi: ListedFunction,
-    items: (values: readonly Value[]) => string,
+    items: (values: readonly AbiValue[]) => string,
     remark?: string,
-  ): BuiltIn => ({
+  ): BuiltInFunction => ({
     abi,
     roles: ([, to]) => ({ to }),
     meaning: {
@@ -140,11 +144,11 @@ function collection({ name, functions }: Contract, scene: Scene): readonly Built
   const remark = isCollection
     ? undefined
     : `if ${name} is a token (ERC-20), the number is an amount in its smallest unit`;
-  const item = (id: Value | undefined): string => {
+  const item = (id: AbiValue | undefined): string => {
     if (isCollection) return `item ${id}`;
     return id === UNLIMITED ? 'all (the largest number)' : `the item or amount ${id}`;
   };
-  const likeTokens: readonly BuiltIn[] = [
+  const likeTokens: readonly BuiltInFunction[] = [
     transfer(TRANSFER_ITEM, ([id]) => item(id), remark),
     {
       abi: APPROVE_ITEM,
@@ -157,7 +161,7 @@ function collection({ name, functions }: Contract, scene: Scene): readonly Built
     transfer(SAFE_TRANSFER_WITH_DATA, ([id]) => `item ${id}`),
     transfer(TRANSFER_SOME, ([id, count]) => `${count} of item ${id}`),
     transfer(TRANSFER_BATCH, ([ids]) =>
-      countOf((ids as readonly Value[]).length, 'kind').concat(' of items'),
+      countOf((ids as readonly AbiValue[]).length, 'kind').concat(' of items'),
     ),
     {
       abi: APPROVE_ALL,

@@ -7,20 +7,20 @@ import type { ListedFunction } from '../catalog.js';
 import { countOf, refusal } from '../message-type.js';
 import { catalogFile } from '../names.js';
 import { selectorOf } from './abi.js';
-import type { Action, Call, Scene } from './action.js';
+import type { CallContext, CallEffect, EthereumCall } from './action.js';
 import { chainText, contractAt, contractName, tokenAt } from './assets.js';
 import { builtInsOf, type Callee } from './built-in.js';
 import { decodeFactoryCall, FACTORY } from './deployment.js';
-import { signatureOf } from './entry.js';
+import { MAX_REFERENCE, referenceIn } from './display.js';
+import { signatureOf } from './function-entry.js';
 import { decodeListedCall } from './listed-call.js';
 import { decodeCoinPayment, decodeTokenCall, TOKEN_FUNCTIONS } from './payment.js';
-import { MAX_REFERENCE, referenceIn } from './shown.js';
 
 /**
  * Decodes a payment, or a call that contains no inner calls. Throws `CONTENT` if the contract or the function
  * is not in the catalog.
  */
-export function decodeSingleCall(call: Call, scene: Scene): Action {
+export function decodeSingleCall(call: EthereumCall, scene: CallContext): CallEffect {
   const { chain, context } = scene;
   if (call.data.length === 0) return decodeCoinPayment(call, undefined, scene);
   if (call.to === FACTORY) return decodeFactoryCall(call, scene);
@@ -56,7 +56,11 @@ const OWNER_ARGUMENTS: ReadonlyMap<string, number> = new Map(
  * Adds the decoded field `account` to `action` if the call spends assets that belong to an account other than
  * the caller.
  */
-function withOwner(action: Action, { data, value }: Call, { account, library }: Scene): Action {
+function withOwner(
+  action: CallEffect,
+  { data, value }: EthereumCall,
+  { account, library }: CallContext,
+): CallEffect {
   const position = OWNER_ARGUMENTS.get(selectorOf(data));
   if (position === undefined || data.length < 36 + 32 * position) return action;
   // Unrelated functions can have the same signature as a vault's `withdraw` or `redeem`. So for these two,
@@ -70,7 +74,7 @@ function withOwner(action: Action, { data, value }: Call, { account, library }: 
   return { ...action, facts: { ...action.facts, account: owner } };
 }
 
-function decodeFunctionCall(call: Call, callee: Callee, scene: Scene): Action {
+function decodeFunctionCall(call: EthereumCall, callee: Callee, scene: CallContext): CallEffect {
   const { name, token, contract } = callee;
   const selector = selectorOf(call.data);
   const isCalled = (entry: ListedFunction): boolean => signatureOf(entry).selector === selector;
@@ -84,7 +88,7 @@ function decodeFunctionCall(call: Call, callee: Callee, scene: Scene): Action {
     return decodeTokenCall(call, token, isListedAs(ofToken) ? listed! : ofToken, scene);
 
   const builtIn = builtInsOf(call, callee, scene).find(({ abi }) => isCalled(abi));
-  if (builtIn !== undefined && (listed === undefined || (isListedAs(builtIn.abi) && isBare(listed)))) {
+  if (builtIn !== undefined && (listed === undefined || (isListedAs(builtIn.abi) && hasNoRoles(listed)))) {
     const entry = listed ?? builtIn.abi;
     const roles = builtIn.roles(signatureOf(entry).parameters.map((parameter) => parameter.name));
     return decodeListedCall(call, name, { abi: entry.abi, ...roles }, scene, builtIn.meaning);
@@ -94,13 +98,13 @@ function decodeFunctionCall(call: Call, callee: Callee, scene: Scene): Action {
 }
 
 /** Whether a catalog entry assigns no roles or units to its arguments. */
-const isBare = ({ asset, amount, to, units }: ListedFunction): boolean =>
+const hasNoRoles = ({ asset, amount, to, units }: ListedFunction): boolean =>
   [asset, amount, to, units].every((role) => role === undefined);
 
 const entryHint = (chain: number, address: string): string =>
   `\`ecdsa-mpc contracts entry ABI-FILE --chain ${chain} --address ${address} --name NAME\` prints the entry`;
 
-function unlistedContract({ to, value, data }: Call, { chain, context }: Scene): MpcError {
+function unlistedContract({ to, value, data }: EthereumCall, { chain, context }: CallContext): MpcError {
   const selector = selectorOf(data);
   const isLikeToken = TOKEN_FUNCTIONS.some((entry) => signatureOf(entry).selector === selector);
   const elsewhere = [...(context.tokens ?? []), ...(context.contracts ?? [])].find(
@@ -122,9 +126,9 @@ function unlistedContract({ to, value, data }: Call, { chain, context }: Scene):
 }
 
 function unlistedFunction(
-  { to, data }: Call,
+  { to, data }: EthereumCall,
   { name, contract }: Callee,
-  { chain, context }: Scene,
+  { chain, context }: CallContext,
 ): MpcError {
   const where = `${name} (${to}) on ${chainText(chain, context)}`;
   if (data.length < 4)

@@ -1,20 +1,29 @@
 /** Decodes the effects of a transaction: its authorizations, and its call or contract deployment. */
 import { keccak_256 } from '@noble/hashes/sha3.js';
-import { type Context, type DecodedFields, type DecodedMessage, one, publicKeyOf } from '../message-type.js';
-import { type Action, NO_ADDRESS, type Scene } from './action.js';
+import {
+  type DecodedFields,
+  type DecodedMessage,
+  type DecoderContext,
+  publicKeyOf,
+  singleDigest,
+} from '../message-type.js';
+import { type CallContext, type CallEffect, ZERO_ADDRESS } from './action.js';
 import { chainName, coinAmount, contractAt } from './assets.js';
+import { callsOf, type DecodedCall, headline, highFee, summaryOf } from './call-summary.js';
 import { decodeDelegation } from './delegation.js';
 import { decodeDeployment } from './deployment.js';
+import { addressText, UNLISTED_ACCOUNT } from './display.js';
 import { loadLibrary } from './library.js';
 import { CallDecoder } from './nested.js';
-import { addressText, UNLISTED_ACCOUNT } from './shown.js';
-import { callsOf, headline, highFee, type Step, summaryOf } from './steps.js';
-import { frameFields, partsOf, type Transaction } from './transaction-parts.js';
+import { type ParsedTransaction, partsOf, transactionFields } from './transaction-parts.js';
 
-type Calls = Action & { readonly steps?: readonly Step[] };
+type TransactionEffect = CallEffect & { readonly steps?: readonly DecodedCall[] };
 
 /** Decodes an unsigned transaction. Throws `CONTENT` unless all of `message` can be decoded. */
-export async function decodeTransaction(message: Uint8Array, context: Context): Promise<DecodedMessage> {
+export async function decodeTransaction(
+  message: Uint8Array,
+  context: DecoderContext,
+): Promise<DecodedMessage> {
   const library = await loadLibrary();
   const transaction = partsOf(message, library);
   const { chain, to, value, gasLimit, price } = transaction;
@@ -30,7 +39,7 @@ export async function decodeTransaction(message: Uint8Array, context: Context): 
     riskFlags,
     calls,
     steps = [],
-  }: Calls = to === undefined
+  }: TransactionEffect = to === undefined
     ? decodeDeployment(transaction, scene)
     : decodeCalls(transaction, to, whole, scene);
   // Rules without `allow` see only these decoded fields. They are used only for a transaction without risk
@@ -47,14 +56,14 @@ export async function decodeTransaction(message: Uint8Array, context: Context): 
   return {
     summary,
     gist,
-    fields: [{ name: 'from', value: signer }, ...fields, ...frameFields(transaction, context)],
+    fields: [{ name: 'from', value: signer }, ...fields, ...transactionFields(transaction, context)],
     facts: { ...whole, ...facts },
     basicFacts: riskFlags?.length ? undefined : { ...whole, ...basic },
     riskFlags,
     calls,
     signer,
     consumes: [`${chain} ${signer} ${transaction.nonce}`],
-    digests: one(keccak_256(message), context),
+    digests: singleDigest(keccak_256(message), context),
   };
 }
 
@@ -62,17 +71,25 @@ export async function decodeTransaction(message: Uint8Array, context: Context): 
  * Decodes the authorizations and the call. Each inner call inherits the decoded fields in `whole`. Throws
  * `CONTENT` if any call cannot be decoded.
  */
-function decodeCalls(transaction: Transaction, to: string, whole: DecodedFields, scene: Scene): Calls {
+function decodeCalls(
+  transaction: ParsedTransaction,
+  to: string,
+  whole: DecodedFields,
+  scene: CallContext,
+): TransactionEffect {
   const { value, data, authorizations } = transaction;
 
   const decoder = new CallDecoder(withDelegate(transaction, to, scene));
   for (const each of authorizations) {
     const action = decodeDelegation(each, scene);
-    decoder.take({ ...action, fields: [...action.fields, { name: 'signature', value: each.signature }] });
+    decoder.addDecoded({
+      ...action,
+      fields: [...action.fields, { name: 'signature', value: each.signature }],
+    });
   }
   // A type 4 transaction must have a recipient even if it only carries authorizations. An empty call to one
   // of these addresses is only such a placeholder, and is not decoded as a call.
-  const idle = [scene.signer, NO_ADDRESS, ...authorizations.map(({ authority }) => authority)];
+  const idle = [scene.signer, ZERO_ADDRESS, ...authorizations.map(({ authority }) => authority)];
   const isIdle = authorizations.length > 0 && value === 0n && data.length === 0 && idle.includes(to);
   const wrapper = isIdle
     ? undefined
@@ -98,7 +115,7 @@ function decodeCalls(transaction: Transaction, to: string, whole: DecodedFields,
  * An account other than the signer does not get the delegate's name. Anybody can delegate their own account
  * to a listed contract and still control it with their key, so the name would suggest unjustified trust.
  */
-function withDelegate({ authorizations }: Transaction, to: string, scene: Scene): Scene {
+function withDelegate({ authorizations }: ParsedTransaction, to: string, scene: CallContext): CallContext {
   const { chain, context } = scene;
   const [only, ...others] = authorizations.filter(({ authority }) => authority === to);
   const delegate = only && contractAt(context.contracts, chain, only.delegate);

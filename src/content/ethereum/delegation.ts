@@ -4,9 +4,9 @@
  */
 import { refusal } from '../message-type.js';
 import { catalogFile, shownName } from '../names.js';
-import { type Action, NO_ADDRESS, type Scene } from './action.js';
+import { type CallContext, type CallEffect, ZERO_ADDRESS } from './action.js';
 import { chainText, contractAt } from './assets.js';
-import { addressText } from './shown.js';
+import { addressText } from './display.js';
 
 export interface Delegation {
   /** The account that delegates to the contract's code. */
@@ -20,10 +20,10 @@ export interface Delegation {
  * Decodes a delegation. Throws `CONTENT` unless the target is the zero address or a contract that is listed
  * with `"delegate": true`.
  */
-export function decodeDelegation({ authority, delegate, nonce }: Delegation, scene: Scene): Action {
+export function decodeDelegation({ authority, delegate, nonce }: Delegation, scene: CallContext): CallEffect {
   const { chain, context, signer } = scene;
   const listed = contractAt(context.contracts, chain, delegate);
-  const isEnd = delegate === NO_ADDRESS;
+  const isEnd = delegate === ZERO_ADDRESS;
   if (!isEnd && listed?.delegate !== true)
     throw refusal(
       `the authorization hands the account ${authority} to the code of ${delegate} on ${chainText(chain, context)}, which is not listed as a delegate`,

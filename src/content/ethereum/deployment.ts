@@ -5,17 +5,17 @@
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { bigintToBytes, concatBytes, fromHex, toHex } from '../../core/bytes.js';
 import { countOf, refusal } from '../message-type.js';
-import type { Action, Call, Scene } from './action.js';
+import type { CallContext, CallEffect, EthereumCall } from './action.js';
 import { coinAmount, coins } from './assets.js';
-import { hexText } from './shown.js';
+import { hexText } from './display.js';
 
-export interface Deployment extends Omit<Call, 'to'> {
+export interface Deployment extends Omit<EthereumCall, 'to'> {
   /** The nonce of the transaction, which determines the address of the new contract. */
   readonly nonce?: bigint | undefined;
 }
 
 /** Decodes a transaction that has no recipient, and therefore creates a contract. */
-export function decodeDeployment({ value, data, nonce }: Deployment, scene: Scene): Action {
+export function decodeDeployment({ value, data, nonce }: Deployment, scene: CallContext): CallEffect {
   const origin = nonce === undefined ? undefined : accountAndNonce(scene.account, nonce);
   return deploymentOf(data, value, origin, scene);
 }
@@ -27,7 +27,7 @@ export function decodeDeployment({ value, data, nonce }: Deployment, scene: Scen
 export const FACTORY = '0x4e59b44847b379578588920cA78FbF26c0B4956C';
 
 /** Decodes a call of the {@link FACTORY}. The call data is a 32-byte salt, followed by the creation code. */
-export function decodeFactoryCall({ to, value, data }: Call, scene: Scene): Action {
+export function decodeFactoryCall({ to, value, data }: EthereumCall, scene: CallContext): CallEffect {
   const [salt, code] = [data.subarray(0, 32), data.subarray(32)];
   const origin = concatBytes(Uint8Array.of(0xff), fromHex(to.slice(2))!, salt, keccak_256(code));
   const { what, fields, facts } = deploymentOf(code, value, origin, scene);
@@ -47,7 +47,12 @@ export function decodeFactoryCall({ to, value, data }: Call, scene: Scene): Acti
  * Describes a deployment. `origin` is the preimage of the new contract's address: the address is the last 20
  * bytes of its Keccak-256 hash.
  */
-function deploymentOf(code: Uint8Array, value: bigint, origin: Uint8Array | undefined, scene: Scene): Action {
+function deploymentOf(
+  code: Uint8Array,
+  value: bigint,
+  origin: Uint8Array | undefined,
+  scene: CallContext,
+): CallEffect {
   const { chain, context, library } = scene;
   if (code.length === 0)
     throw refusal('the transaction creates a contract without code', 'name the receiver, or add the code');

@@ -7,36 +7,39 @@ import { type DecodedFields, refusal } from '../message-type.js';
 import { catalogFile } from '../names.js';
 import { riskFlagsOf } from '../risk-flags.js';
 import { selectorOf } from './abi.js';
-import type { Action, Scene } from './action.js';
+import type { CallContext, CallEffect } from './action.js';
 import { contractAt, tokenAt } from './assets.js';
 import { decodeSingleCall } from './call.js';
-import { signatureOf } from './entry.js';
-import type { Move } from './move.js';
+import { addressInSummary, addressText, hexText } from './display.js';
+import { signatureOf } from './function-entry.js';
+import type { RawCall } from './raw-call.js';
 import { APPROVE_HASH, SAFE_FUNCTIONS } from './safe.js';
 import { withSafeSetup } from './safe-creation.js';
-import { addressInSummary, addressText, hexText } from './shown.js';
-import { parseSignature, type Signature } from './signature.js';
+import { type FunctionSignature, parseSignature } from './signature.js';
 
 const OWN_FUNCTIONS = new Map(
   [...SAFE_FUNCTIONS, APPROVE_HASH].map((abi) => [parseSignature(abi).selector, abi]),
 );
 
 /** Returns the signature of the function that the catalog lists for `contract` under this selector. */
-export const listedSignature = (contract: Contract | undefined, selector: string): Signature | undefined =>
+export const listedSignature = (
+  contract: Contract | undefined,
+  selector: string,
+): FunctionSignature | undefined =>
   contract?.functions.map(signatureOf).find((each) => each.selector === selector);
 
 /**
  * Whether an account calls itself. A transaction without data that only pays the key's own address is not a
  * self-call.
  */
-export const isSelfCall = ({ to, account, way, data }: Move): boolean =>
+export const isSelfCall = ({ to, account, way, data }: RawCall): boolean =>
   to === account && way !== 'init' && (way !== 'entry' || data.length > 0);
 
 /**
  * Decodes a call that contains no inner calls. Throws `CONTENT` if it cannot be decoded. For a delegatecall,
  * the caller must have checked that the target is listed as a delegate.
  */
-export function decodeInnermostCall(move: Move, scene: Scene): Action {
+export function decodeInnermostCall(move: RawCall, scene: CallContext): CallEffect {
   if (move.way === 'init') return decodeInitCode(move, scene);
   if (move.way === 'delegatecall') return decodeDelegatecall(move, scene);
   const abi = OWN_FUNCTIONS.get(selectorOf(move.data));
@@ -63,7 +66,7 @@ export function decodeInnermostCall(move: Move, scene: Scene): Action {
  * Returns a copy of `scene` in which the contract at `address` also lists the function `abi`. Returns `scene`
  * unchanged if the contract is not listed.
  */
-function withFunction(scene: Scene, address: string, abi: string): Scene {
+function withFunction(scene: CallContext, address: string, abi: string): CallContext {
   const { context, chain } = scene;
   const contract = contractAt(context.contracts, chain, address);
   if (contract === undefined || listedSignature(contract, parseSignature(abi).selector)) return scene;
@@ -77,7 +80,7 @@ function withFunction(scene: Scene, address: string, abi: string): Scene {
  * does not make the payment that it would make in an ordinary call. The decoded fields for a payment are
  * therefore removed.
  */
-function decodeDelegatecall({ to, data }: Move, scene: Scene): Action {
+function decodeDelegatecall({ to, data }: RawCall, scene: CallContext): CallEffect {
   if (data.length === 0 || tokenAt(scene.context.tokens, scene.chain, to) !== undefined)
     throw refusal(`the delegatecall to ${to} names no function of a library`, 'make it an ordinary call');
   const { fields, facts, riskFlags } = decodeSingleCall({ to, value: 0n, data }, scene);
@@ -102,7 +105,7 @@ const withoutPayment = (facts: DecodedFields): DecodedFields => ({
  * For an account with an EIP-7702 delegation, the signed data has the delegate's address instead of a
  * factory, and the call goes to the account itself.
  */
-function decodeInitCode({ to, data, account }: Move, scene: Scene): Action {
+function decodeInitCode({ to, data, account }: RawCall, scene: CallContext): CallEffect {
   const listed = contractAt(scene.context.contracts, scene.chain, to);
   if (account === scene.signer && listed?.delegate !== true)
     throw refusal(

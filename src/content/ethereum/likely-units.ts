@@ -4,9 +4,9 @@
  * raw number. It never becomes a decoded field, so rules ignore it.
  */
 import { grouped } from '../outflows.js';
-import type { Leaf } from './abi.js';
-import type { Scene } from './action.js';
-import { tokenAt, tokens, type Unit } from './assets.js';
+import type { ArgumentLeaf } from './abi.js';
+import type { CallContext } from './action.js';
+import { type AssetUnit, tokenAt, tokens } from './assets.js';
 
 /**
  * Pairs a pattern for the name of a number with the names of the arguments that usually hold its token. If
@@ -20,29 +20,29 @@ const PAIRS: readonly (readonly [numbers: RegExp, tokens: readonly string[], end
 
 const RECEIVER = /(^|\.)_?(to|dst|onBehalfOf)$|receiver|recipient|beneficiar|spender/i;
 
-export const isLikelyReceiver = ({ name }: Pick<Leaf, 'name'>): boolean => RECEIVER.test(name);
+export const isLikelyReceiver = ({ name }: Pick<ArgumentLeaf, 'name'>): boolean => RECEIVER.test(name);
 
 /** Whether the name of a numeric argument suggests that it is a time. */
-export const isLikelyTime = ({ name, type }: Leaf): boolean =>
+export const isLikelyTime = ({ name, type }: ArgumentLeaf): boolean =>
   type?.startsWith('uint') === true && /(^|\.)(deadline|expiry|expiration)$/.test(name);
 
 /**
  * Whether a value is the maximum of an unsigned type that is wide enough for amounts. Contracts treat that
  * value as "unlimited".
  */
-export const isLargest = ({ type = '', value }: Leaf): boolean =>
+export const isLargest = ({ type = '', value }: ArgumentLeaf): boolean =>
   /^uint(96|\d{3})$/.test(type) && value === 2n ** BigInt(type.slice('uint'.length)) - 1n;
 
 /** Splits the path of a value into the path of the enclosing tuple and the member name. */
-function splitPath({ path, name }: Leaf): readonly [owner: string, member: string] {
+function splitPath({ path, name }: ArgumentLeaf): readonly [owner: string, member: string] {
   return [path.slice(0, path.lastIndexOf('.') + 1), name.replace(/^(.*\.)?_*/, '')];
 }
 
 /** A guess for a number: the formatted amount, and the argument that probably holds its token. */
-interface Guess {
+interface AmountGuess {
   readonly amount: string;
   readonly source: string;
-  readonly token: Unit;
+  readonly token: AssetUnit;
   /**
    * Whether the caller spends this amount, as opposed to receiving it. `receiver` is the address that
    * probably gets the amount, or the proceeds of the swap.
@@ -52,18 +52,22 @@ interface Guess {
 }
 
 /** Returns a guess for each number that is probably an amount of a listed token. */
-export function likelyAmounts(leaves: readonly Leaf[], { chain, context }: Scene): ReadonlyMap<Leaf, Guess> {
-  const keyOf = (leaf: Leaf): string =>
+export function likelyAmounts(
+  leaves: readonly ArgumentLeaf[],
+  { chain, context }: CallContext,
+): ReadonlyMap<ArgumentLeaf, AmountGuess> {
+  const keyOf = (leaf: ArgumentLeaf): string =>
     splitPath(leaf)[0] + (isLikelyReceiver(leaf) ? 'to' : splitPath(leaf)[1]);
   const all = leaves.filter(({ type }) => type === 'address');
   const addresses = new Map(grouped(all, keyOf).map((group) => [keyOf(group[0]!), group]));
-  const guesses = new Map<Leaf, Guess>();
+  const guesses = new Map<ArgumentLeaf, AmountGuess>();
   for (const leaf of leaves.filter(({ type }) => type?.startsWith('uint'))) {
     const [owner, member] = splitPath(leaf);
     const [, names = [], end] = PAIRS.find(([numbers]) => numbers.test(member)) ?? [];
     // Items of parallel lists belong together if they have the same index.
     const index = Number(/\[(\d+)\]$/.exec(leaf.path)?.[1] ?? Number.NaN);
-    const beside = (list: readonly Leaf[] = []): Leaf | undefined => list[list.length === 1 ? 0 : index];
+    const beside = (list: readonly ArgumentLeaf[] = []): ArgumentLeaf | undefined =>
+      list[list.length === 1 ? 0 : index];
     const found = names.map((name) => addresses.get(owner + name) ?? addresses.get(name)).find(Boolean);
     const source = end === undefined ? beside(found) : found?.at(end === 'last' ? -1 : 0);
     const token = source && tokenAt(context.tokens, chain, source.value as string);

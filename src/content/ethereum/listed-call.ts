@@ -6,22 +6,22 @@
 import { decimal } from '../amount.js';
 import type { ListedFunction } from '../catalog.js';
 import { marked } from '../marks.js';
-import { countOf, type DecodedFields, type Field, refusal } from '../message-type.js';
+import { countOf, type DecodedFields, type DisplayField, refusal } from '../message-type.js';
 import { catalogFile } from '../names.js';
 import { largestOutflows, type Outflow, outflowsText, recipientText } from '../outflows.js';
-import { type Decoded, decodeCall, type Tree, type Value } from './abi.js';
-import type { Action, Call, Scene } from './action.js';
-import { argumentFacts, argumentFields, isUnread, otherAmount } from './arguments.js';
-import { chainText, coinAmount, coinOf, coins, tokens, type Unit, unitAt } from './assets.js';
-import { chiefValues, unlistedAddressesText } from './chief-values.js';
-import { type Roles, rolesOf, signatureOf } from './entry.js';
+import { type AbiValue, type ArgumentTree, type DecodedArguments, decodeCall } from './abi.js';
+import type { CallContext, CallEffect, EthereumCall } from './action.js';
+import { argumentFacts, argumentFields, isOpaque, otherAmount } from './arguments.js';
+import { type AssetUnit, chainText, coinAmount, coinOf, coins, tokens, unitAt } from './assets.js';
+import { isUnlistedAddress, lossAt, outflowOf, payeeText, recipientOf, restFields } from './display.js';
+import { type ArgumentRoles, rolesOf, signatureOf } from './function-entry.js';
 import { likelyAmounts } from './likely-units.js';
-import { partnersIn, type Selection, selected } from './selection.js';
-import { isUnlistedAddress, lossAt, outflowOf, payeeText, recipientOf, restFields } from './shown.js';
+import { type ArgumentSelection, partnersIn, selected } from './selection.js';
+import { mainArgumentsText, unlistedAddressesText } from './summary-arguments.js';
 
 /** The payment that a call makes, according to its catalog entry. */
-export interface Movement {
-  readonly unit: Unit | undefined;
+export interface CallPayment {
+  readonly unit: AssetUnit | undefined;
   /** The amounts, in the asset's smallest unit. */
   readonly amounts: readonly bigint[] | undefined;
   readonly payees: readonly string[];
@@ -32,9 +32,9 @@ export interface Movement {
 }
 
 /** The custom wording of a built-in function, which a catalog entry cannot express. */
-export interface Meaning {
+export interface BuiltInWording {
   /** Returns the beginning of the summary. */
-  readonly what: (values: readonly Value[], movement: Movement) => string;
+  readonly what: (values: readonly AbiValue[], movement: CallPayment) => string;
   /** Whether the text from `what` already mentions the attached native coin. */
   readonly namesCoin?: boolean;
   readonly remark?: string | undefined;
@@ -42,12 +42,12 @@ export interface Meaning {
 
 /** Decodes a call whose selector matches `entry`. `name` is the name of the contract. */
 export function decodeListedCall(
-  { to, value, data }: Call,
+  { to, value, data }: EthereumCall,
   name: string,
   entry: ListedFunction,
-  scene: Scene,
-  meaning?: Meaning,
-): Action {
+  scene: CallContext,
+  meaning?: BuiltInWording,
+): CallEffect {
   const { chain, context, library } = scene;
   const signature = signatureOf(entry);
   const roles = rolesOf(entry, chain, context);
@@ -55,7 +55,7 @@ export function decodeListedCall(
   const subject = `${signature.name} at ${name}`;
   const movement = movementOf(roles, decoded, value, scene, `the call of ${subject}`);
   const { unit, amounts } = movement;
-  const hasUnread = decoded.rest.length > 0 || decoded.leaves.some(isUnread);
+  const hasUnread = decoded.rest.length > 0 || decoded.leaves.some(isOpaque);
   const isCoinSaid =
     meaning?.namesCoin ??
     (amounts !== undefined && unit?.symbol === coinOf(chain, context) && sum(amounts) === value);
@@ -64,11 +64,11 @@ export function decodeListedCall(
   const outflows = outflowsOf(movement, decoded, to, scene);
   const details = movementText(movement, outflows, scene) + (other === undefined ? '' : `, ${other}`);
   const values = (): string => {
-    if (details === '') return chiefValues(decoded.leaves, scene);
+    if (details === '') return mainArgumentsText(decoded.leaves, scene);
     return roles.to === undefined ? unlistedAddressesText(decoded.leaves, scene) : '';
   };
   const guesses = outflows.filter(({ qualifier }) => qualifier);
-  // Do not repeat a guess that the summary already contains. `chiefValues` shows a single guessed amount, but
+  // Do not repeat a guess that the summary already contains. `mainArgumentsText` shows a single guessed amount, but
   // shows its recipient only if that address is unlisted.
   const isGuessSaid = guesses.every(
     ({ to: { name, isOwn, address } }) =>
@@ -103,7 +103,7 @@ export function decodeListedCall(
   };
 }
 
-const field = (name: string, value: string | undefined): readonly Field[] =>
+const field = (name: string, value: string | undefined): readonly DisplayField[] =>
   value === undefined ? [] : [{ name, value }];
 
 const sum = (amounts: readonly bigint[]): bigint => amounts.reduce((all, amount) => all + amount, 0n);
@@ -112,9 +112,15 @@ const sum = (amounts: readonly bigint[]): bigint => amounts.reduce((all, amount)
  * Extracts the payment from the arguments. Throws `CONTENT` if a value that the catalog entry refers to is
  * missing, or unless the call moves a single known asset.
  */
-function movementOf(roles: Roles, { tree }: Decoded, value: bigint, scene: Scene, subject: string): Movement {
+function movementOf(
+  roles: ArgumentRoles,
+  { tree }: DecodedArguments,
+  value: bigint,
+  scene: CallContext,
+  subject: string,
+): CallPayment {
   const { chain, context } = scene;
-  const all = <T extends Value>(role: string, selection: Selection): readonly T[] => {
+  const all = <T extends AbiValue>(role: string, selection: ArgumentSelection): readonly T[] => {
     const found = selected(selection, tree).map(({ leaf }) => leaf?.value);
     if (found.includes(undefined))
       throw refusal(
@@ -123,7 +129,7 @@ function movementOf(roles: Roles, { tree }: Decoded, value: bigint, scene: Scene
       );
     return found.map((value) => value as T);
   };
-  const unitIn = (selection: Selection): Unit => {
+  const unitIn = (selection: ArgumentSelection): AssetUnit => {
     const [address, ...others] = new Set(all<string>('asset', selection));
     if (address === undefined || others.length > 0)
       throw refusal(
@@ -145,11 +151,11 @@ function movementOf(roles: Roles, { tree }: Decoded, value: bigint, scene: Scene
     amounts:
       roles.amount === undefined ? (isCoin ? [value] : undefined) : all<bigint>('amount', roles.amount),
     payees: roles.to === undefined ? [] : [...new Set(all<string>('to', roles.to))],
-    shares: sharesOf(roles, tree),
+    shares: amountsByRecipient(roles, tree),
   };
 }
 
-function sharesOf({ amount, to }: Roles, tree: Tree): ReadonlyMap<string, bigint> {
+function amountsByRecipient({ amount, to }: ArgumentRoles, tree: ArgumentTree): ReadonlyMap<string, bigint> {
   const shares = new Map<string, bigint>();
   if (amount === undefined || to === undefined) return shares;
   const payeeOf = partnersIn(to, tree);
@@ -166,13 +172,16 @@ function sharesOf({ amount, to }: Roles, tree: Tree): ReadonlyMap<string, bigint
  * argument names. If there is no recipient argument, the contract counts as the recipient.
  */
 function outflowsOf(
-  { unit, amounts, shares, payees }: Movement,
-  { leaves }: Decoded,
+  { unit, amounts, shares, payees }: CallPayment,
+  { leaves }: DecodedArguments,
   contract: string,
-  scene: Scene,
+  scene: CallContext,
 ): Outflow[] {
-  const paid = (unit: Unit, value: bigint, payee = payees.length === 1 ? payees[0] : undefined): Outflow =>
-    outflowOf(unit, value, recipientOf(payee ?? contract, scene, payee ? 'argument' : 'coin'));
+  const paid = (
+    unit: AssetUnit,
+    value: bigint,
+    payee = payees.length === 1 ? payees[0] : undefined,
+  ): Outflow => outflowOf(unit, value, recipientOf(payee ?? contract, scene, payee ? 'argument' : 'coin'));
   if (unit !== undefined && amounts !== undefined)
     return shares.size === 0
       ? [paid(unit, sum(amounts))]
@@ -186,7 +195,7 @@ function outflowsOf(
  * Converts a payment to decoded fields. An empty list of recipients is omitted, because it would satisfy
  * every rule that restricts recipients.
  */
-function movementFacts({ unit, amounts, payees }: Movement): DecodedFields {
+function movementFacts({ unit, amounts, payees }: CallPayment): DecodedFields {
   const facts = {
     asset: unit?.symbol,
     amount: unit === undefined || amounts === undefined ? undefined : decimal(sum(amounts), unit.decimals),
@@ -200,9 +209,9 @@ function movementFacts({ unit, amounts, payees }: Movement): DecodedFields {
  * receives the most, and the unlisted ones.
  */
 function movementText(
-  { unit, amounts, payees, shares }: Movement,
+  { unit, amounts, payees, shares }: CallPayment,
   outflows: readonly Outflow[],
-  scene: Scene,
+  scene: CallContext,
 ): string {
   const amount = unit && (amounts === undefined ? unit.symbol : tokens(unit, sum(amounts)));
   const [payee] = payees;

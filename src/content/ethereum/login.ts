@@ -4,7 +4,13 @@
  * the signing account.
  */
 import { visible } from '../../core/untrusted.js';
-import { type Context, countOf, type DecodedMessage, excerpt, type Field } from '../message-type.js';
+import {
+  countOf,
+  type DecodedMessage,
+  type DecoderContext,
+  type DisplayField,
+  excerpt,
+} from '../message-type.js';
 import { chainText } from './assets.js';
 
 /** Parts of a URI (RFC 3986, appendix A). */
@@ -34,7 +40,7 @@ const LOGIN = new RegExp(
   ].join(''),
 );
 
-type Parts = Readonly<
+type LoginParts = Readonly<
   Record<'user' | 'host' | 'address' | 'uri' | 'chain' | 'issued', string> &
     Partial<Record<'scheme' | 'statement' | 'end' | 'start' | 'resources', string>>
 >;
@@ -43,13 +49,13 @@ const MAX_CHARACTERS = 32 * 1024;
 /** The maximum length of a DNS name, plus a colon and a port. */
 const MAX_HOST = 253 + 6;
 
-type Login = Pick<DecodedMessage, 'summary' | 'fields' | 'facts' | 'basicFacts'>;
+type DecodedLogin = Pick<DecodedMessage, 'summary' | 'fields' | 'facts' | 'basicFacts'>;
 
 /**
  * Decodes `text` as a login for the account `signer`. Returns undefined if the text does not look like a
  * login.
  */
-export function decodeLogin(text: string, signer: string, context: Context): Login | undefined {
+export function decodeLogin(text: string, signer: string, context: DecoderContext): DecodedLogin | undefined {
   if (!/wants\s+you\s+to\s+sign\s+in\s+with/i.test(text)) return undefined;
   const parts = partsOf(text);
   if (parts === undefined) return doubtful(text, `does not have the form of EIP-4361${causeOf(text)}`);
@@ -59,7 +65,7 @@ export function decodeLogin(text: string, signer: string, context: Context): Log
   const [domain, chain] = [user + host, Number(parts.chain)];
   const resources = parts.resources?.split('\n- ').slice(1) ?? [];
   const access = resources.length === 0 ? '' : `, for ${countOf(resources.length, 'resource')}`;
-  const optional = (name: string, value: string | undefined): readonly Field[] =>
+  const optional = (name: string, value: string | undefined): readonly DisplayField[] =>
     value === undefined ? [] : [{ name, value: visible(value) }];
   return {
     // The summary omits the user part, which could mislead: bank.example@evil.example is a login at
@@ -80,8 +86,9 @@ export function decodeLogin(text: string, signer: string, context: Context): Log
   };
 }
 
-function partsOf(text: string): Parts | undefined {
-  const parts = text.length > MAX_CHARACTERS ? undefined : (LOGIN.exec(text)?.groups as Parts | undefined);
+function partsOf(text: string): LoginParts | undefined {
+  const parts =
+    text.length > MAX_CHARACTERS ? undefined : (LOGIN.exec(text)?.groups as LoginParts | undefined);
   return parts !== undefined && isValid(parts) ? parts : undefined;
 }
 
@@ -98,7 +105,7 @@ function causeOf(text: string): string {
  * Checks the parts that the regular expression cannot: the length of the host, the syntax of an IPv6 address,
  * and that the dates exist.
  */
-function isValid({ host, issued, start, end }: Parts): boolean {
+function isValid({ host, issued, start, end }: LoginParts): boolean {
   const isDay = (day: string): boolean => new Date(day).toJSON()?.startsWith(day) === true;
   return (
     host.length <= MAX_HOST &&
@@ -107,7 +114,7 @@ function isValid({ host, issued, start, end }: Parts): boolean {
   );
 }
 
-const doubtful = (text: string, problem: string): Login => ({
+const doubtful = (text: string, problem: string): DecodedLogin => ({
   summary: `a doubtful login (warning: it ${problem}): ${excerpt(text)}`,
   fields: [
     {

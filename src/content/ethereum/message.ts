@@ -5,7 +5,14 @@
 
 import { concatBytes, toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
-import { excerpt, type MessageType, one, publicKeyOf, refusal, type SignedForm } from '../message-type.js';
+import {
+  excerpt,
+  type MessageType,
+  publicKeyOf,
+  refusal,
+  type SignedForm,
+  singleDigest,
+} from '../message-type.js';
 import { loadEthSigner, loadSha3 } from '../packages.js';
 import { decodeText } from '../text.js';
 import { decodeLogin } from './login.js';
@@ -39,7 +46,7 @@ export const ethereumMessage: MessageType = {
       facts: login?.facts ?? {},
       basicFacts: login?.basicFacts,
       signer,
-      digests: one(keccak_256(concatBytes(prefix, message)), context),
+      digests: singleDigest(keccak_256(concatBytes(prefix, message)), context),
     };
   },
 };

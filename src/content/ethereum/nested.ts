@@ -4,18 +4,18 @@
  * follows it.
  */
 import { MpcError } from '../../core/errors.js';
-import { type Field, refusal } from '../message-type.js';
+import { type DisplayField, refusal } from '../message-type.js';
 import { catalogFile } from '../names.js';
 import { type RiskFlag, riskFlagsOf } from '../risk-flags.js';
 import { decodeCall, selectorOf } from './abi.js';
-import type { Action, Scene } from './action.js';
+import type { CallContext, CallEffect } from './action.js';
 import { chainText, coinAmount, coins, contractAt } from './assets.js';
 import { decodeSingleCall } from './call.js';
+import type { DecodedCall } from './call-summary.js';
+import { addressText, restFields } from './display.js';
 import { decodeInnermostCall, isSelfCall, listedSignature } from './leaf.js';
-import { type Contents, MAX_CALLS, MAX_DEPTH, type Move } from './move.js';
-import { addressText, restFields } from './shown.js';
-import type { Step } from './steps.js';
-import { WRAPPERS, type Wrapper } from './wrappers.js';
+import { MAX_CALLS, MAX_DEPTH, type RawCall, type WrapperContents } from './raw-call.js';
+import { type CallWrapper, WRAPPERS } from './wrappers.js';
 
 /** The position of a call in the nesting of the message. */
 interface CallNesting {
@@ -29,7 +29,7 @@ interface CallNesting {
 const TOP: CallNesting = { depth: 0, riskFlags: [] };
 
 /** The risk flags of a wrapper that cannot be decoded. It could contain anything, so the worst is assumed. */
-const WORST: readonly RiskFlag[] = ['calls', 'delegatecalls', 'self-calls', 'unread-bytes'];
+const WORST_CASE_FLAGS: readonly RiskFlag[] = ['calls', 'delegatecalls', 'self-calls', 'unread-bytes'];
 
 export const REFUND = 'a refund of gas, which can empty the Safe';
 
@@ -42,13 +42,13 @@ export const isRefusal = (error: unknown): error is MpcError =>
  * numbers as rules and audit records.
  */
 export class CallDecoder {
-  readonly steps: Step[] = [];
-  readonly fields: Field[] = [];
+  readonly steps: DecodedCall[] = [];
+  readonly fields: DisplayField[] = [];
   #count = 0;
   #wrappers = 0;
   #lastPayer: string | undefined;
 
-  constructor(private readonly scene: Scene) {}
+  constructor(private readonly scene: CallContext) {}
 
   get riskFlags(): readonly RiskFlag[] {
     return riskFlagsOf(...this.steps.map(({ riskFlags }) => riskFlags));
@@ -58,7 +58,7 @@ export class CallDecoder {
    * Decodes a call and its inner calls. Returns the function name if the call is a wrapper, and undefined
    * otherwise.
    */
-  decode(move: Move, outer: CallNesting = TOP): string | undefined {
+  decode(move: RawCall, outer: CallNesting = TOP): string | undefined {
     const { chain, context } = this.scene;
     const nesting = { ...outer, riskFlags: riskFlagsOf(outer.riskFlags, move.riskFlags) };
     const isDelegated = move.way === 'delegatecall';
@@ -82,7 +82,7 @@ export class CallDecoder {
 
   /** Decodes the inner calls of a wrapper. */
   decodeContents(
-    { fields, moves, hasRefund }: Contents,
+    { fields, moves, hasRefund }: WrapperContents,
     { depth, riskFlags, purse }: CallNesting = TOP,
   ): void {
     if (depth >= MAX_DEPTH)
@@ -112,7 +112,7 @@ export class CallDecoder {
   }
 
   /** Adds an action of the signing key that was decoded elsewhere, such as a delegation. */
-  take(action: Action): void {
+  addDecoded(action: CallEffect): void {
     this.#tally(1);
     this.#add(action, this.scene.signer, TOP, this.#nextCall);
   }
@@ -127,7 +127,7 @@ export class CallDecoder {
       throw refusal(`the message has more than ${MAX_CALLS} calls`, 'split the calls among several messages');
   }
 
-  #wrapperOf({ to, data, account, way }: Move): Wrapper | undefined {
+  #wrapperOf({ to, data, account, way }: RawCall): CallWrapper | undefined {
     const { chain, context, signer } = this.scene;
     const wrapper = WRAPPERS.get(selectorOf(data));
     if (wrapper === undefined || way === 'init') return undefined;
@@ -145,11 +145,11 @@ export class CallDecoder {
     return listed === undefined || listed.text === text ? wrapper : undefined;
   }
 
-  #decodeWrapper({ signature, sort, open }: Wrapper, move: Move, outer: CallNesting): void {
+  #decodeWrapper({ signature, sort, open }: CallWrapper, move: RawCall, outer: CallNesting): void {
     const { scene } = this;
     const { to, value, account, way } = move;
     const isDelegated = way === 'delegatecall';
-    let contents: Contents;
+    let contents: WrapperContents;
     let rest: Uint8Array;
     try {
       if (isDelegated && sort !== 'library')
@@ -160,7 +160,13 @@ export class CallDecoder {
     } catch (error) {
       if (!isRefusal(error)) throw error;
       const how = isDelegated ? 'delegatecall' : 'call';
-      this.#fail(outer, WORST, `a ${how} of ${signature.name} at ${to} that cannot be read`, error, move);
+      this.#fail(
+        outer,
+        WORST_CASE_FLAGS,
+        `a ${how} of ${signature.name} at ${to} that cannot be read`,
+        error,
+        move,
+      );
       return;
     }
     const riskFlags = riskFlagsOf(outer.riskFlags, [
@@ -172,7 +178,7 @@ export class CallDecoder {
     const nesting = { ...outer, riskFlags };
     const label = outer.depth === 0 ? '' : `wrapper ${++this.#wrappers} `;
     this.#show(label, [
-      ...moveFields(move, scene),
+      ...wrapperFieldsOf(move, scene),
       { name: 'contract', value: addressText(to, scene) },
       { name: 'function', value: signature.text },
       ...(isDelegated || value === 0n
@@ -194,13 +200,13 @@ export class CallDecoder {
     if (label !== '') this.fields.splice(at, 0, { name: `${label}holds`, value: range });
   }
 
-  #decodeInnermostCall(move: Move, nesting: CallNesting): void {
+  #decodeInnermostCall(move: RawCall, nesting: CallNesting): void {
     try {
       const action = decodeInnermostCall(move, { ...this.scene, account: move.account });
       // The value attached to a `multicall` is shown once, with the wrapper, and not again for each inner
       // call.
       const own = action.fields.filter(({ name }) => move.way !== 'shared' || name !== 'attached');
-      const fields = [...moveFields(move, this.scene), ...own];
+      const fields = [...wrapperFieldsOf(move, this.scene), ...own];
       const isAlone = nesting.depth === 0 && this.steps.length === 0;
       this.#add({ ...action, fields }, move.account, nesting, isAlone ? '' : this.#nextCall);
     } catch (error) {
@@ -216,7 +222,7 @@ export class CallDecoder {
   }
 
   #add(
-    { what, isWarning, fields, facts, outflows, riskFlags: own = [] }: Action,
+    { what, isWarning, fields, facts, outflows, riskFlags: own = [] }: CallEffect,
     account: string,
     { riskFlags, purse }: CallNesting,
     label: string,
@@ -248,7 +254,7 @@ export class CallDecoder {
     flags: readonly RiskFlag[],
     what: string,
     error: MpcError,
-    move?: Move,
+    move?: RawCall,
   ): void {
     const own = riskFlagsOf(flags, ['unread-bytes']);
     const problem =
@@ -271,13 +277,16 @@ export class CallDecoder {
     });
   }
 
-  #show(label: string, fields: readonly Field[]): void {
+  #show(label: string, fields: readonly DisplayField[]): void {
     for (const { name, value } of fields) this.fields.push({ name: `${label}${name}`, value });
   }
 }
 
 /** Returns the display fields that the enclosing wrapper contributes to a call. */
-function moveFields({ fields = [], way, value }: Move, { chain, context }: Scene): readonly Field[] {
+function wrapperFieldsOf(
+  { fields = [], way, value }: RawCall,
+  { chain, context }: CallContext,
+): readonly DisplayField[] {
   return way === 'delegatecall' && value !== 0n
     ? [...fields, { name: 'unused value', value: coins(chain, value, context) }]
     : fields;
@@ -287,7 +296,10 @@ function moveFields({ fields = [], way, value }: Move, { chain, context }: Scene
  * If the call looks like a wrapper but its contract is not listed, returns an error that says what to add to
  * the catalog.
  */
-function unlistedWrapper({ to, data }: Move, { chain, context, signer }: Scene): MpcError | undefined {
+function unlistedWrapper(
+  { to, data }: RawCall,
+  { chain, context, signer }: CallContext,
+): MpcError | undefined {
   const wrapper = WRAPPERS.get(selectorOf(data));
   if (wrapper === undefined || contractAt(context.contracts, chain, to) !== undefined) return undefined;
   return refusal(
@@ -302,7 +314,7 @@ function unlistedWrapper({ to, data }: Move, { chain, context, signer }: Scene):
  * Returns the risk flags that follow from the way in which a call is made, for a call whose data cannot be
  * decoded.
  */
-function riskFlagsOfUndecoded(move: Move): readonly RiskFlag[] {
+function riskFlagsOfUndecoded(move: RawCall): readonly RiskFlag[] {
   return riskFlagsOf(
     ['calls'],
     move.way === 'delegatecall' ? ['delegatecalls'] : [],

@@ -4,14 +4,14 @@
  */
 
 import { recipientText, withGist } from '../outflows.js';
-import { tokens, type Unit, unitAt } from './assets.js';
-import { outflowOf, recipientOf } from './shown.js';
+import { type AssetUnit, tokens, unitAt } from './assets.js';
+import { outflowOf, recipientOf } from './display.js';
 import {
   addressContextOf,
   addressShown,
   deadlineField,
   type KnownType,
-  type TypedScene,
+  type TypedDataContext,
 } from './typed-meaning.js';
 
 interface CowOrder {
@@ -24,7 +24,7 @@ interface CowOrder {
   readonly feeAmount: bigint;
 }
 
-function unitOf(token: string, { chain = 0, context }: TypedScene): Unit {
+function unitOf(token: string, { chain = 0, context }: TypedDataContext): AssetUnit {
   const unit = /^0x0+$/.test(token) ? undefined : unitAt(token, chain, context);
   return unit ?? { symbol: `units of the unlisted token ${token}`, decimals: 0 };
 }

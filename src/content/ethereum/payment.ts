@@ -7,10 +7,9 @@ import type { ListedFunction, Token } from '../catalog.js';
 import { excerpt, refusal } from '../message-type.js';
 import type { RiskFlag } from '../risk-flags.js';
 import { decodeCall } from './abi.js';
-import type { Action, Call, Scene } from './action.js';
+import type { CallContext, CallEffect, EthereumCall } from './action.js';
 import { argumentFacts } from './arguments.js';
 import { coinAmount, coinName, coinOf, coins, tokenAt, tokens } from './assets.js';
-import { signatureOf } from './entry.js';
 import {
   addressInSummary,
   addressText,
@@ -20,7 +19,8 @@ import {
   recipientOf,
   referenceIn,
   restFields,
-} from './shown.js';
+} from './display.js';
+import { signatureOf } from './function-entry.js';
 
 /**
  * The risk flags of a payment with extra bytes. The receiving contract treats these bytes as call data, even
@@ -32,7 +32,11 @@ const WITH_BYTES: readonly RiskFlag[] = ['calls', 'unread-bytes'];
  * Decodes a payment in the native coin. `reference` is the text in the call data, or undefined if the call
  * data is empty.
  */
-export function decodeCoinPayment({ to, value }: Call, reference: string | undefined, scene: Scene): Action {
+export function decodeCoinPayment(
+  { to, value }: EthereumCall,
+  reference: string | undefined,
+  scene: CallContext,
+): CallEffect {
   const { chain, context } = scene;
   const token = tokenAt(context.tokens, chain, to);
   const contract = token === undefined ? undefined : `${to}, the contract of ${token.symbol}`;
@@ -78,7 +82,12 @@ export const TOKEN_FUNCTIONS: readonly ListedFunction[] = [
 ];
 
 /** Decodes a call of one of the {@link TOKEN_FUNCTIONS}. The argument names are taken from `entry`. */
-export function decodeTokenCall(call: Call, token: Token, entry: ListedFunction, scene: Scene): Action {
+export function decodeTokenCall(
+  call: EthereumCall,
+  token: Token,
+  entry: ListedFunction,
+  scene: CallContext,
+): CallEffect {
   const { chain, context, library } = scene;
   if (call.value !== 0n)
     throw refusal(

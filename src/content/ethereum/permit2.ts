@@ -4,7 +4,7 @@
  * (CREATE2). They are also recognised at listed contracts, to support copies of Permit2 at other addresses.
  */
 import { decimal, unitsOf } from '../amount.js';
-import { countOf, type DecodedFields, type Field } from '../message-type.js';
+import { countOf, type DecodedFields, type DisplayField } from '../message-type.js';
 import { contractAt, PERMIT2, tokenAt, tokens } from './assets.js';
 import {
   addressInLine,
@@ -12,33 +12,33 @@ import {
   dateOf,
   deadlineField,
   type KnownType,
-  type Meaning,
-  type TypedScene,
+  type TypedDataContext,
+  type TypedDataMeaning,
   warned,
 } from './typed-meaning.js';
 
 /** The amount of one token that the spender may take. */
-interface Grant {
+interface TokenGrant {
   readonly token: string;
   readonly amount: bigint;
   /** The expiry time of an allowance. Absent if the grant is for a single transfer. */
   readonly expiration?: bigint;
 }
 
-interface Allowance {
-  readonly details: Grant | readonly Grant[];
+interface AllowanceMessage {
+  readonly details: TokenGrant | readonly TokenGrant[];
   readonly spender: string;
   readonly sigDeadline: bigint;
 }
 
-interface Transfer {
-  readonly permitted: Grant | readonly Grant[];
+interface TransferMessage {
+  readonly permitted: TokenGrant | readonly TokenGrant[];
   readonly spender: string;
   readonly deadline: bigint;
 }
 
-interface Permission {
-  readonly grants: readonly Grant[];
+interface Permit2Permission {
+  readonly grants: readonly TokenGrant[];
   readonly spender: string;
   readonly deadline: bigint;
   /** The amount that means "unlimited". */
@@ -46,7 +46,10 @@ interface Permission {
 }
 
 const allowance: KnownType['read'] = (message, scene) => {
-  const { details, spender, sigDeadline } = message as Record<keyof Allowance, unknown> as Allowance;
+  const { details, spender, sigDeadline } = message as Record<
+    keyof AllowanceMessage,
+    unknown
+  > as AllowanceMessage;
   return decodePermission(
     { grants: [details].flat(), spender, deadline: sigDeadline, unlimited: 2n ** 160n - 1n },
     scene,
@@ -54,7 +57,10 @@ const allowance: KnownType['read'] = (message, scene) => {
 };
 
 const transfer: KnownType['read'] = (message, scene) => {
-  const { permitted, spender, deadline } = message as Record<keyof Transfer, unknown> as Transfer;
+  const { permitted, spender, deadline } = message as Record<
+    keyof TransferMessage,
+    unknown
+  > as TransferMessage;
   return decodePermission(
     { grants: [permitted].flat(), spender, deadline, unlimited: 2n ** 256n - 1n },
     scene,
@@ -94,24 +100,24 @@ export const PERMIT2_TYPES: readonly KnownType[] = [
   { type: withWitness('PermitBatchWitnessTransferFrom(TokenPermissions[] permitted'), read: transfer },
 ];
 
-function isPermit2({ chain, contract, domain, context }: TypedScene): boolean {
+function isPermit2({ chain, contract, domain, context }: TypedDataContext): boolean {
   if (chain === undefined || contract === undefined || domain.name !== 'Permit2') return false;
   return contract === PERMIT2 || contractAt(context.contracts, chain, contract) !== undefined;
 }
 
 function decodePermission(
-  { grants, spender, deadline, unlimited }: Permission,
-  scene: TypedScene,
-): Meaning | undefined {
+  { grants, spender, deadline, unlimited }: Permit2Permission,
+  scene: TypedDataContext,
+): TypedDataMeaning | undefined {
   if (!isPermit2(scene))
     return warned(
       'Permit2 accepts this type as a permission to take tokens, and the domain names neither Permit2 nor a listed copy of it',
       scene,
     );
-  const totals = totalsByToken(grants).map((sum) => portionOf(sum, unlimited, scene));
+  const totals = totalsByToken(grants).map((sum) => describeGrant(sum, unlimited, scene));
   // The summary names unlimited allowances first, and names every listed token. Several further unlisted
   // tokens are only counted.
-  const sizeOf = ({ facts }: Portion): bigint => unitsOf(facts.amount ?? '0');
+  const sizeOf = ({ facts }: GrantDescription): bigint => unitsOf(facts.amount ?? '0');
   const [first, ...others] = totals.toSorted(
     (a, b) => Number(b.isAll) - Number(a.isAll) || Number(sizeOf(b) - sizeOf(a)),
   );
@@ -120,15 +126,19 @@ function decodePermission(
   const named = others.filter(({ facts }) => facts.asset !== undefined || others.length === 1);
   const rest = others.length > named.length ? [countOf(others.length - named.length, 'other token')] : [];
   const all = [first.text, ...named.map(({ text }) => text), ...rest].join(' and ');
-  const factsOf = ({ facts }: Portion): DecodedFields => ({ ...facts, function: 'permit', to: [spender] });
+  const factsOf = ({ facts }: GrantDescription): DecodedFields => ({
+    ...facts,
+    function: 'permit',
+    to: [spender],
+  });
   return {
     summary: `a permission for ${addressInLine(spender, scene)} to take ${all} on ${scene.where}`,
     fields: [
       { name: 'who may take', value: addressShown(spender, scene) },
       ...grants.map(
-        (grant): Field => ({
+        (grant): DisplayField => ({
           name: 'amount',
-          value: `${portionOf(grant, unlimited, scene).text}, ${termOf(grant)}`,
+          value: `${describeGrant(grant, unlimited, scene).text}, ${validityText(grant)}`,
         }),
       ),
       deadlineField(deadline),
@@ -142,23 +152,23 @@ function decodePermission(
  * Adds up the grants for each token, because a rule's amount limit must apply to the total of all entries for
  * that token.
  */
-function totalsByToken(grants: readonly Grant[]): readonly Grant[] {
+function totalsByToken(grants: readonly TokenGrant[]): readonly TokenGrant[] {
   const totals = new Map<string, bigint>();
   for (const { token, amount } of grants) totals.set(token, (totals.get(token) ?? 0n) + amount);
   return [...totals].map(([token, amount]) => ({ token, amount }));
 }
 
-interface Portion {
+interface GrantDescription {
   readonly text: string;
   readonly isAll: boolean;
   readonly facts: DecodedFields;
 }
 
-function portionOf(
-  { token: address, amount }: Grant,
+function describeGrant(
+  { token: address, amount }: TokenGrant,
   unlimited: bigint,
-  { chain = 0, context }: TypedScene,
-): Portion {
+  { chain = 0, context }: TypedDataContext,
+): GrantDescription {
   const token = tokenAt(context.tokens, chain, address);
   const isAll = amount >= unlimited;
   if (token === undefined)
@@ -174,7 +184,7 @@ function portionOf(
   };
 }
 
-function termOf({ expiration }: Grant): string {
+function validityText({ expiration }: TokenGrant): string {
   if (expiration === undefined) return 'once';
   if (expiration === 0n) return 'only in the block that uses the signature';
   const end = dateOf(expiration);

@@ -5,7 +5,7 @@
 import { decimal } from '../amount.js';
 import type { Token } from '../catalog.js';
 import { tokenAt, tokens } from './assets.js';
-import { payeeText } from './shown.js';
+import { payeeText } from './display.js';
 import {
   addressContextOf,
   addressInLine,
@@ -13,8 +13,8 @@ import {
   dateOf,
   deadlineField,
   type KnownType,
-  type Meaning,
-  type TypedScene,
+  type TypedDataContext,
+  type TypedDataMeaning,
   warned,
 } from './typed-meaning.js';
 
@@ -22,7 +22,10 @@ import {
  * Defines a type that is decoded only if the verifying contract is a listed token. Any other contract could
  * give the type a different meaning, so approvers get only a warning.
  */
-function ofToken<M>(type: string, read: (message: M, token: Token, scene: TypedScene) => Meaning): KnownType {
+function ofToken<M>(
+  type: string,
+  read: (message: M, token: Token, scene: TypedDataContext) => TypedDataMeaning,
+): KnownType {
   return {
     type,
     read: (message, scene) => {
@@ -42,7 +45,7 @@ function ofToken<M>(type: string, read: (message: M, token: Token, scene: TypedS
  * Describes the owner of the tokens if it is not the signing key. This can happen because a smart account can
  * accept the key's signature as its own (ERC-1271).
  */
-function payerOf(owner: string, scene: TypedScene) {
+function payerOf(owner: string, scene: TypedDataContext) {
   const account = owner === scene.signer ? undefined : owner;
   return {
     account,
@@ -58,7 +61,11 @@ interface Permit {
   readonly deadline: bigint;
 }
 
-function permit({ owner, spender, value, deadline }: Permit, token: Token, scene: TypedScene): Meaning {
+function permit(
+  { owner, spender, value, deadline }: Permit,
+  token: Token,
+  scene: TypedDataContext,
+): TypedDataMeaning {
   const { account, outOf, fields } = payerOf(owner, scene);
   const sum = tokens(token, value);
   const amount = decimal(value, token.decimals);
@@ -83,7 +90,7 @@ interface DaiPermit {
 
 const MAX_UINT256 = 2n ** 256n - 1n;
 
-interface Payment {
+interface TransferAuthorization {
   readonly from: string;
   readonly to: string;
   readonly value: bigint;
@@ -95,10 +102,10 @@ const PAYMENT =
   '(address from,address to,uint256 value,uint256 validAfter,uint256 validBefore,bytes32 nonce)';
 
 function payment(
-  { from, to, value, validAfter, validBefore }: Payment,
+  { from, to, value, validAfter, validBefore }: TransferAuthorization,
   token: Token,
-  scene: TypedScene,
-): Meaning {
+  scene: TypedDataContext,
+): TypedDataMeaning {
   const { account, outOf, fields } = payerOf(from, scene);
   const sum = tokens(token, value);
   const amount = decimal(value, token.decimals);

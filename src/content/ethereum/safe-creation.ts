@@ -6,11 +6,11 @@
 import { countOf } from '../message-type.js';
 import { riskFlagsOf } from '../risk-flags.js';
 import { decodeCall, selectorOf } from './abi.js';
-import { type Action, type Call, NO_ADDRESS, type Scene } from './action.js';
+import { type CallContext, type CallEffect, type EthereumCall, ZERO_ADDRESS } from './action.js';
 import { argumentFacts, argumentFields } from './arguments.js';
 import { contractAt } from './assets.js';
-import { rolesOf, signatureOf } from './entry.js';
-import { addressInSummary } from './shown.js';
+import { addressInSummary } from './display.js';
+import { rolesOf, signatureOf } from './function-entry.js';
 
 const CREATIONS = /^create(ChainSpecific)?ProxyWithNonce(L2)?\(address,bytes,uint256\)$/;
 
@@ -25,7 +25,7 @@ const SETUP = {
  * The call keeps its risk flag `unread-bytes`. The requester chooses the code that receives these bytes, and
  * that code may interpret them differently.
  */
-export function withSafeSetup(action: Action, call: Call, scene: Scene): Action {
+export function withSafeSetup(action: CallEffect, call: EthereumCall, scene: CallContext): CallEffect {
   const { chain, context, library } = scene;
   const creation = contractAt(context.contracts, chain, call.to)
     ?.functions.map(signatureOf)
@@ -37,7 +37,7 @@ export function withSafeSetup(action: Action, call: Call, scene: Scene): Action 
   const decoded = decodeCall(setup, initializer, library);
   const [owners, threshold, delegate] = decoded.values as [string[], bigint, string];
   const isTrusted =
-    delegate === NO_ADDRESS || contractAt(context.contracts, chain, delegate)?.delegate === true;
+    delegate === ZERO_ADDRESS || contractAt(context.contracts, chain, delegate)?.delegate === true;
   const warning = isTrusted ? '' : `a delegatecall to ${delegate}, whose code can take over `;
   const attached = action.fields.find(({ name }) => name === 'attached')?.value;
   const fields = argumentFields(decoded, rolesOf(SETUP, chain, context), scene);
@@ -47,6 +47,6 @@ export function withSafeSetup(action: Action, call: Call, scene: Scene): Action 
     what: `${warning}a new Safe for ${threshold} of ${countOf(owners.length, 'owner')}, with the code of ${addressInSummary(code, scene)}${attached === undefined ? '' : ` and ${attached} attached`}`,
     fields: [...action.fields, ...fields.map(({ name, value }) => ({ name: `setup${name}`, value }))],
     facts: { ...action.facts, arguments: { ...action.facts.arguments, ...Object.fromEntries(values) } },
-    riskFlags: riskFlagsOf(action.riskFlags, delegate === NO_ADDRESS ? [] : ['delegatecalls']),
+    riskFlags: riskFlagsOf(action.riskFlags, delegate === ZERO_ADDRESS ? [] : ['delegatecalls']),
   };
 }

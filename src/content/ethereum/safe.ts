@@ -4,8 +4,8 @@
  */
 import { bytesToBigint, toHex } from '../../core/bytes.js';
 import { refusal } from '../message-type.js';
-import { type Call, NO_ADDRESS, type Scene } from './action.js';
-import { MAX_CALLS, type Move } from './move.js';
+import { type CallContext, type EthereumCall, ZERO_ADDRESS } from './action.js';
+import { MAX_CALLS, type RawCall } from './raw-call.js';
 
 /** The management functions of a Safe. A Safe accepts these calls only from itself. */
 export const SAFE_FUNCTIONS: readonly string[] = [
@@ -31,7 +31,7 @@ export const APPROVE_HASH = 'function approveHash(bytes32 hashToApprove)';
  * Returns the inner call that `safe` makes. Any `operation` other than 0 is treated as a delegatecall. A Safe
  * itself accepts only 0 and 1.
  */
-export const safeMove = (call: Call, operation: bigint, safe: string): Move => ({
+export const safeInnerCall = (call: EthereumCall, operation: bigint, safe: string): RawCall => ({
   ...call,
   account: safe,
   way: operation === 0n ? 'call' : 'delegatecall',
@@ -45,8 +45,12 @@ const HEAD = 1 + 20 + 32 + 32;
  * Splits the argument of `multiSend` into the calls that `account` makes. Stops at one call more than
  * {@link MAX_CALLS}, which is enough for the caller to reject the message.
  */
-export function multiSendMoves(packed: Uint8Array, account: string, { library }: Scene): readonly Move[] {
-  const moves: Move[] = [];
+export function multiSendCalls(
+  packed: Uint8Array,
+  account: string,
+  { library }: CallContext,
+): readonly RawCall[] {
+  const moves: RawCall[] = [];
   for (let at = 0; at < packed.length && moves.length <= MAX_CALLS; ) {
     const part = (start: number, end: number): Uint8Array => packed.subarray(at + start, at + end);
     const end = HEAD + Number(bytesToBigint(part(53, HEAD)));
@@ -57,8 +61,8 @@ export function multiSendMoves(packed: Uint8Array, account: string, { library }:
       );
     const to = library.addr.addChecksum(toHex(part(1, 21)));
     const call = { to, value: bytesToBigint(part(21, 53)), data: part(HEAD, end) };
-    const move = safeMove(call, BigInt(packed[at]!), account);
-    moves.push(to === NO_ADDRESS ? toItself(move) : move);
+    const move = safeInnerCall(call, BigInt(packed[at]!), account);
+    moves.push(to === ZERO_ADDRESS ? toItself(move) : move);
     at += end;
   }
   return moves;
@@ -68,7 +72,7 @@ export function multiSendMoves(packed: Uint8Array, account: string, { library }:
  * Treats a call to the zero address as a call to the account itself, as MultiSend 1.5 does. Earlier versions
  * really call the zero address, where coins are lost, so such a call must not have a value.
  */
-function toItself(move: Move): Move {
+function toItself(move: RawCall): RawCall {
   if (move.value !== 0n)
     throw refusal(
       'a call of multiSend sends coins to the address 0, which versions of MultiSend read differently',

@@ -2,13 +2,13 @@
  * Selects the argument values that a catalog entry refers to, such as all values of `payments.amount`, and
  * matches values that belong together, such as an amount and its recipient.
  */
-import type { Leaf, Tree } from './abi.js';
+import type { ArgumentLeaf, ArgumentTree } from './abi.js';
 
 /**
  * A path to one or more argument values. Each step is the index of a tuple member or list item (counted from
  * the end if negative), or `all` for every item of a list.
  */
-export type Selection = readonly (number | 'all')[];
+export type ArgumentSelection = readonly (number | 'all')[];
 
 /** The position of a selected value: the list index that was taken at each `all` step. */
 type ListIndexes = readonly number[];
@@ -18,13 +18,13 @@ type ListIndexes = readonly number[];
  * list, the leaf is undefined.
  */
 export function selected(
-  selection: Selection,
-  tree: Tree | undefined,
+  selection: ArgumentSelection,
+  tree: ArgumentTree | undefined,
   place: ListIndexes = [],
-): readonly { readonly leaf: Leaf | undefined; readonly place: ListIndexes }[] {
+): readonly { readonly leaf: ArgumentLeaf | undefined; readonly place: ListIndexes }[] {
   const [step, ...steps] = selection;
-  if (step === undefined || tree === undefined) return [{ leaf: tree as Leaf | undefined, place }];
-  const items = tree as readonly Tree[];
+  if (step === undefined || tree === undefined) return [{ leaf: tree as ArgumentLeaf | undefined, place }];
+  const items = tree as readonly ArgumentTree[];
   return step === 'all'
     ? items.flatMap((item, index) => selected(steps, item, [...place, index]))
     : selected(steps, items.at(step), place);
@@ -35,7 +35,10 @@ export function selected(
  * is the selection's only value, or the value at the same index of a parallel list, or the value in the
  * enclosing tuple.
  */
-export function partnersIn(selection: Selection, tree: Tree): (place: ListIndexes) => Leaf | undefined {
+export function partnersIn(
+  selection: ArgumentSelection,
+  tree: ArgumentTree,
+): (place: ListIndexes) => ArgumentLeaf | undefined {
   const depth = selection.filter((step) => step === 'all').length;
   const partners = new Map(selected(selection, tree).map(({ leaf, place }) => [place.join(), leaf]));
   return (place) => (place.length < depth ? undefined : partners.get(place.slice(0, depth).join()));

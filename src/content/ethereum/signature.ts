@@ -14,17 +14,17 @@ import { quoted } from '../../core/untrusted.js';
 export type AbiType =
   | { readonly kind: 'plain'; readonly name: string }
   | { readonly kind: 'list'; readonly item: AbiType; readonly length: number | undefined }
-  | { readonly kind: 'tuple'; readonly members: readonly Parameter[] };
+  | { readonly kind: 'tuple'; readonly members: readonly AbiParameter[] };
 
-export interface Parameter {
+export interface AbiParameter {
   /** The parameter name. Unnamed parameters are named after their position: `arg0`, `arg1`, … */
   readonly name: string;
   readonly type: AbiType;
 }
 
-export interface Signature {
+export interface FunctionSignature {
   readonly name: string;
-  readonly parameters: readonly Parameter[];
+  readonly parameters: readonly AbiParameter[];
   /** The canonical signature, such as `transfer(address,uint256)`. */
   readonly text: string;
   /** The selector, which is the first four bytes of a call: `0x` and 8 hex digits. */
@@ -63,12 +63,13 @@ const declarationError = (message: string, hint = EXAMPLE): MpcError =>
   new MpcError('CONFIG', message, { hint });
 
 /** The remaining tokens of a declaration, in reverse order, so that `pop` returns the next one. */
-type Words = string[];
+type DeclarationTokens = string[];
 
 /** Consumes the next token if it equals `word`, and returns whether it did. */
-const take = (words: Words, word: string): boolean => words.at(-1) === word && words.pop() === word;
+const take = (words: DeclarationTokens, word: string): boolean =>
+  words.at(-1) === word && words.pop() === word;
 
-function expect(words: Words, sign: string): void {
+function expect(words: DeclarationTokens, sign: string): void {
   if (take(words, sign)) return;
   const found = words.at(-1);
   throw declarationError(
@@ -80,7 +81,7 @@ function expect(words: Words, sign: string): void {
  * Parses a function declaration. Throws `CONFIG` unless it declares exactly one function. Modifiers and
  * return types after the parameters are ignored, because they do not affect the encoding of a call.
  */
-export function parseSignature(declaration: string): Signature {
+export function parseSignature(declaration: string): FunctionSignature {
   if (declaration.length > MAX_DECLARATION)
     throw declarationError(
       `has more than ${MAX_DECLARATION} characters`,
@@ -112,7 +113,7 @@ const tooDeep = (): MpcError =>
     'remove the function from the list',
   );
 
-function nameIn(words: Words): string | undefined {
+function nameIn(words: DeclarationTokens): string | undefined {
   if (!NAME.test(words.at(-1) ?? '')) return undefined;
   const name = words.pop()!;
   if (name.length > MAX_NAME)
@@ -120,11 +121,11 @@ function nameIn(words: Words): string | undefined {
   return name;
 }
 
-function parametersIn(words: Words, depth: number): readonly Parameter[] {
+function parametersIn(words: DeclarationTokens, depth: number): readonly AbiParameter[] {
   if (depth > MAX_NESTING) throw tooDeep();
   expect(words, '(');
   if (take(words, ')')) return [];
-  const parameters = new Map<string, Parameter>();
+  const parameters = new Map<string, AbiParameter>();
   do {
     const type = typeIn(words, depth);
     while (LOCATIONS.includes(words.at(-1) ?? '')) words.pop();
@@ -137,7 +138,7 @@ function parametersIn(words: Words, depth: number): readonly Parameter[] {
   return [...parameters.values()];
 }
 
-function typeIn(words: Words, depth: number): AbiType {
+function typeIn(words: DeclarationTokens, depth: number): AbiType {
   let type = take(words, 'tuple') || words.at(-1) === '(' ? tupleIn(words, depth) : plainIn(words);
   for (let lists = 1; take(words, '['); lists += 1) {
     if (lists > MAX_NESTING) throw tooDeep();
@@ -153,7 +154,7 @@ function typeIn(words: Words, depth: number): AbiType {
   return type;
 }
 
-function tupleIn(words: Words, depth: number): AbiType {
+function tupleIn(words: DeclarationTokens, depth: number): AbiType {
   const members = words.at(-1) === '(' ? parametersIn(words, depth + 1) : [];
   if (members.length === 0)
     throw declarationError(
@@ -163,7 +164,7 @@ function tupleIn(words: Words, depth: number): AbiType {
   return { kind: 'tuple', members };
 }
 
-function plainIn(words: Words): AbiType {
+function plainIn(words: DeclarationTokens): AbiType {
   const word = words.pop();
   if (word === undefined || !NAME.test(word)) throw declarationError('has a parameter without a type');
   const name = ALIASES.get(word) ?? word;
@@ -192,7 +193,7 @@ function typeText(type: AbiType): string {
 /**
  * Returns the type of every elementary value, by its path without list indexes, such as `orders.receiver`.
  */
-export function plainTypesOf(parameters: readonly Parameter[]): ReadonlyMap<string, string> {
+export function plainTypesOf(parameters: readonly AbiParameter[]): ReadonlyMap<string, string> {
   const types = new Map<string, string>();
   const visit = (type: AbiType, name: string): void => {
     if (type.kind === 'plain') types.set(name, type.name);

@@ -4,33 +4,33 @@
  */
 
 import type { Contract } from '../catalog.js';
-import { type DecodedFields, type Field, refusal } from '../message-type.js';
+import { type DecodedFields, type DisplayField, refusal } from '../message-type.js';
 import { catalogFile } from '../names.js';
-import { outflowsText, type Summary } from '../outflows.js';
+import { outflowsText, type SummaryWithGist } from '../outflows.js';
 import { riskFlagsOf } from '../risk-flags.js';
-import type { Scene } from './action.js';
+import type { CallContext } from './action.js';
 import { coinAmount, contractAt } from './assets.js';
-import type { Contents } from './move.js';
-import { CallDecoder, isRefusal, REFUND } from './nested.js';
-import { safeMove } from './safe.js';
-import { UNLISTED_ACCOUNT } from './shown.js';
 import {
   callsOf,
+  type DecodedCall,
   headline,
   highFee,
   outflowsOf,
   phraseText,
   riskOf,
-  type Step,
   summaryOf,
   warningTexts,
-} from './steps.js';
-import type { Meaning, TypedScene } from './typed-meaning.js';
+} from './call-summary.js';
+import { UNLISTED_ACCOUNT } from './display.js';
+import { CallDecoder, isRefusal, REFUND } from './nested.js';
+import type { WrapperContents } from './raw-call.js';
+import { safeInnerCall } from './safe.js';
+import type { TypedDataContext, TypedDataMeaning } from './typed-meaning.js';
 import { type UserOperation, unpack } from './user-operation.js';
 
 export type SafeTx = { to: string; value: bigint; data: Uint8Array; operation: bigint; gasPrice: bigint };
 
-const sceneOf = ({ signer, context, library }: TypedScene, chain: number): Scene => ({
+const callContextOf = ({ signer, context, library }: TypedDataContext, chain: number): CallContext => ({
   chain,
   signer,
   account: signer,
@@ -42,7 +42,7 @@ const sceneOf = ({ signer, context, library }: TypedScene, chain: number): Scene
  * Returns the catalog entries of the Safe that the typed data is for. If the domain has no chain id, returns
  * the entries for that address on all chains.
  */
-const entriesOf = ({ chain, contract, domain, context }: TypedScene): readonly Contract[] =>
+const entriesOf = ({ chain, contract, domain, context }: TypedDataContext): readonly Contract[] =>
   (context.contracts ?? []).filter(
     (entry) =>
       entry.address.toLowerCase() === contract?.toLowerCase() &&
@@ -53,7 +53,7 @@ const entriesOf = ({ chain, contract, domain, context }: TypedScene): readonly C
  * Describes a `SafeMessage`. Its bytes are usually a hash, so this is blind signing: any data with that hash
  * counts as signed by the Safe (ERC-1271).
  */
-export const decodeSafeMessage = (typed: TypedScene): Meaning => ({
+export const decodeSafeMessage = (typed: TypedDataContext): TypedDataMeaning => ({
   summary: `WARNING: a blind signature of the Safe, which can stand for any permission or order; in ${typed.plainSummary}`,
   fields: [],
   facts: {},
@@ -62,22 +62,22 @@ export const decodeSafeMessage = (typed: TypedScene): Meaning => ({
 
 export function decodeSafeTx(
   { to, value, data, operation, gasPrice }: SafeTx,
-  typed: TypedScene,
-): Meaning | undefined {
+  typed: TypedDataContext,
+): TypedDataMeaning | undefined {
   const { contract: safe, domain } = typed;
   if (safe === undefined) return undefined;
-  const moves = [safeMove({ to, value, data }, operation, safe)];
+  const moves = [safeInnerCall({ to, value, data }, operation, safe)];
   const contents = { fields: [], moves, hasRefund: gasPrice !== 0n };
   // Before Safe 1.3, the domain has no chain id. The calls are then decoded for the chain on which the Safe
   // is listed, but they get no decoded field `chain`, because the signature is valid on every chain.
   const isChainless = domain.chainId === undefined;
   const entries = entriesOf(typed);
   if (entries.length === 0) return atUnlistedSafe(contents, safe, typed);
-  const scene = sceneOf(typed, entries[0]!.chain);
+  const scene = callContextOf(typed, entries[0]!.chain);
   const decoder = new CallDecoder(scene);
   decoder.decodeContents(contents);
   if (entries.length > 1)
-    return unread(
+    return undecodedResult(
       decoder.steps,
       scene,
       typed,
@@ -95,10 +95,10 @@ export function decodeSafeTx(
  * Describes a transaction of a Safe that is not listed. Rules get no decoded fields and no risk flags from
  * its calls, but approvers still see the warnings.
  */
-function atUnlistedSafe(contents: Contents, safe: string, typed: TypedScene): Meaning {
+function atUnlistedSafe(contents: WrapperContents, safe: string, typed: TypedDataContext): TypedDataMeaning {
   const { chain = 0, context, plainSummary } = typed;
   const entry: Contract = { chain, address: safe, name: UNLISTED_ACCOUNT, functions: [] };
-  const scene = sceneOf(
+  const scene = callContextOf(
     { ...typed, context: { ...context, contracts: [...(context.contracts ?? []), entry] } },
     chain,
   );
@@ -122,7 +122,7 @@ function succeeds(act: () => void): boolean {
   }
 }
 
-function listingField(what: string, address: string, { chain, context }: TypedScene): Field {
+function listingField(what: string, address: string, { chain, context }: TypedDataContext): DisplayField {
   const entry = `{ "chain": ${chain ?? 'CHAIN'}, "address": "${address}", "name": "NAME" }`;
   return {
     name: 'not listed',
@@ -130,12 +130,15 @@ function listingField(what: string, address: string, { chain, context }: TypedSc
   };
 }
 
-export function decodeUserOperation(operation: UserOperation, typed: TypedScene): Meaning | undefined {
+export function decodeUserOperation(
+  operation: UserOperation,
+  typed: TypedDataContext,
+): TypedDataMeaning | undefined {
   const { chain, contract, context, plainSummary } = typed;
   if (chain === undefined || contract === undefined) return undefined;
   if (contractAt(context.contracts, chain, contract) === undefined)
     return { summary: plainSummary, fields: [listingField('EntryPoint', contract, typed)], facts: {} };
-  const scene = sceneOf(typed, chain);
+  const scene = callContextOf(typed, chain);
   const { fee, fields, moves } = unpack(operation, scene);
   const decoder = new CallDecoder(scene);
   decoder.decodeContents({ fields, moves });
@@ -148,13 +151,13 @@ export function decodeUserOperation(operation: UserOperation, typed: TypedScene)
  */
 function meaningOf(
   { steps, fields, riskFlags }: CallDecoder,
-  scene: Scene,
-  typed: TypedScene,
+  scene: CallContext,
+  typed: TypedDataContext,
   whole: DecodedFields,
   fee?: string,
-): Meaning {
+): TypedDataMeaning {
   const problem = steps.find((step) => step.fault !== undefined)?.fault;
-  if (problem !== undefined) return unread(steps, scene, typed, problem, fee);
+  if (problem !== undefined) return undecodedResult(steps, scene, typed, problem, fee);
   const { what, isWarning } = headline(steps, scene);
   return {
     ...summaryOf({ what: `${what} on ${typed.where}`, isWarning }, steps, scene, fee),
@@ -169,13 +172,13 @@ function meaningOf(
  * Builds the result for a message whose calls cannot all be decoded. It has no inner calls and no additional
  * decoded fields, so it matches no payment rule. It gets `unread-bytes` and the risk flags of all its calls.
  */
-function unread(
-  steps: readonly Step[],
-  scene: Scene,
-  typed: TypedScene,
+function undecodedResult(
+  steps: readonly DecodedCall[],
+  scene: CallContext,
+  typed: TypedDataContext,
   { message, hint }: { message: string; hint?: string | undefined },
   fee?: string,
-): Meaning {
+): TypedDataMeaning {
   const warnings = warningsOf(steps);
   const first =
     steps.find(({ fault: problem }) => problem !== undefined)?.what ?? 'calls that cannot be read';
@@ -191,8 +194,8 @@ function unread(
  * Returns up to three warnings, the worst first: a delegatecall that cannot be decoded, a gas refund, and the
  * riskiest of the other calls that can take control of the account.
  */
-function warningsOf(steps: readonly Step[]): readonly string[] {
-  const isTakeover = ({ fault: problem, own }: Step): boolean =>
+function warningsOf(steps: readonly DecodedCall[]): readonly string[] {
+  const isTakeover = ({ fault: problem, own }: DecodedCall): boolean =>
     problem !== undefined && own.includes('delegatecalls');
   const others = steps
     .filter(
@@ -210,11 +213,11 @@ function warningsOf(steps: readonly Step[]): readonly string[] {
  */
 function warnedSummary(
   problems: readonly string[],
-  steps: readonly Step[],
-  scene: Scene,
-  { plainSummary }: TypedScene,
+  steps: readonly DecodedCall[],
+  scene: CallContext,
+  { plainSummary }: TypedDataContext,
   fee?: string,
-): Summary {
+): SummaryWithGist {
   const parts = new Set([...problems, ...warningTexts(steps, scene), outflowsText(outflowsOf(steps, scene))]);
   const what = `${[...parts].filter(Boolean).join('; ')}; in ${plainSummary}`;
   return summaryOf({ what, isWarning: true }, steps, scene, fee, problems);

@@ -4,16 +4,16 @@
  */
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { equalBytes, fromHex } from '../../core/bytes.js';
-import { type Context, countOf, type Field, refusal } from '../message-type.js';
-import type { Library } from './action.js';
+import { countOf, type DecoderContext, type DisplayField, refusal } from '../message-type.js';
+import type { EthereumLibrary } from './action.js';
 import { chainText, coins, gwei, hasDataFee } from './assets.js';
 import type { Delegation } from './delegation.js';
-import { MAX_CALLS } from './move.js';
-import { hexText } from './shown.js';
+import { hexText } from './display.js';
+import { MAX_CALLS } from './raw-call.js';
 
 const TYPES = { legacy: 'legacy', eip2930: 'type 1', eip1559: 'type 2', eip7702: 'type 4' } as const;
 
-export interface Transaction {
+export interface ParsedTransaction {
   readonly type: keyof typeof TYPES;
   readonly chain: number;
   readonly nonce: bigint;
@@ -30,10 +30,10 @@ export interface Transaction {
   readonly price: bigint;
   readonly tip: bigint | undefined;
   readonly accessList: readonly { readonly address: string; readonly storageKeys: readonly string[] }[];
-  readonly authorizations: readonly Authorization[];
+  readonly authorizations: readonly ParsedAuthorization[];
 }
 
-export interface Authorization extends Delegation {
+export interface ParsedAuthorization extends Delegation {
   /** The authorization's signature: r, s and yParity in hex. */
   readonly signature: string;
 }
@@ -44,13 +44,13 @@ const MAX_BYTES = 128 * 1024;
  * Parses an unsigned transaction. Throws `CONTENT` unless its type is supported and its encoding is
  * canonical.
  */
-export function partsOf(message: Uint8Array, library: Library): Transaction {
+export function partsOf(message: Uint8Array, library: EthereumLibrary): ParsedTransaction {
   if (message.length > MAX_BYTES)
     throw refusal(
       `the transaction has more than ${MAX_BYTES} bytes`,
       'make the transaction shorter: nodes refuse it, too',
     );
-  let transaction: ReturnType<Library['Transaction']['fromBytes']>;
+  let transaction: ReturnType<EthereumLibrary['Transaction']['fromBytes']>;
   try {
     transaction = library.Transaction.fromBytes(message);
   } catch (error) {
@@ -88,13 +88,13 @@ export function partsOf(message: Uint8Array, library: Library): Transaction {
   };
 }
 
-type Signed = Parameters<Library['authorization']['getAuthority']>[0];
+type LibraryAuthorization = Parameters<EthereumLibrary['authorization']['getAuthority']>[0];
 
 function authorizationsOf(
-  list: readonly Signed[],
+  list: readonly LibraryAuthorization[],
   chain: bigint,
-  library: Library,
-): readonly Authorization[] {
+  library: EthereumLibrary,
+): readonly ParsedAuthorization[] {
   if (list.length > MAX_CALLS)
     throw refusal(`the transaction has more than ${MAX_CALLS} authorizations`, 'send several transactions');
   return list.map((item, index) => {
@@ -119,7 +119,10 @@ function authorizationsOf(
   });
 }
 
-export function frameFields(transaction: Transaction, context: Context): readonly Field[] {
+export function transactionFields(
+  transaction: ParsedTransaction,
+  context: DecoderContext,
+): readonly DisplayField[] {
   const { type, chain, nonce, gasLimit, price, tip, accessList } = transaction;
   const rate = tip === undefined ? gwei(price) : `at most ${gwei(price)}, tip ${gwei(tip)}`;
   return [
@@ -136,7 +139,7 @@ export function frameFields(transaction: Transaction, context: Context): readonl
  * Returns the display fields for the access list (EIP-2930). The list only affects the cost of the
  * transaction, so its size and hash are shown instead of its content.
  */
-function accessFields(list: Transaction['accessList'], chain: number): readonly Field[] {
+function accessFields(list: ParsedTransaction['accessList'], chain: number): readonly DisplayField[] {
   if (list.length === 0) return [];
   const keys = list.reduce((sum, { storageKeys }) => sum + storageKeys.length, 0);
   const json = JSON.stringify(list.map(({ address, storageKeys }) => [address, storageKeys])).toLowerCase();

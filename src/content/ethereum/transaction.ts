@@ -10,8 +10,8 @@
  * - `nested.ts` unwraps the wrappers of `wrappers.ts`, such as Safe transactions and batches.
  * - `leaf.ts` and `call.ts` decode each innermost call, using `payment.ts`, `listed-call.ts` and
  *   `built-in.ts`.
- * - `signature.ts`, `entry.ts` and `abi.ts` parse function declarations and decode arguments.
- * - `steps.ts` and `shown.ts` write the text that approvers see.
+ * - `signature.ts`, `function-entry.ts` and `abi.ts` parse function declarations and decode arguments.
+ * - `call-summary.ts` and `display.ts` write the text that approvers see.
  * - `typed-json.ts` and `typed-values.ts` parse and hash typed data. `permits.ts`, `permit2.ts`, `orders.ts`
  *   and `signed-calls.ts` decode its known types.
  */

@@ -9,18 +9,18 @@ import { matches, TEXT } from '../forms.js';
 import { stringIn } from '../json.js';
 import {
   type Arguments,
-  type Context,
+  type DecoderContext,
+  type DisplayField,
   excerpt,
-  type Field,
   type MessageType,
-  one,
   publicKeyOf,
-  type TextForm,
+  singleDigest,
+  type TextFormat,
 } from '../message-type.js';
 import { shownName } from '../names.js';
 import { loadSha3 } from '../packages.js';
 import { ACCOUNT_TYPES } from './account-types.js';
-import type { Library } from './action.js';
+import type { EthereumLibrary } from './action.js';
 import { chainName, contractAt } from './assets.js';
 import { loadLibrary } from './library.js';
 import { walletSignature } from './message.js';
@@ -28,8 +28,8 @@ import { ORDER_TYPES } from './orders.js';
 import { PERMIT2_TYPES } from './permit2.js';
 import { TOKEN_TYPES } from './permits.js';
 import { encodeType, parseTypedData } from './typed-json.js';
-import { addressShown, type KnownType, type TypedScene } from './typed-meaning.js';
-import { type Hashed, hashTypedData, type Leaf } from './typed-values.js';
+import { addressShown, type KnownType, type TypedDataContext } from './typed-meaning.js';
+import { type HashedTypedData, hashTypedData, type TypedLeaf } from './typed-values.js';
 
 /**
  * The types whose meaning is decoded. A type is recognised by its full definition and never by its name
@@ -46,7 +46,7 @@ const KNOWN_TYPES: readonly KnownType[] = [
  * The input format for JSON that is wrapped in a JSON string, as it appears in the parameters of
  * `eth_signTypedData_v4`.
  */
-const JSON_STRING: TextForm = {
+const JSON_STRING: TextFormat = {
   name: 'a string of JSON',
   decode: (text) => {
     const inner = stringIn(text);
@@ -69,7 +69,7 @@ export const ethereumTypedData: MessageType = {
     });
     const { digest, message, leaves, unsigned } = hashed;
     const type = data.primaryType;
-    const scene = sceneOf(type, hashed, context, library);
+    const scene = typedDataContextOf(type, hashed, context, library);
     const { chain, signer, facts: plain } = scene;
     const meaning = await knownType(encodeType(data.types, type))?.read(message, scene);
     return {
@@ -86,7 +86,7 @@ export const ethereumTypedData: MessageType = {
       riskFlags: meaning?.riskFlags,
       calls: meaning?.calls?.map((call) => ({ ...call, facts: { ...call.facts, chain, type } })),
       signer,
-      digests: one(digest, context),
+      digests: singleDigest(digest, context),
     };
   },
 };
@@ -99,7 +99,12 @@ function looksTyped(message: Uint8Array): boolean {
 const knownType = (whole: string): KnownType | undefined =>
   KNOWN_TYPES.find(({ type }) => (typeof type === 'string' ? type === whole : type.test(whole)));
 
-function sceneOf(type: string, { domain, leaves }: Hashed, context: Context, library: Library): TypedScene {
+function typedDataContextOf(
+  type: string,
+  { domain, leaves }: HashedTypedData,
+  context: DecoderContext,
+  library: EthereumLibrary,
+): TypedDataContext {
   // The parser has checked that these members have the types of EIP-712.
   const {
     name,
@@ -125,7 +130,7 @@ function sceneOf(type: string, { domain, leaves }: Hashed, context: Context, lib
   return { chain, contract, domain, signer, where, plainSummary, facts, context, library };
 }
 
-function shown({ type, text }: Leaf, scene: TypedScene): string {
+function shown({ type, text }: TypedLeaf, scene: TypedDataContext): string {
   if (text === undefined) return type.endsWith(']') ? 'an empty list' : 'an empty structure';
   return type === 'address' ? addressShown(text, scene) : visible(text);
 }
@@ -136,14 +141,14 @@ const MAX_UNSIGNED_SHOWN = 10;
  * Lists the names of the members that no type declares. Their values are not shown, because they are not
  * signed and could mislead an approver.
  */
-function unsignedFields(names: readonly string[]): readonly Field[] {
+function unsignedFields(names: readonly string[]): readonly DisplayField[] {
   if (names.length === 0) return [];
   const first = names.slice(0, MAX_UNSIGNED_SHOWN).map((name) => quoted(name, 80));
   const more = names.length > first.length ? ` and ${names.length - first.length} more` : '';
   return [{ name: 'not signed', value: `${first.join(', ')}${more}` }];
 }
 
-function argumentsOf(leaves: readonly Leaf[]): Arguments {
+function argumentsOf(leaves: readonly TypedLeaf[]): Arguments {
   const values = new Map<string, string[]>();
   for (const { name, text } of leaves) {
     if (text === undefined || !name.startsWith('message.')) continue;

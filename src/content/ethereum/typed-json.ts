@@ -7,15 +7,15 @@ import type { MpcError } from '../../core/errors.js';
 import { isObject, type Json, type JsonObject, parseStrictObject } from '../json.js';
 import { excerpt, refusal, utf8 } from '../message-type.js';
 
-export interface Member {
+export interface StructMember {
   readonly name: string;
   readonly type: string;
 }
-export type Types = ReadonlyMap<string, readonly Member[]>;
+export type StructTypes = ReadonlyMap<string, readonly StructMember[]>;
 
 export interface TypedData {
   /** The types that are hashed: the domain type, the primary type, and all types that these refer to. */
-  readonly types: Types;
+  readonly types: StructTypes;
   readonly primaryType: string;
   readonly domain: JsonObject;
   readonly message: JsonObject;
@@ -26,7 +26,7 @@ export interface TypedData {
 export const DOMAIN_TYPE = 'EIP712Domain';
 
 /** The members that EIP-712 defines for a domain, in their order. */
-const DOMAIN: readonly Member[] = [
+const DOMAIN: readonly StructMember[] = [
   { name: 'name', type: 'string' },
   { name: 'version', type: 'string' },
   { name: 'chainId', type: 'uint256' },
@@ -103,7 +103,7 @@ function isExact(token: string): boolean {
  * Returns the type of the message. If `primaryType` is missing, it is the only type that no other type refers
  * to, as in ethers.
  */
-function primaryOf(named: Json | undefined, types: Types, message: JsonObject): string {
+function primaryOf(named: Json | undefined, types: StructTypes, message: JsonObject): string {
   const held = new Set([...types.values()].flatMap((members) => members.map(({ type }) => itemOf(type))));
   const roots = [...types.keys()].filter((type) => !held.has(type));
   const root = roots.length === 1 ? roots[0] : undefined;
@@ -133,7 +133,7 @@ function primaryOf(named: Json | undefined, types: Types, message: JsonObject): 
  * Returns the members of the domain type. viem hashes the declared type, while ethers derives the type from
  * the domain's values. Throws `CONTENT` if the two would differ.
  */
-function domainTypeOf(declared: Json | undefined, domain: JsonObject): readonly Member[] {
+function domainTypeOf(declared: Json | undefined, domain: JsonObject): readonly StructMember[] {
   const usual = DOMAIN.filter(({ name }) => (domain[name] ?? null) !== null);
   if (declared === undefined) return usual;
   const members = membersOf(DOMAIN_TYPE, declared);
@@ -146,7 +146,7 @@ function domainTypeOf(declared: Json | undefined, domain: JsonObject): readonly 
   return members;
 }
 
-function misfitOf(declared: readonly Member[], usual: readonly Member[]): string {
+function misfitOf(declared: readonly StructMember[], usual: readonly StructMember[]): string {
   for (const { name, type } of DOMAIN) {
     const member = declared.find((each) => each.name === name);
     const hasValue = usual.some((each) => each.name === name);
@@ -182,7 +182,7 @@ function isElementary(type: string): boolean {
   return ['address', 'bool', 'string', 'bytes'].includes(type);
 }
 
-function membersOf(type: string, members: Json | undefined): readonly Member[] {
+function membersOf(type: string, members: Json | undefined): readonly StructMember[] {
   if (type.length > MAX_NAME) throw tooLong(type);
   if (!TYPE_NAME.test(type))
     throw refusal(`the type ${excerpt(type)} has no usual name`, 'use letters, digits, _, $ and :');
@@ -190,7 +190,7 @@ function membersOf(type: string, members: Json | undefined): readonly Member[] {
     throw refusal(`the structure ${type} has the name of an elementary type`, 'choose another name');
   if (!Array.isArray(members))
     throw refusal(`the type ${type} is not a list of members`, 'write [{"name": "to", "type": "address"}]');
-  const read = members.map((member: Json): Member => {
+  const read = members.map((member: Json): StructMember => {
     const { name, type: ofMember } = isObject(member) ? member : ({} as JsonObject);
     if (typeof name !== 'string' || typeof ofMember !== 'string')
       throw refusal(
@@ -211,7 +211,7 @@ function membersOf(type: string, members: Json | undefined): readonly Member[] {
 }
 
 /** Returns `type` and all types that it refers to, directly or indirectly, without duplicates. */
-function typesIn(types: Types, type: string): readonly string[] {
+function typesIn(types: StructTypes, type: string): readonly string[] {
   const found = new Set([type]);
   for (const name of found)
     for (const member of types.get(name) ?? []) {
@@ -226,14 +226,14 @@ function typesIn(types: Types, type: string): readonly string[] {
   return [...found];
 }
 
-const listOf = (members: readonly Member[]): string =>
+const listOf = (members: readonly StructMember[]): string =>
   members.map(({ name, type }) => `${type} ${name}`).join(',');
 
 /**
  * Returns the full definition of a type: the type itself, followed by all types that it refers to, sorted by
  * name (EIP-712, "Definition of encodeType").
  */
-export function encodeType(types: Types, type: string): string {
+export function encodeType(types: StructTypes, type: string): string {
   const [, ...others] = typesIn(types, type);
   return [type, ...others.sort()].map((name) => `${name}(${listOf(types.get(name)!)})`).join('');
 }

@@ -3,18 +3,24 @@
  * `typed-data.ts`.
  */
 
-import { type Context, type DecodedFields, type Field, type InnerCall, timeText } from '../message-type.js';
-import type { Summary } from '../outflows.js';
+import {
+  type DecodedFields,
+  type DecoderContext,
+  type DisplayField,
+  type InnerCall,
+  timeText,
+} from '../message-type.js';
+import type { SummaryWithGist } from '../outflows.js';
 import type { RiskFlag } from '../risk-flags.js';
-import type { Library } from './action.js';
-import { type AddressContext, addressInSummary, addressText } from './shown.js';
+import type { EthereumLibrary } from './action.js';
+import { type AddressContext, addressInSummary, addressText } from './display.js';
 import type { Struct } from './typed-values.js';
 
 /**
  * The context of typed data: the chain and contract that it is for, and the signer. Addresses are
  * checksummed.
  */
-export interface TypedScene {
+export interface TypedDataContext {
   /**
    * The domain's `chainId` and `verifyingContract`. Each is undefined if the signed domain does not include
    * it.
@@ -31,16 +37,16 @@ export interface TypedScene {
   readonly plainSummary: string;
   /** The decoded fields that all typed data has. */
   readonly facts: DecodedFields;
-  readonly context: Context;
-  readonly library: Library;
+  readonly context: DecoderContext;
+  readonly library: EthereumLibrary;
 }
 
-export interface Meaning extends Summary {
+export interface TypedDataMeaning extends SummaryWithGist {
   /**
    * Display fields that are shown before the raw values of the domain and the message. Those values are
    * always shown too.
    */
-  readonly fields: readonly Field[];
+  readonly fields: readonly DisplayField[];
   /** Decoded fields in addition to `chain`, `contract`, `type` and `arguments`, which all typed data has. */
   readonly facts: DecodedFields;
   /** The part of `facts` that is also visible to rules without `allow`. By default, none of it is. */
@@ -60,29 +66,32 @@ export interface KnownType {
    * Decodes a `message` of this type. Returns undefined if its meaning is unknown in this context, for
    * example because the contract is not listed.
    */
-  readonly read: (message: Struct, scene: TypedScene) => Meaning | undefined | Promise<Meaning | undefined>;
+  readonly read: (
+    message: Struct,
+    scene: TypedDataContext,
+  ) => TypedDataMeaning | undefined | Promise<TypedDataMeaning | undefined>;
 }
 
 /**
  * Returns the context for looking up address names. Typed data without a chain uses chain 0, which is never
  * listed, so that no token or contract is found for it.
  */
-export const addressContextOf = ({ chain = 0, signer, context }: TypedScene): AddressContext => ({
+export const addressContextOf = ({ chain = 0, signer, context }: TypedDataContext): AddressContext => ({
   chain,
   signer,
   context,
 });
 
-export const addressShown = (address: string, scene: TypedScene): string =>
+export const addressShown = (address: string, scene: TypedDataContext): string =>
   addressText(address, addressContextOf(scene));
 
-export const addressInLine = (address: string, scene: TypedScene): string =>
+export const addressInLine = (address: string, scene: TypedDataContext): string =>
   addressInSummary(address, addressContextOf(scene));
 
 /**
  * Returns the result for a known type at an unknown contract: a warning, and no additional decoded fields.
  */
-export const warned = (warning: string, { plainSummary }: TypedScene): Meaning => ({
+export const warned = (warning: string, { plainSummary }: TypedDataContext): TypedDataMeaning => ({
   summary: `${plainSummary}; warning: it may give tokens away`,
   fields: [{ name: 'warning', value: warning }],
   facts: {},
@@ -98,7 +107,7 @@ export const dateOf = (seconds: bigint): string | undefined =>
   seconds < YEAR_10000 ? timeText(Number(seconds)) : undefined;
 
 /** Returns the display field for the deadline until which a contract accepts the signature. */
-export const deadlineField = (seconds: bigint): Field => ({
+export const deadlineField = (seconds: bigint): DisplayField => ({
   name: 'usable until',
   value: dateOf(seconds) ?? 'no end',
 });

@@ -10,8 +10,8 @@ import {
   DOMAIN_TYPE,
   encodeType,
   MAX_NAME,
+  type StructTypes,
   type TypedData,
-  type Types,
   tooLarge,
   tooLong,
 } from './typed-json.js';
@@ -20,14 +20,14 @@ import {
  * A value that has been validated against its type. Integers are `bigint`, addresses are checksummed, and
  * bytes are `Uint8Array`.
  */
-export type Value = Elementary | readonly Value[] | Struct;
-type Elementary = bigint | boolean | string | Uint8Array;
+export type TypedValue = ElementaryValue | readonly TypedValue[] | Struct;
+type ElementaryValue = bigint | boolean | string | Uint8Array;
 export interface Struct {
-  readonly [member: string]: Value;
+  readonly [member: string]: TypedValue;
 }
 
 /** A value that contains no other values. */
-export interface Leaf {
+export interface TypedLeaf {
   /** The path of the value, such as `message.orders[0].price`. */
   readonly name: string;
   readonly type: string;
@@ -35,12 +35,12 @@ export interface Leaf {
   readonly text: string | undefined;
 }
 
-export interface Hashed {
+export interface HashedTypedData {
   readonly digest: Uint8Array;
   /** The signed values of the domain and the message. Undeclared members are removed. */
   readonly domain: Struct;
   readonly message: Struct;
-  readonly leaves: readonly Leaf[];
+  readonly leaves: readonly TypedLeaf[];
   /**
    * The names of the JSON members that are not signed. They are untrusted text, and must be escaped for
    * display.
@@ -48,14 +48,14 @@ export interface Hashed {
   readonly unsigned: readonly string[];
 }
 
-export interface Tools {
+export interface HashingFunctions {
   readonly keccak: (message: Uint8Array) => Uint8Array;
   readonly withChecksum: (address: string) => string;
 }
 
 const MAX_VALUES = 1000;
 
-export function hashTypedData(data: TypedData, tools: Tools): Hashed {
+export function hashTypedData(data: TypedData, tools: HashingFunctions): HashedTypedData {
   const hasher = new Hasher(data.types, tools);
   const domain = hasher.struct(DOMAIN_TYPE, data.domain, 'domain');
   const message = hasher.struct(data.primaryType, data.message, 'message');
@@ -69,22 +69,22 @@ export function hashTypedData(data: TypedData, tools: Tools): Hashed {
 }
 
 /** A value, and its 32-byte EIP-712 encoding. */
-interface Encoded<T extends Value = Value> {
+interface EncodedValue<T extends TypedValue = TypedValue> {
   readonly value: T;
   readonly word: Uint8Array;
 }
 
 class Hasher {
-  readonly leaves: Leaf[] = [];
+  readonly leaves: TypedLeaf[] = [];
   readonly unsigned: string[] = [];
   readonly #typeHashes = new Map<string, Uint8Array>();
 
   constructor(
-    private readonly types: Types,
-    private readonly tools: Tools,
+    private readonly types: StructTypes,
+    private readonly tools: HashingFunctions,
   ) {}
 
-  struct(type: string, json: Json, name: string): Encoded<Struct> {
+  struct(type: string, json: Json, name: string): EncodedValue<Struct> {
     const members = this.types.get(type)!;
     if (!isObject(json))
       throw refusal(
@@ -112,7 +112,7 @@ class Hasher {
     return hash;
   }
 
-  #encode(type: string, json: Json | undefined, name: string): Encoded {
+  #encode(type: string, json: Json | undefined, name: string): EncodedValue {
     if (name.length > MAX_NAME) throw tooLong(name);
     if (json === undefined || json === null)
       throw refusal(
@@ -132,7 +132,7 @@ class Hasher {
     };
   }
 
-  #elementary(type: string, json: Json, name: string): Encoded {
+  #elementary(type: string, json: Json, name: string): EncodedValue {
     const { read, hint } = ELEMENTARY[type.replace(/\d+$/, '') as keyof typeof ELEMENTARY];
     const encoded = read(json, Number(/\d*$/.exec(type)![0]), this.tools);
     if (encoded === undefined)
@@ -147,7 +147,7 @@ class Hasher {
     return encoded;
   }
 
-  #note(leaf: Leaf): void {
+  #note(leaf: TypedLeaf): void {
     if (this.leaves.push(leaf) > MAX_VALUES) throw tooLarge(`${MAX_VALUES} values`);
   }
 }
@@ -165,7 +165,11 @@ interface ElementaryType {
    * Validates and encodes a value. `size` is the number in the type's name, or 0 if there is none. Returns
    * undefined if `json` is not a valid value of the type.
    */
-  readonly read: (json: Json, size: number, tools: Tools) => Encoded<Elementary> | undefined;
+  readonly read: (
+    json: Json,
+    size: number,
+    tools: HashingFunctions,
+  ) => EncodedValue<ElementaryValue> | undefined;
   readonly hint: string;
 }
 
@@ -211,7 +215,7 @@ const ELEMENTARY = {
  * Parses and encodes an integer. Returns undefined if it is out of range, which is the case if `fit` changes
  * it. The parser has already checked that JSON numbers are exact.
  */
-function integerOf(json: Json, fit: (value: bigint) => bigint): Encoded<bigint> | undefined {
+function integerOf(json: Json, fit: (value: bigint) => bigint): EncodedValue<bigint> | undefined {
   const isInteger =
     typeof json === 'string' ? /^(?:-?\d{1,100}|0x[\da-f]{1,100})$/i.test(json) : Number.isInteger(json);
   if (!isInteger) return undefined;

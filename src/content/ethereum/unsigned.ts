@@ -13,13 +13,13 @@ export type Fees =
   | { readonly gasPrice: bigint }
   | { readonly maxFeePerGas: bigint; readonly maxPriorityFeePerGas: bigint };
 
-export interface Access {
+export interface AccessListItem {
   readonly address: string;
   readonly storageKeys: readonly string[];
 }
 
 /** A signed delegation (EIP-7702). */
-export interface Authorization {
+export interface SignedAuthorization {
   readonly chainId: bigint;
   readonly address: string;
   readonly nonce: bigint;
@@ -41,8 +41,8 @@ export interface TransactionFields {
   readonly to: string | undefined;
   readonly value: bigint;
   readonly data: string;
-  readonly accessList: readonly Access[] | undefined;
-  readonly authorizationList: readonly Authorization[] | undefined;
+  readonly accessList: readonly AccessListItem[] | undefined;
+  readonly authorizationList: readonly SignedAuthorization[] | undefined;
 }
 
 /** Serialises an unsigned transaction. Throws `USAGE` if the fields do not form a valid transaction. */

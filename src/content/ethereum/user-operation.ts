@@ -1,10 +1,10 @@
 /** Unpacks an ERC-4337 user operation in the format of EntryPoint version 0.8. */
 import { bytesToBigint, toHex } from '../../core/bytes.js';
-import { type Field, refusal } from '../message-type.js';
-import type { Scene } from './action.js';
+import { type DisplayField, refusal } from '../message-type.js';
+import type { CallContext } from './action.js';
 import { coins, gwei } from './assets.js';
-import type { Move } from './move.js';
-import { addressText, hexText } from './shown.js';
+import { addressText, hexText } from './display.js';
+import type { RawCall } from './raw-call.js';
 
 export type UserOperation = {
   readonly sender: string;
@@ -20,12 +20,12 @@ export type UserOperation = {
 export const USER_OPERATION_MEMBERS =
   'address sender,uint256 nonce,bytes initCode,bytes callData,bytes32 accountGasLimits,uint256 preVerificationGas,bytes32 gasFees,bytes paymasterAndData';
 
-export interface Unpacked {
+export interface UnpackedUserOperation {
   /** The maximum gas cost, in wei. */
   readonly fee: bigint;
-  readonly fields: readonly Field[];
+  readonly fields: readonly DisplayField[];
   /** The calls of the operation. There is always at least one. */
-  readonly moves: readonly Move[];
+  readonly moves: readonly RawCall[];
 }
 
 /** The size of the fixed part of `paymasterAndData`: the paymaster's address and its two gas limits. */
@@ -35,7 +35,7 @@ const PAYMASTER_HEAD = 20 + 16 + 16;
  * Unpacks a user operation into its fee, display fields and calls. Throws `CONTENT` if a packed member is
  * truncated.
  */
-export function unpack(operation: UserOperation, scene: Scene): Unpacked {
+export function unpack(operation: UserOperation, scene: CallContext): UnpackedUserOperation {
   const { sender, initCode, callData, preVerificationGas, paymasterAndData: paid } = operation;
   checkLength('initCode', initCode, 20);
   checkLength('paymasterAndData', paid, PAYMASTER_HEAD);
@@ -46,7 +46,7 @@ export function unpack(operation: UserOperation, scene: Scene): Unpacked {
   const [before, after] = halves(paid.subarray(20, PAYMASTER_HEAD));
   const fee = (verification + call + preVerificationGas + before + after) * price;
   const paymasterData = paid.subarray(PAYMASTER_HEAD);
-  const fields: Field[] = [
+  const fields: DisplayField[] = [
     { name: 'sender', value: addressText(sender, scene) },
     { name: 'gas', value: `at most ${coins(scene.chain, fee, scene.context)}` },
     { name: 'gas limits', value: `${preVerificationGas} before, ${verification} to verify, ${call} to call` },
@@ -67,7 +67,7 @@ export function unpack(operation: UserOperation, scene: Scene): Unpacked {
     value: 0n,
     riskFlags: paymasterData.length > 0 ? (['unread-bytes'] as const) : [],
   };
-  const moves: Move[] = [];
+  const moves: RawCall[] = [];
   if (initCode.length > 0)
     moves.push({ ...common, way: 'init', to: addressIn(initCode), data: initCode.subarray(20) });
   if (callData.length > 0 || moves.length === 0)

@@ -2,65 +2,76 @@
  * The wrappers: functions that contain other calls. A wrapper is recognised by its full signature, and only
  * at a listed contract.
  */
-import { type Field, refusal } from '../message-type.js';
-import type { Scene } from './action.js';
+import { type DisplayField, refusal } from '../message-type.js';
+import type { CallContext } from './action.js';
 import { secondsText } from './arguments.js';
-import type { Contents, Move } from './move.js';
-import { multiSendMoves, safeMove } from './safe.js';
-import { addressText, hexText } from './shown.js';
-import { parseSignature, type Signature } from './signature.js';
+import { addressText, hexText } from './display.js';
+import type { RawCall, WrapperContents } from './raw-call.js';
+import { multiSendCalls, safeInnerCall } from './safe.js';
+import { type FunctionSignature, parseSignature } from './signature.js';
 import { USER_OPERATION_MEMBERS, unpack } from './user-operation.js';
 
-export interface Wrapper {
-  readonly signature: Signature;
+export interface CallWrapper {
+  readonly signature: FunctionSignature;
   /**
    * `account` marks a function with which a smart account executes its calls. `library` marks a function that
    * may be the target of a delegatecall.
    */
   readonly sort: 'account' | 'library' | 'other';
   /** Extracts the inner calls. `values` are the decoded arguments of `move`. */
-  readonly open: (values: readonly unknown[], move: Move, scene: Scene) => Contents;
+  readonly open: (values: readonly unknown[], move: RawCall, scene: CallContext) => WrapperContents;
 }
 
 function wrapper<Values extends readonly unknown[]>(
   abi: string,
-  sort: Wrapper['sort'],
-  open: (values: Values, move: Move, scene: Scene) => Contents,
-): Wrapper {
+  sort: CallWrapper['sort'],
+  open: (values: Values, move: RawCall, scene: CallContext) => WrapperContents,
+): CallWrapper {
   const signature = parseSignature(`function ${abi}`);
   return { signature, sort, open: (values, move, scene) => open(values as Values, move, scene) };
 }
 
 type Bytes = Uint8Array;
 
-const field = (name: string, value: bigint | boolean | string): Field => ({ name, value: String(value) });
+const field = (name: string, value: bigint | boolean | string): DisplayField => ({
+  name,
+  value: String(value),
+});
 
 /**
  * Unwraps a `multicall`. The contract runs each inner call on itself on behalf of the original caller, and
  * each call sees the whole attached value.
  */
-const multicall = (calls: readonly Bytes[], { to, value, account }: Move, ...fields: Field[]): Contents => ({
+const multicall = (
+  calls: readonly Bytes[],
+  { to, value, account }: RawCall,
+  ...fields: DisplayField[]
+): WrapperContents => ({
   fields,
   moves: calls.map((data) => ({ to, value, data, account, way: 'shared' })),
 });
 
-type Item = readonly [to: string, value: bigint, data: Bytes, ...fields: Field[]];
+type BatchCall = readonly [to: string, value: bigint, data: Bytes, ...fields: DisplayField[]];
 
 /** Unwraps a batch in which the wrapper contract itself is the sender of the inner calls. */
-const batch = (items: readonly Item[], { to: account }: Move, ...fields: Field[]): Contents => ({
+const batch = (
+  items: readonly BatchCall[],
+  { to: account }: RawCall,
+  ...fields: DisplayField[]
+): WrapperContents => ({
   fields,
   moves: items.map(([to, value, data, ...fields]) => ({ to, value, data, fields, account, way: 'call' })),
 });
 
-type Pairs = readonly (readonly [to: string, data: Bytes])[];
+type CallPairs = readonly (readonly [to: string, data: Bytes])[];
 
-const withoutCoin = (pairs: Pairs): readonly Item[] => pairs.map(([to, data]) => [to, 0n, data]);
+const withoutCoin = (pairs: CallPairs): readonly BatchCall[] => pairs.map(([to, data]) => [to, 0n, data]);
 
 function zipped(
   targets: readonly string[],
   values: readonly bigint[],
   calls: readonly Bytes[],
-): readonly Item[] {
+): readonly BatchCall[] {
   if (calls.length !== targets.length || (values.length > 0 && values.length !== targets.length))
     throw refusal(
       'the lists of executeBatch differ in length',
@@ -72,7 +83,7 @@ function zipped(
 type SafeCall = readonly [to: string, value: bigint, data: Bytes, operation: bigint];
 const SAFE_CALL = 'address to,uint256 value,bytes data,uint8 operation';
 
-const SAFE: readonly Wrapper[] = [
+const SAFE: readonly CallWrapper[] = [
   wrapper<[...SafeCall, bigint, bigint, bigint, string, string, Bytes]>(
     `execTransaction(${SAFE_CALL},uint256 safeTxGas,uint256 baseGas,uint256 gasPrice,address gasToken,address refundReceiver,bytes signatures)`,
     'other',
@@ -86,23 +97,23 @@ const SAFE: readonly Wrapper[] = [
         ),
         field('signatures', hexText(signatures)),
       ],
-      moves: [safeMove({ to, value, data }, operation, move.to)],
+      moves: [safeInnerCall({ to, value, data }, operation, move.to)],
       hasRefund: gasPrice !== 0n,
     }),
   ),
   ...['execTransactionFromModule', 'execTransactionFromModuleReturnData'].map((name) =>
     wrapper<SafeCall>(`${name}(${SAFE_CALL})`, 'other', ([to, value, data, operation], move) => ({
       fields: [],
-      moves: [safeMove({ to, value, data }, operation, move.to)],
+      moves: [safeInnerCall({ to, value, data }, operation, move.to)],
     })),
   ),
   wrapper<[Bytes]>('multiSend(bytes transactions)', 'library', ([packed], { way, account, to }, scene) => ({
     fields: [],
-    moves: multiSendMoves(packed, way === 'delegatecall' ? account : to, scene),
+    moves: multiSendCalls(packed, way === 'delegatecall' ? account : to, scene),
   })),
 ];
 
-const MULTICALL: readonly Wrapper[] = [
+const MULTICALL: readonly CallWrapper[] = [
   wrapper<[Bytes[]]>('multicall(bytes[] data)', 'other', ([calls], move) => multicall(calls, move)),
   wrapper<[bigint, Bytes[]]>('multicall(uint256 deadline,bytes[] data)', 'other', ([deadline, calls], move) =>
     multicall(calls, move, field('deadline', secondsText(deadline))),
@@ -116,13 +127,15 @@ const MULTICALL: readonly Wrapper[] = [
 
 const PAIRS = '(address target,bytes callData)[] calls';
 
-const MULTICALL3: readonly Wrapper[] = [
+const MULTICALL3: readonly CallWrapper[] = [
   ...['aggregate', 'blockAndAggregate'].map((name) =>
-    wrapper<[Pairs]>(`${name}(${PAIRS})`, 'other', ([pairs], move) => batch(withoutCoin(pairs), move)),
+    wrapper<[CallPairs]>(`${name}(${PAIRS})`, 'other', ([pairs], move) => batch(withoutCoin(pairs), move)),
   ),
   ...['tryAggregate', 'tryBlockAndAggregate'].map((name) =>
-    wrapper<[boolean, Pairs]>(`${name}(bool requireSuccess,${PAIRS})`, 'other', ([isStrict, pairs], move) =>
-      batch(withoutCoin(pairs), move, field('requireSuccess', isStrict)),
+    wrapper<[boolean, CallPairs]>(
+      `${name}(bool requireSuccess,${PAIRS})`,
+      'other',
+      ([isStrict, pairs], move) => batch(withoutCoin(pairs), move, field('requireSuccess', isStrict)),
     ),
   ),
   wrapper<[[string, boolean, Bytes][]]>(
@@ -145,13 +158,13 @@ const MULTICALL3: readonly Wrapper[] = [
   ),
 ];
 
-type Packed = readonly [string, bigint, Bytes, Bytes, Bytes, bigint, Bytes, Bytes, Bytes];
+type PackedUserOperation = readonly [string, bigint, Bytes, Bytes, Bytes, bigint, Bytes, Bytes, Bytes];
 
 /**
  * Returns the calls of a user operation that its account has already signed. The operation's display fields
  * are attached to the first call.
  */
-function movesOf(packed: Packed, scene: Scene): readonly Move[] {
+function operationCallsOf(packed: PackedUserOperation, scene: CallContext): readonly RawCall[] {
   const [
     sender,
     nonce,
@@ -174,13 +187,13 @@ function movesOf(packed: Packed, scene: Scene): readonly Move[] {
   });
 }
 
-const ACCOUNTS: readonly Wrapper[] = [
+const ACCOUNTS: readonly CallWrapper[] = [
   wrapper<[string, bigint, Bytes]>(
     'execute(address target,uint256 value,bytes data)',
     'account',
     (item, move) => batch([item], move),
   ),
-  wrapper<[Item[]]>(
+  wrapper<[BatchCall[]]>(
     'executeBatch((address target,uint256 value,bytes data)[] calls)',
     'account',
     ([items], move) => batch(items, move),
@@ -195,17 +208,17 @@ const ACCOUNTS: readonly Wrapper[] = [
     'account',
     ([targets, calls], move) => batch(zipped(targets, [], calls), move),
   ),
-  wrapper<[Packed[], string]>(
+  wrapper<[PackedUserOperation[], string]>(
     `handleOps((${USER_OPERATION_MEMBERS},bytes signature)[] ops,address beneficiary)`,
     'other',
     ([operations, beneficiary], _, scene) => ({
       fields: [field('beneficiary', addressText(beneficiary, scene))],
-      moves: operations.flatMap((packed) => movesOf(packed, scene)),
+      moves: operations.flatMap((packed) => operationCallsOf(packed, scene)),
     }),
   ),
 ];
 
 /** All wrappers, by selector. */
-export const WRAPPERS: ReadonlyMap<string, Wrapper> = new Map(
+export const WRAPPERS: ReadonlyMap<string, CallWrapper> = new Map(
   [...SAFE, ...MULTICALL, ...MULTICALL3, ...ACCOUNTS].map((each) => [each.signature.selector, each]),
 );

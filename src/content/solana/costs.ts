@@ -3,8 +3,8 @@
  * lamports.
  */
 import { refusal } from '../message-type.js';
-import type { Setting, Step } from './instructions.js';
-import type { Message } from './message.js';
+import type { BudgetSetting, DecodedInstruction } from './instructions.js';
+import type { SolanaMessage } from './message.js';
 
 const PER_SIGNATURE = 5000n;
 /**
@@ -15,8 +15,8 @@ const MAX_UNITS = 1_400_000n;
 /** The maximum number of compute units that nodes grant each instruction if the transaction sets no limit. */
 const DEFAULT_UNITS = { budget: 3000n, other: 200_000n };
 
-export interface Costs {
-  readonly budget: ReadonlyMap<Setting, bigint>;
+export interface TransactionCosts {
+  readonly budget: ReadonlyMap<BudgetSetting, bigint>;
   readonly units: bigint;
   /** The network fee for signatures and priority. Another signer may be the one who pays it. */
   readonly network: bigint;
@@ -31,7 +31,11 @@ export interface Costs {
 
 export const sum = (values: readonly bigint[]): bigint => values.reduce((all, each) => all + each, 0n);
 
-export function costsOf({ signers }: Message, steps: readonly Step[], own: string): Costs {
+export function costsOf(
+  { signers }: SolanaMessage,
+  steps: readonly DecodedInstruction[],
+  own: string,
+): TransactionCosts {
   const settings = steps.filter((step) => step.is === 'budget');
   const budget = new Map(settings.map(({ setting, value }) => [setting, value]));
   if (budget.size < settings.length)

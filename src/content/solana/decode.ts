@@ -5,15 +5,15 @@ import { isSegwit } from '../addresses.js';
 import { decimal } from '../amount.js';
 import { marked } from '../marks.js';
 import {
-  type Context,
   countOf,
   type DecodedFields,
   type DecodedMessage,
-  type Field,
-  one,
+  type DecoderContext,
+  type DisplayField,
   publicKeyOf,
   refusal,
   sha256,
+  singleDigest,
 } from '../message-type.js';
 import { labelled, withName } from '../names.js';
 import {
@@ -21,32 +21,35 @@ import {
   type Outflow,
   outflowsText,
   recipientText,
-  type Summary,
+  type SummaryWithGist,
   withGist,
 } from '../outflows.js';
 import type { RiskFlag } from '../risk-flags.js';
 import { addressOf, SOLANA } from './address.js';
-import { ACCOUNT_RENT, type Costs, costsOf, sum } from './costs.js';
-import { recipientOf, type Step, stepsOf } from './instructions.js';
-import { type Message, parseMessage } from './message.js';
+import { ACCOUNT_RENT, costsOf, sum, type TransactionCosts } from './costs.js';
+import { type DecodedInstruction, decodeInstructions, recipientOf } from './instructions.js';
+import { parseMessage, type SolanaMessage } from './message.js';
 
 const SOL = { symbol: 'SOL', decimals: 9 };
 
 /** The total amount and all recipients of one asset. */
-interface Total {
+interface AssetTotal {
   readonly asset: string;
   readonly to: readonly string[];
   readonly amount: string;
 }
 
-interface Transaction extends Message {
+interface DecodedSolanaTransaction extends SolanaMessage {
   readonly own: string;
-  readonly steps: readonly Step[];
-  readonly costs: Costs;
-  readonly totals: readonly Total[];
+  readonly steps: readonly DecodedInstruction[];
+  readonly costs: TransactionCosts;
+  readonly totals: readonly AssetTotal[];
 }
 
-export async function decodeSolanaMessage(bytes: Uint8Array, context: Context): Promise<DecodedMessage> {
+export async function decodeSolanaMessage(
+  bytes: Uint8Array,
+  context: DecoderContext,
+): Promise<DecodedMessage> {
   const message = parseMessage(bytes);
   const own = addressOf(publicKeyOf(context).subarray(1));
   if (!message.signers.includes(own))
@@ -54,7 +57,7 @@ export async function decodeSolanaMessage(bytes: Uint8Array, context: Context): 
       `the key ${own} is not a signer of the message: its signers are ${message.signers.join(', ')}`,
       'build the transaction for the address of this key, or name another key or path',
     );
-  const steps = await stepsOf(message, own, context);
+  const steps = await decodeInstructions(message, own, context);
   const [costs, totals] = [costsOf(message, steps, own), totalsOf(steps)];
   // Reject a recipient that also looks like a SegWit address. Lists compare SegWit addresses without regard
   // to case, so it could match a different listed address.
@@ -77,7 +80,7 @@ export async function decodeSolanaMessage(bytes: Uint8Array, context: Context): 
     calls: parts.length === 1 ? undefined : parts.map((facts) => ({ facts, riskFlags })),
     riskFlags,
     signer: own,
-    digests: one(sha256(bytes), context),
+    digests: singleDigest(sha256(bytes), context),
   };
 }
 
@@ -85,7 +88,7 @@ export async function decodeSolanaMessage(bytes: Uint8Array, context: Context): 
  * Adds up the transfers of each asset. The owner of a new token account counts as a recipient of that token
  * even without a transfer, because the rent goes to that owner.
  */
-function totalsOf(steps: readonly Step[]): Total[] {
+function totalsOf(steps: readonly DecodedInstruction[]): AssetTotal[] {
   const moves = steps.filter((step) => step.is === 'transfer' || step.is === 'creation');
   const tokens = new Set(moves.length === 0 ? [undefined] : moves.map(({ token }) => token));
   return Array.from(tokens, (token) => {
@@ -99,10 +102,13 @@ function totalsOf(steps: readonly Step[]): Total[] {
 const amountText = (value: bigint, { symbol, decimals } = SOL): string =>
   `${marked('amount', decimal(value, decimals))} ${symbol}`;
 
-const totalText = (totals: readonly Total[]): string =>
+const totalText = (totals: readonly AssetTotal[]): string =>
   totals.map(({ amount, asset }) => `${marked('amount', amount)} ${asset}`).join(' and ');
 
-async function summaryOf({ steps, own, costs }: Transaction, context: Context): Promise<Summary> {
+async function summaryOf(
+  { steps, own, costs }: DecodedSolanaTransaction,
+  context: DecoderContext,
+): Promise<SummaryWithGist> {
   const transfers = steps.filter((step) => step.is === 'transfer');
   const outflows: Outflow[] = [];
   for (const { to, amount, token: { symbol, decimals } = SOL } of transfers)
@@ -133,9 +139,9 @@ async function summaryOf({ steps, own, costs }: Transaction, context: Context): 
   return withGist(fee ? `WARNING: ${fee} for ${what}` : what, [fee, durable], outflows);
 }
 
-function* fieldsOf(transaction: Transaction, context: Context): Generator<Field> {
+function* fieldsOf(transaction: DecodedSolanaTransaction, context: DecoderContext): Generator<DisplayField> {
   const { own, steps, costs, totals, signers, blockHash, version } = transaction;
-  const field = (name: string, value: string): Field => ({ name, value });
+  const field = (name: string, value: string): DisplayField => ({ name, value });
   const named = (address: string): string =>
     address === own ? labelled(address, 'this key') : withName(address, context);
   const transfers = steps.filter((step) => step.is === 'transfer');

@@ -6,11 +6,11 @@
 import type { MpcError } from '../../core/errors.js';
 import { isEdwardsPoint } from '../../crypto/curve/edwards-point.js';
 import type { Token } from '../catalog.js';
-import { type Context, refusal, utf8 } from '../message-type.js';
+import { type DecoderContext, refusal, utf8 } from '../message-type.js';
 import { catalogFile, listedName } from '../names.js';
 import type { Recipient } from '../outflows.js';
 import { bytesOf, SOLANA } from './address.js';
-import type { Instruction, Message } from './message.js';
+import type { Instruction, SolanaMessage } from './message.js';
 import { ACCOUNT_PROGRAM, associatedAccount, ownerOf, TOKEN_PROGRAM } from './token-accounts.js';
 
 const SYSTEM_PROGRAM = '11111111111111111111111111111111';
@@ -26,25 +26,25 @@ const RENT = 'SysvarRent111111111111111111111111111111111';
 
 /** The compute budget settings, in the order of their instruction codes, which start at 1. */
 const SETTINGS = ['heap', 'limit', 'price', 'loaded data'] as const;
-export type Setting = (typeof SETTINGS)[number];
+export type BudgetSetting = (typeof SETTINGS)[number];
 
 /**
  * A decoded instruction. `to` is always the owner's address, never a token account. If there is no `token`,
  * the amount is in lamports.
  */
-export type Step =
+export type DecodedInstruction =
   | { readonly is: 'transfer'; readonly to: string; readonly amount: bigint; readonly token?: Token }
   | { readonly is: 'creation'; readonly to: string; readonly payer: string; readonly token: Token }
   | { readonly is: 'nonce'; readonly account: string; readonly authority: string }
-  | { readonly is: 'budget'; readonly setting: Setting; readonly value: bigint }
+  | { readonly is: 'budget'; readonly setting: BudgetSetting; readonly value: bigint }
   | { readonly is: 'memo'; readonly text: string };
 
 /** An instruction with the context that is needed to decode it. `own` is the address of the signing key. */
 interface InstructionContext extends Instruction {
   readonly index: number;
-  readonly message: Message;
+  readonly message: SolanaMessage;
   readonly own: string;
-  readonly context: Context;
+  readonly context: DecoderContext;
 }
 
 const refuse = ({ index }: InstructionContext, what: string, hint: string): MpcError =>
@@ -59,14 +59,20 @@ const has = ({ data, accounts }: Instruction, pattern: RegExp, ...counts: readon
 const isCreation = (instruction: Instruction): boolean =>
   instruction.program === ACCOUNT_PROGRAM && has(instruction, /^(00|01)?$/, 6, 7);
 
-export async function stepsOf(message: Message, own: string, context: Context): Promise<Step[]> {
-  const steps: Step[] = [];
+export async function decodeInstructions(
+  message: SolanaMessage,
+  own: string,
+  context: DecoderContext,
+): Promise<DecodedInstruction[]> {
+  const steps: DecodedInstruction[] = [];
   for (const [index, instruction] of message.instructions.entries())
-    steps.push(await stepOf({ ...instruction, index, message, own, context }));
+    steps.push(await decodeInstruction({ ...instruction, index, message, own, context }));
   return steps;
 }
 
-function stepOf(instructionContext: InstructionContext): Step | Promise<Step> {
+function decodeInstruction(
+  instructionContext: InstructionContext,
+): DecodedInstruction | Promise<DecodedInstruction> {
   const { program, accounts, data } = instructionContext;
   if (program === TOKEN_2022 || (program === ACCOUNT_PROGRAM && accounts.includes(TOKEN_2022)))
     throw refuse(
@@ -129,7 +135,7 @@ function tokenAt(instructionContext: InstructionContext, mint: string): Token {
   );
 }
 
-async function tokenTransfer(instructionContext: InstructionContext): Promise<Step> {
+async function tokenTransfer(instructionContext: InstructionContext): Promise<DecodedInstruction> {
   const { data, message, own, context } = instructionContext;
   const [source = '', mint = '', destination = '', authority = ''] = instructionContext.accounts;
   const token = tokenAt(instructionContext, mint);
@@ -158,7 +164,7 @@ async function tokenTransfer(instructionContext: InstructionContext): Promise<St
   return { is: 'transfer', to, amount: data.readBigUInt64LE(1), token };
 }
 
-function creation(instructionContext: InstructionContext): Step {
+function creation(instructionContext: InstructionContext): DecodedInstruction {
   const [payer = '', account, to = '', mint = '', system, program, rent = RENT] = instructionContext.accounts;
   const token = tokenAt(instructionContext, mint);
   if (system !== SYSTEM_PROGRAM || program !== TOKEN_PROGRAM || rent !== RENT)
@@ -176,7 +182,7 @@ function creation(instructionContext: InstructionContext): Step {
   return { is: 'creation', to, payer, token };
 }
 
-function memo(instructionContext: InstructionContext): Step {
+function memo(instructionContext: InstructionContext): DecodedInstruction {
   const text = utf8(instructionContext.data);
   if (
     text === undefined ||
@@ -195,7 +201,7 @@ function memo(instructionContext: InstructionContext): Step {
  * curve has no private key. A program may still sign for it, as for a multisig vault, so it gets no warning
  * if it is listed and is not a known token account.
  */
-export async function recipientOf(address: string, own: string, context: Context): Promise<Recipient> {
+export async function recipientOf(address: string, own: string, context: DecoderContext): Promise<Recipient> {
   if (address === own) return { address, name: 'this key', isOwn: true };
   const name = listedName(address, context);
   const noWallet = (what: string): Recipient => ({ address, loss: `${what}, which is no wallet` });

@@ -9,7 +9,7 @@
 import { onDemand } from '../../core/on-demand.js';
 import { unwrapped } from '../../core/saved-text.js';
 import { BASE64, HEX } from '../forms.js';
-import type { MessageType, TextForm } from '../message-type.js';
+import type { MessageType, TextFormat } from '../message-type.js';
 import { addressOf, bytesOf } from './address.js';
 import { fits, transactionOf, withoutEmptySignatures } from './message.js';
 
@@ -19,7 +19,7 @@ const loadDecoder = onDemand('always', () => import('./decode.js'));
  * The base58 input format. The length is limited because decoding base58 takes quadratic time. The longest
  * transaction has fewer than 1,700 digits.
  */
-const BASE58: TextForm = {
+const BASE58: TextFormat = {
   name: 'base58',
   decode: (text) => {
     const digits = unwrapped(text);

@@ -21,7 +21,7 @@ export interface Instruction {
   readonly data: Buffer;
 }
 
-export interface Message {
+export interface SolanaMessage {
   readonly version: 'legacy' | 0;
   /** The signers, in the order of their signatures. The first signer pays the fee. */
   readonly signers: readonly string[];
@@ -80,9 +80,9 @@ const malformed = (what: string): MpcError => refusal(`the message of Solana ${w
  * Parses a message. Throws `CONTENT` unless `bytes` are exactly one canonically encoded message that lists
  * all its accounts itself, without lookup tables.
  */
-export function parseMessage(bytes: Uint8Array): Message {
+export function parseMessage(bytes: Uint8Array): SolanaMessage {
   try {
-    return messageOf(new Cursor(bytes));
+    return messageOf(new SolanaCursor(bytes));
   } catch (error) {
     const transaction = transactionIn(bytes);
     if (transaction === undefined) throw error;
@@ -91,7 +91,7 @@ export function parseMessage(bytes: Uint8Array): Message {
   }
 }
 
-function messageOf(cursor: Cursor): Message {
+function messageOf(cursor: SolanaCursor): SolanaMessage {
   const { bytes } = cursor;
   const version = (bytes[0] ?? 0) < VERSIONED ? 'legacy' : cursor.byte() - VERSIONED;
   if (version !== 'legacy' && version !== 0)
@@ -135,7 +135,7 @@ function messageOf(cursor: Cursor): Message {
   return { version, signers: accounts.slice(0, signers), blockHash, instructions };
 }
 
-class Cursor {
+class SolanaCursor {
   #at = 0;
 
   constructor(readonly bytes: Uint8Array) {}

@@ -7,7 +7,7 @@ import { setImmediate } from 'node:timers/promises';
 import { concatBytes } from '../../core/bytes.js';
 import { memoized } from '../../core/memoized.js';
 import { isEdwardsPoint } from '../../crypto/curve/edwards-point.js';
-import { type Context, sha256 } from '../message-type.js';
+import { type DecoderContext, sha256 } from '../message-type.js';
 import { addressOf, bytesOf, isSolanaAddress } from './address.js';
 
 export const TOKEN_PROGRAM = 'TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA';
@@ -27,13 +27,13 @@ export function associatedAccount(owner: string, mint: string): string {
   }
 }
 
-type Addresses = NonNullable<Context['names' | 'payees']>;
+type PolicyAddresses = NonNullable<DecoderContext['names' | 'payees']>;
 
 /**
  * Maps the token account of each address in the approval policy to that address. The map is computed once for
  * each policy and mint. The list can be long, so the loop regularly yields to the event loop.
  */
-const listedOwners = memoized(async (addresses: Addresses, mint: string) => {
+const listedOwners = memoized(async (addresses: PolicyAddresses, mint: string) => {
   const owners = new Map<string, string>();
   for (const owner of addresses.keys()) {
     if (!isSolanaAddress(owner)) continue;
@@ -50,7 +50,7 @@ export async function ownerOf(
   account: string,
   mint: string,
   known: readonly string[],
-  { names, payees }: Context,
+  { names, payees }: DecoderContext,
 ): Promise<string | undefined> {
   return (
     known.find((owner) => associatedAccount(owner, mint) === account) ??

@@ -1,8 +1,8 @@
 /** Parses the fields of an SSH certificate (OpenSSH's PROTOCOL.certkeys) from any issuer. */
 import { quoted } from '../../core/untrusted.js';
 import { refusal, timeText, utf8 } from '../message-type.js';
-import { CERTIFIED, KEY_TYPES, type PublicKey, takeKey } from './keys.js';
-import { Fields } from './wire.js';
+import { CERTIFIED, KEY_TYPES, type SshPublicKey, takeKey } from './keys.js';
+import { SshCursor } from './wire.js';
 
 export const MAX_CERTIFICATE_BYTES = 64 * 1024;
 /** The maximum number of principals that OpenSSH accepts. */
@@ -10,11 +10,11 @@ const MAX_PRINCIPALS = 256;
 /** The last second of the year 9999. A certificate that expires later is treated as never expiring. */
 const LAST_SECOND = 253_402_300_799n;
 
-export interface Certificate {
+export interface SshCertificate {
   /** The certificate's key type, such as `ssh-ed25519-cert-v01@openssh.com`. */
   readonly algorithm: string;
   readonly nonce: Uint8Array;
-  readonly holder: PublicKey;
+  readonly holder: SshPublicKey;
   readonly serial: bigint;
   readonly type: 'user' | 'host';
   readonly id: string;
@@ -57,7 +57,7 @@ export function certificateTypeOf(message: Uint8Array): string | undefined {
  * Parses a certificate, with or without its signature. Throws `CONTENT` if the bytes are not a valid
  * certificate.
  */
-export function parseCertificate(bytes: Uint8Array): Certificate {
+export function parseCertificate(bytes: Uint8Array): SshCertificate {
   if (certificateTypeOf(bytes) === undefined)
     throw refusal(
       'the message is not an SSH certificate',
@@ -68,7 +68,7 @@ export function parseCertificate(bytes: Uint8Array): Certificate {
       `the SSH certificate has ${bytes.length} bytes, and ${MAX_CERTIFICATE_BYTES} are allowed`,
       'give it fewer principals or options',
     );
-  const fields = new Fields(bytes, malformed);
+  const fields = new SshCursor(bytes, malformed);
   const algorithm = fields.text();
   const keyType = KEY_TYPES.get(algorithm);
   if (keyType === undefined)
@@ -83,7 +83,7 @@ export function parseCertificate(bytes: Uint8Array): Certificate {
   if (type === undefined)
     throw refusal('the SSH certificate is neither for a user nor for a host', 'let ssh-keygen -s write it');
   const id = fields.text();
-  const principals = principalsOf(new Fields(fields.string(), malformed));
+  const principals = principalsOf(new SshCursor(fields.string(), malformed));
   const [begins, end] = [fields.uint64(), fields.uint64()];
   const [criticalOptions, extensions, reserved] = [fields.string(), fields.string(), fields.string()];
   const authority = fields.string();
@@ -114,7 +114,7 @@ export function parseCertificate(bytes: Uint8Array): Certificate {
  * Parses a certificate that has a signature, without verifying the signature. Returns undefined for any other
  * bytes.
  */
-export function issuedCertificate(bytes: Uint8Array): Certificate | undefined {
+export function issuedCertificate(bytes: Uint8Array): SshCertificate | undefined {
   try {
     const certificate = parseCertificate(bytes);
     return certificate.signature === undefined ? undefined : certificate;
@@ -123,7 +123,7 @@ export function issuedCertificate(bytes: Uint8Array): Certificate | undefined {
   }
 }
 
-function principalsOf(fields: Fields): readonly string[] {
+function principalsOf(fields: SshCursor): readonly string[] {
   const principals: string[] = [];
   while (fields.left > 0)
     if (principals.push(fields.text()) > MAX_PRINCIPALS)
@@ -132,9 +132,9 @@ function principalsOf(fields: Fields): readonly string[] {
 }
 
 /** Whether the certificate's validity period is not empty. */
-export const hasLifetime = ({ begins, ends = LAST_SECOND }: Certificate): boolean => begins < ends;
+export const hasLifetime = ({ begins, ends = LAST_SECOND }: SshCertificate): boolean => begins < ends;
 
-export function validityText(certificate: Certificate): string {
+export function validityText(certificate: SshCertificate): string {
   const { begins, ends } = certificate;
   if (!hasLifetime(certificate)) return 'never';
   const from = begins === 0n ? '' : `from ${timeText(Number(begins))} `;

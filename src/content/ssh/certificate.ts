@@ -16,28 +16,28 @@ import { quoted, visible } from '../../core/untrusted.js';
 import { CLOCK_TOLERANCE, durationText, HOUR, lateStartText, lifetimeDays, MINUTE } from '../duration.js';
 import { BASE64, HEX } from '../forms.js';
 import {
-  type Context,
   type DecodedFields,
   type DecodedMessage,
-  type Field,
+  type DecoderContext,
+  type DisplayField,
   type MessageType,
-  one,
   publicKeyOf,
   refusal,
-  type Signer,
+  type SignatureSource,
   sha256,
-  type TextForm,
+  singleDigest,
+  type TextFormat,
 } from '../message-type.js';
 import {
-  type Certificate,
   certificateTypeOf,
   hasLifetime,
   parseCertificate,
+  type SshCertificate,
   validityText,
 } from './certificate-fields.js';
 import {
+  type CertificateOptions,
   FORCE_COMMAND,
-  type Options,
   optionTexts,
   parseOptions,
   SOURCE_ADDRESS,
@@ -47,7 +47,7 @@ import {
 import { fingerprintOf, keyBlob, signatureBlob, string } from './wire.js';
 
 /** The input format of a `-cert.pub` file: one line with a key type, base64 data and an optional comment. */
-export const CERTIFICATE_LINE: TextForm = {
+export const CERTIFICATE_LINE: TextFormat = {
   name: 'a line of OpenSSH',
   decode: (text) => {
     const [, digits] = /^\s*[a-z0-9-]{1,40}-cert-v01@openssh\.com[ \t]+(\S+)/.exec(text) ?? [];
@@ -67,14 +67,14 @@ export const sshCertificate: MessageType = {
   read,
 };
 
-function signedLine(message: Uint8Array, { next, publicKey }: Signer): string {
+function signedLine(message: Uint8Array, { next, publicKey }: SignatureSource): string {
   const whole = concatBytes(message, string(signatureBlob(publicKey, next().compact)));
   return `${certificateTypeOf(message)} ${Buffer.from(whole).toString('base64')}\n`;
 }
 
-function read(message: Uint8Array, context: Context): DecodedMessage {
+function read(message: Uint8Array, context: DecoderContext): DecodedMessage {
   const certificate = parseCertificate(message);
-  checkWhole(certificate, context);
+  checkSignable(certificate, context);
   checkPrincipals(certificate);
   const { type, id, serial, principals, holder, authority } = certificate;
   const critical = parseOptions(certificate.criticalOptions, 'critical option');
@@ -104,14 +104,14 @@ function read(message: Uint8Array, context: Context): DecodedMessage {
       extensions: optionTexts(extensions),
       ...(holder.weakness !== undefined && { weakKey: true }),
     },
-    digests: one(sha256(message), context),
+    digests: singleDigest(sha256(message), context),
   };
 }
 
 /** The allowed size of the certificate's nonce. OpenSSH writes 32 bytes. */
 const NONCE_BYTES = { least: 16, most: 64 };
 
-function checkWhole(certificate: Certificate, context: Context): void {
+function checkSignable(certificate: SshCertificate, context: DecoderContext): void {
   const { signature, authority, nonce, reserved } = certificate;
   if (signature !== undefined)
     throw refusal(
@@ -134,7 +134,7 @@ function checkWhole(certificate: Certificate, context: Context): void {
 
 const isPattern = (principal: string): boolean => /[*?]/.test(principal);
 
-function checkPrincipals({ principals, type }: Certificate): void {
+function checkPrincipals({ principals, type }: SshCertificate): void {
   if (principals.length === 0)
     throw refusal(
       `the SSH certificate has no principal, so it would be valid for every ${type}`,
@@ -162,12 +162,12 @@ function checkPrincipals({ principals, type }: Certificate): void {
  * Returns the decoded fields `days` and `expires`. A certificate that never expires has neither, so it
  * matches no rule that limits the lifetime.
  */
-function lifetimeOf({ begins, ends }: Certificate): Pick<DecodedFields, 'days' | 'expires'> {
+function lifetimeOf({ begins, ends }: SshCertificate): Pick<DecodedFields, 'days' | 'expires'> {
   if (ends === undefined) return {};
   return { days: lifetimeDays(Number(ends - begins)), expires: Number(ends) };
 }
 
-function lifetimeText({ begins, ends }: Certificate): string {
+function lifetimeText({ begins, ends }: SshCertificate): string {
   if (ends === undefined) return 'FOR EVER';
   const seconds = Number(ends - begins);
   const excess = seconds % HOUR;
@@ -175,7 +175,11 @@ function lifetimeText({ begins, ends }: Certificate): string {
   return `for ${durationText(isBackdated ? seconds - excess : Math.ceil(seconds / MINUTE) * MINUTE)}`;
 }
 
-function summaryOf(certificate: Certificate, critical: Options, extensions: Options): string {
+function summaryOf(
+  certificate: SshCertificate,
+  critical: CertificateOptions,
+  extensions: CertificateOptions,
+): string {
   const { type, principals, holder } = certificate;
   // Show patterns and root first, so that a long list of principals cannot hide them.
   const rank = (name: string): number => Number(isPattern(name) || name === 'root');
@@ -192,7 +196,7 @@ function summaryOf(certificate: Certificate, critical: Options, extensions: Opti
   ].join('');
 }
 
-const optionFields = (name: string, options: Options): readonly Field[] =>
+const optionFields = (name: string, options: CertificateOptions): readonly DisplayField[] =>
   options.size === 0
     ? [{ name: `${name}s`, value: 'none' }]
     : optionTexts(options).map((text) => ({ name, value: visible(text) }));

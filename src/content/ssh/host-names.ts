@@ -7,12 +7,12 @@
  */
 import { createHmac } from 'node:crypto';
 import { memoized } from '../../core/memoized.js';
-import type { Context } from '../message-type.js';
+import type { DecoderContext } from '../message-type.js';
 
-export type Hosts = NonNullable<Context['hosts']>;
+export type KnownHosts = NonNullable<DecoderContext['hosts']>;
 
 /** The names of one server. */
-export type Names = readonly string[];
+export type ServerNames = readonly string[];
 
 /** Whether a name is hashed, in the format `|1|SALT|HASH` that `ssh-keygen -H` and `HashKnownHosts` write. */
 export const isHashed = (name: string): boolean => name.startsWith('|');
@@ -51,7 +51,7 @@ function partsOf(name: string): { readonly host: string; readonly port: string |
  * Returns the servers on one line. All plain names on the line are aliases of one server. Each pattern counts
  * as a separate server, because it can match many hosts.
  */
-function serversIn(line: string): readonly Names[] {
+function serversIn(line: string): readonly ServerNames[] {
   const excluded = line.split(',').filter((name) => name.startsWith('!'));
   const names = line.split(',').filter((name) => name !== '' && !name.startsWith('!'));
   const aliases = names.filter(
@@ -64,21 +64,21 @@ function serversIn(line: string): readonly Names[] {
 /** Matches an IPv4 or IPv6 address. Any host with a colon is an IPv6 address. */
 const IP_ADDRESS = /^\d+(?:\.\d+){3}$|:/;
 
-const withoutAddresses = (names: Names): Names =>
+const withoutAddresses = (names: ServerNames): ServerNames =>
   names.filter((name) => !IP_ADDRESS.test(partsOf(name).host));
 
 /**
  * Returns the names that identify a server. IP addresses are used only if the server has no other name,
  * because addresses change and different networks reuse them.
  */
-const identityOf = (names: Names): Names =>
+const identityOf = (names: ServerNames): ServerNames =>
   withoutAddresses(names).length > 0 ? withoutAddresses(names) : names;
 
 /**
  * Sorts lines so that each comes after every line whose names it could be repeating: plain names before
  * hashed names, and longer lists first.
  */
-const longestFirst = (a: Names, b: Names): number =>
+const longestFirst = (a: ServerNames, b: ServerNames): number =>
   Number(a.some(isHashed)) - Number(b.some(isHashed)) ||
   withoutAddresses(b).length - withoutAddresses(a).length ||
   b.length - a.length;
@@ -93,7 +93,7 @@ const MAX_HASHES = 64 * 64;
  * Returns a function that normalises a name for comparison. It converts the name to lower case, and replaces
  * a hashed name with its plain name if that is among `names`.
  */
-function spellingAmong(names: Names): (name: string) => string {
+function nameNormalizer(names: ServerNames): (name: string) => string {
   const plain = [...new Set(names.filter((name) => !isHashed(name)).map((name) => name.toLowerCase()))];
   const hashed = names.filter(isHashed);
   const tried = hashed.length * plain.length <= MAX_HASHES ? plain : [];
@@ -111,13 +111,13 @@ interface KnownServer {
  * Groups the lines of one host key into servers, in the order of the file. A line that only repeats names
  * from a longer line is the same server.
  */
-export function serversOf(lines: readonly string[]): readonly Names[] {
+export function serversOf(lines: readonly string[]): readonly ServerNames[] {
   const entries = lines.flatMap(serversIn).map((names, at) => ({ names, at }));
-  const spell = spellingAmong(entries.flatMap(({ names }) => names));
+  const normalize = nameNormalizer(entries.flatMap(({ names }) => names));
   const servers = new Set<KnownServer>();
   const byName = new Map<string, Set<KnownServer>>();
   for (const entry of entries.toSorted((a, b) => longestFirst(a.names, b.names))) {
-    const identity = identityOf(entry.names).map(spell);
+    const identity = identityOf(entry.names).map(normalize);
     const fewest = identity
       .map((name) => byName.get(name) ?? new Set<KnownServer>())
       .reduce((a, b) => (b.size < a.size ? b : a));
@@ -125,7 +125,7 @@ export function serversOf(lines: readonly string[]): readonly Names[] {
     const server = same ?? { at: entry.at, names: new Map<string, string>() };
     servers.add(server);
     for (const written of entry.names) {
-      const name = spell(written);
+      const name = normalize(written);
       if (!server.names.has(name)) server.names.set(name, written);
       byName.set(name, (byName.get(name) ?? new Set<KnownServer>()).add(server));
     }
@@ -137,7 +137,7 @@ export function serversOf(lines: readonly string[]): readonly Names[] {
  * Like {@link serversOf}, for a host key in `known_hosts`. Call it only for keys that are in the file,
  * because every result stays in the cache.
  */
-export const serversOfKey = memoized((hosts: Hosts, fingerprint: string): readonly Names[] =>
+export const serversOfKey = memoized((hosts: KnownHosts, fingerprint: string): readonly ServerNames[] =>
   serversOf(hosts.get(fingerprint)!.split(' ')),
 );
 
@@ -149,7 +149,7 @@ function portsOf(host: string, lines: string): readonly (string | undefined)[] {
 }
 
 /** Whether the key `fingerprint` is listed for `host` at every port at which the file lists that host. */
-const isAtEveryPort = memoized((hosts: Hosts, fingerprint: string, host: string): boolean => {
+const isAtEveryPort = memoized((hosts: KnownHosts, fingerprint: string, host: string): boolean => {
   const own = new Set(portsOf(host, hosts.get(fingerprint) ?? ''));
   return [...hosts].every(
     ([entryKey, lines]) =>
@@ -163,7 +163,7 @@ const isAtEveryPort = memoized((hosts: Hosts, fingerprint: string, host: string)
  */
 const MAX_HOSTS_WITH_PORTS = 64;
 
-const hasFewPorts = memoized((hosts: Hosts, fingerprint: string): boolean => {
+const hasFewPorts = memoized((hosts: KnownHosts, fingerprint: string): boolean => {
   const entries = (hosts.get(fingerprint) ?? '').split(/[ ,]/).map(partsOf);
   return new Set(entries.filter(({ port }) => port).map(({ host }) => host)).size <= MAX_HOSTS_WITH_PORTS;
 });
@@ -172,7 +172,7 @@ const hasFewPorts = memoized((hosts: Hosts, fingerprint: string): boolean => {
  * Returns the bare host of each `[HOST]:PORT` in `names`, so that rules can omit the port. A host is left out
  * if it could also refer to a server with a different key at another port.
  */
-export const withoutPorts = (names: Names, fingerprint: string, hosts: Hosts): Names =>
+export const withoutPorts = (names: ServerNames, fingerprint: string, hosts: KnownHosts): ServerNames =>
   [...new Set(names.map((name) => partsOf(name).host))].filter(
     (host) =>
       !names.includes(host) && hasFewPorts(hosts, fingerprint) && isAtEveryPort(hosts, fingerprint, host),

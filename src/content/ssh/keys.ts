@@ -1,9 +1,9 @@
 /** Parses the public key inside an SSH certificate, and describes it for approvers. */
 import { bytesToBigint, concatBytes } from '../../core/bytes.js';
 import { refusal, utf8 } from '../message-type.js';
-import { type Fields, fingerprintOf, string } from './wire.js';
+import { fingerprintOf, type SshCursor, string } from './wire.js';
 
-export interface PublicKey {
+export interface SshPublicKey {
   /** The encoded key without its certificate, as in a `.pub` file. */
   readonly blob: Uint8Array;
   /** The description for approvers: type, size and fingerprint. */
@@ -12,7 +12,7 @@ export interface PublicKey {
   readonly weakness: string | undefined;
 }
 
-interface KeyType {
+interface SshKeyType {
   /** The name of the key type when it is used without a certificate. */
   readonly name: string;
   /** One validation function for each field of the key. */
@@ -27,12 +27,12 @@ const isNumber = (field: Uint8Array): boolean =>
   field.length > 0 && field.length <= 2049 && field[0]! < 0x80 && (field[0]! > 0 || (field[1] ?? 0) >= 0x80);
 const isEdwards = (field: Uint8Array): boolean => field.length === 32;
 const isApplication = (field: Uint8Array): boolean => !field.includes(0);
-const onCurve = (bits: number): KeyType['fields'] => [
+const onCurve = (bits: number): SshKeyType['fields'] => [
   (field) => utf8(field) === `nistp${bits}`,
   (field) => field[0] === 4 && field.length === 1 + 2 * Math.ceil(bits / 8),
 ];
 
-const TYPES: readonly KeyType[] = [
+const TYPES: readonly SshKeyType[] = [
   { name: 'ssh-ed25519', fields: [isEdwards] },
   { name: 'ssh-rsa', fields: [isNumber, isNumber] },
   { name: 'ssh-dss', fields: [isNumber, isNumber, isNumber, isNumber] },
@@ -45,16 +45,16 @@ const TYPES: readonly KeyType[] = [
 export const CERTIFIED = '-cert-v01@openssh.com';
 
 /** The key types, keyed by the name of their certificate type. */
-export const KEY_TYPES: ReadonlyMap<string, KeyType> = new Map(
+export const KEY_TYPES: ReadonlyMap<string, SshKeyType> = new Map(
   TYPES.map((type) => [type.name.replace('@openssh.com', '') + CERTIFIED, type]),
 );
 
 const LEAST_RSA_BITS = 2048;
 
 /** Reads the fields of a public key from `fields`. Throws `CONTENT` unless they are well-formed. */
-export function takeKey({ name, fields: checks }: KeyType, fields: Fields): PublicKey {
+export function takeKey({ name, fields: checks }: SshKeyType, fields: SshCursor): SshPublicKey {
   const parts = checks.map(() => fields.string());
-  if (!checks.every((isSound, at) => isSound(parts[at]!)))
+  if (!checks.every((isValid, at) => isValid(parts[at]!)))
     throw refusal(
       `the holder's key is not a valid key of the type ${name}`,
       'let ssh-keygen write the certificate',

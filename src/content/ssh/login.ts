@@ -11,20 +11,20 @@ import { concatBytes, equalBytes, toHex } from '../../core/bytes.js';
 import { quoted, visible } from '../../core/untrusted.js';
 import { startsLikeToken } from '../jwt.js';
 import {
-  type Context,
   type DecodedMessage,
+  type DecoderContext,
+  type DisplayField,
   excerpt,
-  type Field,
-  one,
   publicKeyOf,
   refusal,
   sha256,
+  singleDigest,
 } from '../message-type.js';
 import { parseCertificate, validityText } from './certificate-fields.js';
 import { CERTIFIED } from './keys.js';
 import { serverOf } from './server.js';
 import { isSignatureOf } from './verify.js';
-import { algorithmOf, Fields, fingerprintOf, keyBlob, string, unreadable } from './wire.js';
+import { algorithmOf, fingerprintOf, keyBlob, SshCursor, string, unreadable } from './wire.js';
 
 const USERAUTH_REQUEST = 50;
 const PLAIN = 'publickey';
@@ -39,7 +39,7 @@ export const SESSION_BIND = 'session-bind@openssh.com';
  */
 const CLAIMED = concatBytes(string(SESSION_BIND), Uint8Array.of(0));
 
-export interface Login {
+export interface SshLogin {
   readonly session: Uint8Array;
   readonly user: string;
   readonly algorithm: string;
@@ -50,14 +50,14 @@ export interface Login {
 }
 
 /** A server's host key, and its signature on the session id. */
-export interface Claim {
+export interface ServerClaim {
   readonly hostKey: Uint8Array;
   readonly signature: Uint8Array;
 }
 
 /** Parses the data that an SSH client signs to log in. Throws `CONTENT` for any other bytes. */
-export function parseLogin(message: Uint8Array): Login {
-  const fields = new Fields(message);
+export function parseLogin(message: Uint8Array): SshLogin {
+  const fields = new SshCursor(message);
   const session = fields.string();
   const type = fields.byte();
   const [user, service, method] = [fields.text(), fields.text(), fields.text()];
@@ -72,15 +72,15 @@ export function parseLogin(message: Uint8Array): Login {
 }
 
 /** Builds the message for a plain login with a claim. Only the `login` part is signed. */
-export const withClaim = (login: Uint8Array, { hostKey, signature }: Claim): Uint8Array =>
+export const withClaim = (login: Uint8Array, { hostKey, signature }: ServerClaim): Uint8Array =>
   concatBytes(...[SESSION_BIND, hostKey, signature, login].map(string));
 
 export const hasClaim = (message: Uint8Array): boolean =>
   equalBytes(message.subarray(0, CLAIMED.length), CLAIMED);
 
-function withoutClaim(message: Uint8Array): { readonly signed: Uint8Array; readonly claim?: Claim } {
+function withoutClaim(message: Uint8Array): { readonly signed: Uint8Array; readonly claim?: ServerClaim } {
   if (!hasClaim(message)) return { signed: message };
-  const fields = new Fields(message.subarray(CLAIMED.length - 1));
+  const fields = new SshCursor(message.subarray(CLAIMED.length - 1));
   const [hostKey, signature, signed] = [fields.string(), fields.string(), fields.string()];
   fields.end();
   // Repeat the check of `readContent` for the signed part. That function saw only the start of the whole
@@ -93,7 +93,7 @@ function withoutClaim(message: Uint8Array): { readonly signed: Uint8Array; reado
   return { signed, claim: { hostKey, signature } };
 }
 
-export function decodeSshLogin(message: Uint8Array, context: Context): DecodedMessage {
+export function decodeSshLogin(message: Uint8Array, context: DecoderContext): DecodedMessage {
   const { signed, claim } = withoutClaim(message);
   const login = parseLogin(signed);
   const { session, user } = login;
@@ -110,7 +110,7 @@ export function decodeSshLogin(message: Uint8Array, context: Context): DecodedMe
     ],
     facts: { user, ...facts },
     riskFlags,
-    digests: one(sha256(signed), context).map((each) => (claim ? { ...each, part: signed } : each)),
+    digests: singleDigest(sha256(signed), context).map((each) => (claim ? { ...each, part: signed } : each)),
   };
 }
 
@@ -118,7 +118,7 @@ export function decodeSshLogin(message: Uint8Array, context: Context): DecodedMe
  * Checks that the login uses the signing key. If the login uses a certificate, returns the certificate's
  * display fields. The certificate is not verified here, because the server does that.
  */
-function decodeUserKey({ algorithm, key }: Login, context: Context): readonly Field[] {
+function decodeUserKey({ algorithm, key }: SshLogin, context: DecoderContext): readonly DisplayField[] {
   const own = algorithmOf(publicKeyOf(context));
   const certificate = algorithm === own + CERTIFIED ? parseCertificate(key) : undefined;
   if (certificate === undefined && algorithm !== own) throw unreadable();
@@ -148,13 +148,17 @@ const UNBOUND: LoginServer = {
   riskFlags: ['unbound-logins'],
 };
 
-function decodeServer({ hostKey }: Login, { hosts }: Context): LoginServer {
+function decodeServer({ hostKey }: SshLogin, { hosts }: DecoderContext): LoginServer {
   if (hostKey === undefined) return UNBOUND;
   const { host, servers, words, fields } = serverOf(hostKey, 'server', hosts);
   return { words: `on ${words}`, fields, facts: { host, ...(servers && { servers }) } };
 }
 
-function decodeClaim(login: Login, { hostKey, signature }: Claim, { hosts }: Context): LoginServer {
+function decodeClaim(
+  login: SshLogin,
+  { hostKey, signature }: ServerClaim,
+  { hosts }: DecoderContext,
+): LoginServer {
   if (login.hostKey !== undefined) throw unreadable();
   if (!isSignatureOf(hostKey, login.session, signature))
     throw refusal(

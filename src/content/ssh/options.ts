@@ -5,10 +5,10 @@
 import { quoted } from '../../core/untrusted.js';
 import { refusal, utf8 } from '../message-type.js';
 import { malformed } from './certificate-fields.js';
-import { Fields } from './wire.js';
+import { SshCursor } from './wire.js';
 
 /** Option values by name, in the order of the certificate. The value of a flag is undefined. */
-export type Options = ReadonlyMap<string, string | undefined>;
+export type CertificateOptions = ReadonlyMap<string, string | undefined>;
 
 export const FORCE_COMMAND = 'force-command';
 export const SOURCE_ADDRESS = 'source-address';
@@ -31,8 +31,8 @@ const MAX_OPTIONS = 64;
  * Parses a list of options. `title` names an item in error messages. Throws `CONTENT` if servers could
  * interpret the list in different ways.
  */
-export function parseOptions(bytes: Uint8Array, title: string): Options {
-  const fields = new Fields(bytes, malformed);
+export function parseOptions(bytes: Uint8Array, title: string): CertificateOptions {
+  const fields = new SshCursor(bytes, malformed);
   const options = new Map<string, string | undefined>();
   while (fields.left > 0) {
     const [name, data] = [fields.text(), fields.string()];
@@ -57,11 +57,11 @@ export function parseOptions(bytes: Uint8Array, title: string): Options {
  * Returns undefined otherwise.
  */
 function textIn(data: Uint8Array): string | undefined {
-  if (data.length < 4 || new Fields(data).uint32() !== data.length - 4) return undefined;
+  if (data.length < 4 || new SshCursor(data).uint32() !== data.length - 4) return undefined;
   const text = utf8(data.subarray(4));
   return text?.includes('\0') ? undefined : text;
 }
 
 /** Formats each option in the syntax of `ssh-keygen -O`: `name` or `name=value`. */
-export const optionTexts = (options: Options): string[] =>
+export const optionTexts = (options: CertificateOptions): string[] =>
   Array.from(options, ([name, value]) => (value === undefined ? name : `${name}=${value}`));

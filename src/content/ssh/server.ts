@@ -1,33 +1,33 @@
 /** Identifies the server of an SSH login by its host key or host certificate. */
 import { printable, visible } from '../../core/untrusted.js';
-import type { DecodedFields, Field } from '../message-type.js';
-import { type Certificate, issuedCertificate, validityText } from './certificate-fields.js';
+import type { DecodedFields, DisplayField } from '../message-type.js';
+import { issuedCertificate, type SshCertificate, validityText } from './certificate-fields.js';
 import {
   fitsList,
-  type Hosts,
   isHashed,
   isHostPattern,
-  type Names,
+  type KnownHosts,
+  type ServerNames,
   serversOf,
   serversOfKey,
   withoutPorts,
 } from './host-names.js';
 import { isSignatureOf } from './verify.js';
-import { Fields, fingerprintOf } from './wire.js';
+import { fingerprintOf, SshCursor } from './wire.js';
 
-export interface Server extends Pick<DecodedFields, 'servers'> {
+export interface SshServer extends Pick<DecodedFields, 'servers'> {
   /** The decoded field `host`. See `DecodedFields.host`. */
   readonly host: string;
   /** The description of the server for a summary. */
   readonly words: string;
-  readonly fields: readonly Field[];
+  readonly fields: readonly DisplayField[];
 }
 
 /**
  * Looks up the server that has `hostKey` in the known hosts. `title` is the name of the server's display
  * field.
  */
-export function serverOf(hostKey: Uint8Array, title: string, hosts: Hosts = new Map()): Server {
+export function serverOf(hostKey: Uint8Array, title: string, hosts: KnownHosts = new Map()): SshServer {
   const certificate = issuedCertificate(hostKey);
   const key = certificate?.holder.blob ?? hostKey;
   const fingerprint = fingerprintOf(key);
@@ -38,8 +38,8 @@ export function serverOf(hostKey: Uint8Array, title: string, hosts: Hosts = new 
     lines.length > 0 && certified.length === 0 ? serversOfKey(hosts, fingerprint) : serversOf(entries);
   const servers = hosts.has(`@revoked ${fingerprint}`) ? [] : known;
   const texts = servers.map((names) => (names.every(isHashed) ? HASHED : names.join()));
-  const keyFields: readonly Field[] = [
-    { name: 'server key', value: `${visible(new Fields(key).text())} ${fingerprint}` },
+  const keyFields: readonly DisplayField[] = [
+    { name: 'server key', value: `${visible(new SshCursor(key).text())} ${fingerprint}` },
     ...(certificate === undefined ? [] : [certificateField(certificate, certified.length > 0)]),
   ];
   if (servers.length === 0)
@@ -80,7 +80,7 @@ function wordsOf(texts: readonly string[]): string {
  * Returns the display field for a host certificate. Its details are shown only if a known CA has signed it,
  * because anybody can create a certificate with any content.
  */
-const certificateField = (certificate: Certificate, isCertified: boolean): Field => ({
+const certificateField = (certificate: SshCertificate, isCertified: boolean): DisplayField => ({
   name: 'server certificate',
   value: isCertified
     ? `by ${fingerprintOf(certificate.authority)}, valid ${validityText(certificate)}`
@@ -91,7 +91,7 @@ const certificateField = (certificate: Certificate, isCertified: boolean): Field
  * Returns the principals of a host certificate that a CA from the known hosts has signed and is trusted to
  * sign.
  */
-function certifiedNames(certificate: Certificate, hosts: Hosts): Names {
+function certifiedNames(certificate: SshCertificate, hosts: KnownHosts): ServerNames {
   const { type, authority, content, signature, principals, criticalOptions } = certificate;
   const fingerprint = fingerprintOf(authority);
   const lists = hosts.get(`@cert-authority ${fingerprint}`)?.split(' ');
@@ -99,7 +99,7 @@ function certifiedNames(certificate: Certificate, hosts: Hosts): Names {
   if (type !== 'host' || criticalOptions.length > 0 || signature === undefined) return [];
   if (!isSignatureOf(authority, content, signature)) return [];
   // OpenSSH rejects certificates that are signed with SHA-1.
-  if (new Fields(signature).text() === 'ssh-rsa') return [];
+  if (new SshCursor(signature).text() === 'ssh-rsa') return [];
   // Accept only host names and IP addresses. A principal that looked like a fingerprint could match the rules
   // for another server.
   const isHostName = (name: string): boolean => /^(?:[\w.-]{1,253}|[\da-f:]{2,39})$/.test(name);

@@ -6,7 +6,7 @@ import { createPublicKey, type JsonWebKey, verify } from 'node:crypto';
 import { bigintToBytes, bytesToBigint, concatBytes } from '../../core/bytes.js';
 import { sha256 } from '../message-type.js';
 import { CERTIFIED } from './keys.js';
-import { Fields } from './wire.js';
+import { SshCursor } from './wire.js';
 
 const CURVES: ReadonlyMap<string, { readonly crv: string; readonly size: number; readonly hash: string }> =
   new Map([
@@ -26,7 +26,7 @@ const RSA_HASHES: ReadonlyMap<string, string> = new Map([
 const RSA_BYTES = { least: 128, most: 2048, exponent: 8 };
 
 /** A key and a signature in the formats that Node.js verifies. */
-interface Check {
+interface VerifyInput {
   readonly key: JsonWebKey;
   readonly hash: string | null;
   readonly signature: Uint8Array;
@@ -38,7 +38,7 @@ interface Check {
  */
 export function isSignatureOf(signer: Uint8Array, data: Uint8Array, signature: Uint8Array): boolean {
   try {
-    const [key, signed] = [new Fields(signer), new Fields(signature)];
+    const [key, signed] = [new SshCursor(signer), new SshCursor(signature)];
     const named = key.text();
     const isCertificate = named.endsWith(CERTIFIED);
     if (isCertificate) key.string(); // Skip the nonce.
@@ -57,14 +57,14 @@ export function isSignatureOf(signer: Uint8Array, data: Uint8Array, signature: U
   }
 }
 
-function checkOf(algorithm: string, key: Fields, signature: Uint8Array): Check | undefined {
+function checkOf(algorithm: string, key: SshCursor, signature: Uint8Array): VerifyInput | undefined {
   if (algorithm === 'ssh-ed25519')
     return { key: { kty: 'OKP', crv: 'Ed25519', x: base64url(key.string()) }, hash: null, signature };
   const hash = RSA_HASHES.get(algorithm);
   return hash === undefined ? ecdsaCheck(algorithm, key, signature) : rsaCheck(hash, key, signature);
 }
 
-function rsaCheck(hash: string, key: Fields, signature: Uint8Array): Check | undefined {
+function rsaCheck(hash: string, key: SshCursor, signature: Uint8Array): VerifyInput | undefined {
   const [e, n] = [withoutZeros(key.string()), withoutZeros(key.string())];
   if (n.length < RSA_BYTES.least || n.length > RSA_BYTES.most || e.length > RSA_BYTES.exponent)
     return undefined;
@@ -73,14 +73,14 @@ function rsaCheck(hash: string, key: Fields, signature: Uint8Array): Check | und
   return { key: { kty: 'RSA', n: base64url(n), e: base64url(e) }, hash, signature: whole };
 }
 
-function ecdsaCheck(algorithm: string, key: Fields, signature: Uint8Array): Check | undefined {
+function ecdsaCheck(algorithm: string, key: SshCursor, signature: Uint8Array): VerifyInput | undefined {
   const curve = CURVES.get(algorithm);
   if (curve === undefined || `ecdsa-sha2-${key.text()}` !== algorithm) return undefined;
   const { crv, size, hash } = curve;
   const point = key.string();
   if (point[0] !== 4 || point.length !== 1 + 2 * size || signature.length > 2 * (5 + size)) return undefined;
   const [x, y] = [base64url(point.subarray(1, 1 + size)), base64url(point.subarray(1 + size))];
-  const numbers = new Fields(signature);
+  const numbers = new SshCursor(signature);
   const [r, s] = [numbers.string(), numbers.string()].map((each) => bigintToBytes(bytesToBigint(each), size));
   numbers.end();
   return { key: { kty: 'EC', crv, x, y }, hash, signature: concatBytes(r!, s!) };
@@ -90,7 +90,7 @@ function ecdsaCheck(algorithm: string, key: Fields, signature: Uint8Array): Chec
  * Returns the data that a security key signs instead of `data`: the hash of its application, one byte of
  * flags, a four-byte counter, and the hash of `data`.
  */
-function bySecurityKey(key: Fields, signed: Fields, data: Uint8Array): Uint8Array {
+function bySecurityKey(key: SshCursor, signed: SshCursor, data: Uint8Array): Uint8Array {
   const state = Uint8Array.from({ length: 5 }, () => signed.byte());
   return concatBytes(sha256(key.string()), state, sha256(data));
 }

@@ -64,7 +64,7 @@ export const unreadable = (): Error =>
 /**
  * Reads the fields of an SSH message one after another. Throws the error from `fault` if a field is missing.
  */
-export class Fields {
+export class SshCursor {
   constructor(
     private rest: Uint8Array,
     private readonly fault: () => Error = unreadable,

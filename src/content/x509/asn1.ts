@@ -34,7 +34,7 @@ export function checkSize(der: Uint8Array, what: string): void {
  * Parses `der` as a value of `type`. The value is serialised again and must give the same bytes, or `CONTENT`
  * is thrown. This rejects non-canonical encodings, and detects any part that the library has skipped.
  */
-export function exactly<T>({ AsnConvert }: Asn1, der: Uint8Array, type: new () => T, what: string): T {
+export function parseExactly<T>({ AsnConvert }: Asn1, der: Uint8Array, type: new () => T, what: string): T {
   checkSize(der, what);
   try {
     const value = AsnConvert.parse(der, type);

@@ -4,18 +4,18 @@
  */
 
 import { element } from '../../core/der.js';
-import { countOf, type MessageType, one, refusal, sha256 } from '../message-type.js';
+import { countOf, type MessageType, refusal, sha256, singleDigest } from '../message-type.js';
 import { loadAsn1Csr } from '../packages.js';
-import { type Asn1, checkSize, exactly, loadAsn1 } from './asn1.js';
+import { type Asn1, checkSize, loadAsn1, parseExactly } from './asn1.js';
 import {
   asName,
-  asOther,
   asText,
+  asUnknown,
   asValue,
   displayOnly,
+  type ExtensionContent,
   type ExtensionDecoder,
   type ExtensionDecoders,
-  type Statement,
 } from './extension.js';
 import { checkUnsigned, formsOf, signedAs } from './forms.js';
 import { hashField, holderOf } from './holder.js';
@@ -72,7 +72,7 @@ export const certificateRequest: MessageType = {
       ...parts.slice(0, 3).map(({ whole }) => whole),
       element(ATTRIBUTES_TAG),
     );
-    const content = exactly(asn1, rest, CertificationRequestInfo, REQUEST);
+    const content = parseExactly(asn1, rest, CertificationRequestInfo, REQUEST);
     if (content.version !== 0) throw refusal('the request is not of version 1', 'create a CSR of version 1');
     const key = holderKeyOf(asn1, content.subjectPKInfo, context);
     if (!key.isSigning)
@@ -95,7 +95,7 @@ export const certificateRequest: MessageType = {
       fields: [...holder.fields, { name: 'key', value: key.text }, hashField(message)],
       facts: { names, ca, purposes: [...purposes] },
       riskFlags,
-      digests: one(sha256(message), context),
+      digests: singleDigest(sha256(message), context),
     };
   },
 };
@@ -125,8 +125,8 @@ function decodeAttributes(asn1: Asn1, attributes: Uint8Array) {
     throw refusal('the request has two lists of extensions', 'ask for all extensions in one attribute');
   const statements = values
     .filter((value) => value !== list)
-    .map(({ type, der }): Statement => {
-      const [title, read] = ATTRIBUTES[type] ?? [`attribute ${type}`, asOther];
+    .map(({ type, der }): ExtensionContent => {
+      const [title, read] = ATTRIBUTES[type] ?? [`attribute ${type}`, asUnknown];
       return read({ asn1, der, title, what: `the attribute "${title}"` });
     });
   return { extensions: list?.der, statements };

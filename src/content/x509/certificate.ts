@@ -14,9 +14,9 @@ import type { TBSCertificate } from '@peculiar/asn1-x509';
 import { toHex } from '../../core/bytes.js';
 import { type DerElement, element, sequenceOf } from '../../core/der.js';
 import { lateStartText, lifetimeDays, periodText } from '../duration.js';
-import { type MessageType, one, refusal, sha256, timeText } from '../message-type.js';
-import { type Asn1, checkSize, ECDSA_WITH_SHA256, exactly, loadAsn1 } from './asn1.js';
-import { asOther, type Statement } from './extension.js';
+import { type MessageType, refusal, sha256, singleDigest, timeText } from '../message-type.js';
+import { type Asn1, checkSize, ECDSA_WITH_SHA256, loadAsn1, parseExactly } from './asn1.js';
+import { asUnknown, type ExtensionContent } from './extension.js';
 import { checkUnsigned, formsOf, signedAs } from './forms.js';
 import { hashField, holderOf } from './holder.js';
 import { holderKeyOf } from './keys.js';
@@ -86,7 +86,7 @@ export const certificate: MessageType = {
         ...(key.isWeak && { weakKey: true }),
       },
       riskFlags,
-      digests: one(sha256(message), context),
+      digests: singleDigest(sha256(message), context),
     };
   },
 };
@@ -105,14 +105,14 @@ function partsOf(asn1: Asn1, message: Uint8Array) {
   if (parts.some(({ whole }) => sequenceOf(whole)?.some(isAncient)))
     throw refusal('the certificate has a date before the year 100', 'set its beginning and its end');
   const rest = element(TAGS.sequence, ...parts.map(({ whole }) => whole));
-  return { content: exactly(asn1, rest, asn1.TBSCertificate, what), extensions, identifiers };
+  return { content: parseExactly(asn1, rest, asn1.TBSCertificate, what), extensions, identifiers };
 }
 
 /**
  * Checks the version. A certificate before version 3 counts as a CA, because it has no extension that could
  * say otherwise.
  */
-function versionOf({ version }: TBSCertificate, extensions: Uint8Array | undefined): Statement {
+function versionOf({ version }: TBSCertificate, extensions: Uint8Array | undefined): ExtensionContent {
   if (version === V3) return { fields: [] };
   if (!(version >= V1 && version < V3) || extensions !== undefined)
     throw refusal(
@@ -126,9 +126,9 @@ function versionOf({ version }: TBSCertificate, extensions: Uint8Array | undefin
  * Removes the unique identifiers from the end of `parts`. They are treated as unknown content, because no
  * standard gives them a meaning.
  */
-function takeIdentifiers(parts: DerElement[]): readonly Statement[] {
+function takeIdentifiers(parts: DerElement[]): readonly ExtensionContent[] {
   return UNIQUE_IDS.flatMap(([tag, title]) =>
-    parts.at(-1)?.tag === tag ? asOther({ title, der: parts.pop()!.content }) : [],
+    parts.at(-1)?.tag === tag ? asUnknown({ title, der: parts.pop()!.content }) : [],
   );
 }
 

@@ -4,29 +4,29 @@
  */
 import { equalBytes, toHex } from '../../core/bytes.js';
 import { element } from '../../core/der.js';
-import { countOf, type Field, refusal, timeText } from '../message-type.js';
-import { type Asn1, exactly, MAX_BYTES } from './asn1.js';
-import { Cursor, secondsOf, TIMES, tagged } from './cursor.js';
+import { countOf, type DisplayField, refusal, timeText } from '../message-type.js';
+import { type Asn1, MAX_BYTES, parseExactly } from './asn1.js';
+import { DerCursor, secondsOf, TIMES, tagged } from './cursor.js';
 import { displayOnly, type ExtensionDecoders } from './extension.js';
 import { generalNameText } from './names.js';
 import {
   ENTRY_EXTENSIONS,
   extensionsIn,
   fieldsOf,
-  hasOther,
+  hasUnknown,
   isPostdated,
   isUnusable,
-  type Period,
   POSTDATED,
   REASON_CODE,
   reasonIn,
+  type UpdatePeriod,
 } from './revocation.js';
 import { REMOVAL } from './statuses.js';
 import { TAGS } from './values.js';
 
 const CERTIFICATE_ISSUER = '2.5.29.29';
 
-export interface Entry {
+export interface CrlEntry {
   readonly serial: string;
   readonly at: number;
   readonly reason: string | undefined;
@@ -42,14 +42,14 @@ export interface Entry {
   readonly text: string;
 }
 
-export interface Entries {
+export interface CrlEntries {
   /**
    * The entries. Those that leave a certificate valid (removals and future revocations) come first. Within
    * each group, the latest come first.
    */
-  readonly entries: readonly Entry[];
+  readonly entries: readonly CrlEntry[];
   /** The display fields for the other issuers. Entries refer to them by number. */
-  readonly issuers: readonly Field[];
+  readonly issuers: readonly DisplayField[];
   readonly hasExtensions: boolean;
   readonly isOther: boolean;
 }
@@ -58,8 +58,8 @@ export interface Entries {
  * Assigns numbers to the issuers of an indirect CRL. Each issuer is parsed only once, because the library is
  * slow.
  */
-class Issuers {
-  readonly fields: Field[] = [];
+class IndirectIssuers {
+  readonly fields: DisplayField[] = [];
   readonly #titles = new Map<string, string>();
   #bytes = 0;
 
@@ -72,7 +72,7 @@ class Issuers {
     this.#bytes += der.length;
     if (this.#bytes > MAX_BYTES)
       throw refusal(`the names of other issuers have more than ${MAX_BYTES} bytes`, 'divide the list');
-    const names = exactly(this.asn1, der, this.asn1.GeneralNames, 'the issuer of an entry');
+    const names = parseExactly(this.asn1, der, this.asn1.GeneralNames, 'the issuer of an entry');
     const name = `other issuer ${this.fields.length + 1}`;
     this.fields.push({ name, value: Array.from(names, generalNameText).join('; ') || 'no name' });
     this.#titles.set(hex, name);
@@ -84,9 +84,14 @@ class Issuers {
  * Decodes the entries. `list` is the content of `revokedCertificates`, and `own` is the DER of the CRL's
  * issuer name.
  */
-export function decodeEntries(asn1: Asn1, list: Uint8Array, period: Period, own: Uint8Array): Entries {
+export function decodeEntries(
+  asn1: Asn1,
+  list: Uint8Array,
+  period: UpdatePeriod,
+  own: Uint8Array,
+): CrlEntries {
   const ownNames = element(TAGS.sequence, element(tagged(4), own));
-  const issuers = new Issuers(asn1);
+  const issuers = new IndirectIssuers(asn1);
   /** The current issuer. An issuer that one entry names also applies to the following entries. */
   let issuer: string | undefined;
   let isForeign = false;
@@ -94,9 +99,9 @@ export function decodeEntries(asn1: Asn1, list: Uint8Array, period: Period, own:
     ...ENTRY_EXTENSIONS,
     [CERTIFICATE_ISSUER]: ['issued by', (given) => displayOnly(given, issuers.titleOf(given.der))],
   };
-  const entries: Entry[] = [];
+  const entries: CrlEntry[] = [];
   let [hasExtensions, isOther] = [false, false];
-  for (const members = new Cursor(list, 'the list of revoked certificates'); !members.isAtEnd; ) {
+  for (const members = new DerCursor(list, 'the list of revoked certificates'); !members.isAtEnd; ) {
     const member = members.enter(TAGS.sequence, `entry ${entries.length + 1} of the revocation list`);
     const serial = member.serial();
     const at = secondsOf(member.take(...TIMES), member.what);
@@ -123,9 +128,9 @@ export function decodeEntries(asn1: Asn1, list: Uint8Array, period: Period, own:
       text,
     });
     hasExtensions ||= extensions.length > 0;
-    isOther ||= hasOther(extensions);
+    isOther ||= hasUnknown(extensions);
   }
-  const rank = ({ reason, isPostdated }: Entry): number => (reason === REMOVAL ? 2 : Number(isPostdated));
+  const rank = ({ reason, isPostdated }: CrlEntry): number => (reason === REMOVAL ? 2 : Number(isPostdated));
   entries.sort((one, other) => rank(other) - rank(one) || other.at - one.at);
   return { entries, issuers: issuers.fields, hasExtensions, isOther };
 }
@@ -140,7 +145,10 @@ const SINGLE_FIELDS = 20;
  * Returns the display fields for the entries: `first` has one field called `name` for each of the first
  * entries, and `rest` has one field for all others.
  */
-export function entryFields(name: string, entries: readonly Entry[]): { first: Field[]; rest: Field[] } {
+export function entryFields(
+  name: string,
+  entries: readonly CrlEntry[],
+): { first: DisplayField[]; rest: DisplayField[] } {
   const first = entries.slice(0, SINGLE_FIELDS).map(({ text }) => ({ name, value: text }));
   const others = entries.slice(SINGLE_FIELDS).map(({ text }) => text);
   if (others.length === 0) return { first, rest: [] };
@@ -151,7 +159,7 @@ export function entryFields(name: string, entries: readonly Entry[]): { first: F
 }
 
 /** Formats the number of entries, in total and for each revocation reason. */
-export function countsText(entries: readonly Entry[]): string {
+export function countsText(entries: readonly CrlEntry[]): string {
   const counts = new Map<string, number>();
   for (const { reason = 'without a reason' } of entries) counts.set(reason, (counts.get(reason) ?? 0) + 1);
   const each = Array.from(counts, ([reason, count]) => `${count} ${reason}`);

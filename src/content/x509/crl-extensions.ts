@@ -2,15 +2,15 @@
 import { bytesToBigint } from '../../core/bytes.js';
 import { element } from '../../core/der.js';
 import { visible } from '../../core/untrusted.js';
-import { exactly } from './asn1.js';
-import { Cursor, tagged } from './cursor.js';
+import { parseExactly } from './asn1.js';
+import { DerCursor, tagged } from './cursor.js';
 import {
   asType,
   asValue,
   displayOnly,
   type ExtensionDecoder,
   type ExtensionDecoders,
-  type Given,
+  type ExtensionInput,
 } from './extension.js';
 import { access, distributionPoints, issuerNames, pointWords } from './name-extensions.js';
 import { asTime, NEXT_PUBLICATION } from './revocation.js';
@@ -22,7 +22,7 @@ export const SCOPE = '2.5.29.28';
 /** The maximum size of a CRL number. This is more lenient than RFC 5280 §5.2.3, which allows 20 bytes. */
 const MAX_NUMBER_BYTES = 64;
 
-function numberIn({ der, what }: Given): bigint {
+function numberIn({ der, what }: ExtensionInput): bigint {
   const { content } = elementOf(der, what, TAGS.integer);
   if (!isShortest(content) || content[0]! >= 0x80 || content.length > MAX_NUMBER_BYTES) throw notDer(what);
   return bytesToBigint(content);
@@ -40,10 +40,10 @@ const REASON_FLAGS = [
  */
 const scope: ExtensionDecoder = (given) => {
   const { asn1, der, title, what } = given;
-  const members = Cursor.of(der, what);
+  const members = DerCursor.of(der, what);
   const point = members.optional(tagged(0));
   const words = [
-    point && pointWords(given, exactly(asn1, point.content, asn1.DistributionPointName, what)),
+    point && pointWords(given, parseExactly(asn1, point.content, asn1.DistributionPointName, what)),
     members.flag(0x81) && 'only certificates that are no CA',
     members.flag(0x82) && 'only certificates of CAs',
   ];

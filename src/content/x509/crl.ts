@@ -4,28 +4,28 @@
  */
 import { toHex } from '../../core/bytes.js';
 import { lateStartText } from '../duration.js';
-import { type MessageType, one, refusal, sha256 } from '../message-type.js';
-import { type Asn1, exactly, loadAsn1 } from './asn1.js';
-import { countsText, decodeEntries, type Entry, entryFields } from './crl-entries.js';
+import { type MessageType, refusal, sha256, singleDigest } from '../message-type.js';
+import { type Asn1, loadAsn1, parseExactly } from './asn1.js';
+import { type CrlEntry, countsText, decodeEntries, entryFields } from './crl-entries.js';
 import { DELTA, LIST_EXTENSIONS, SCOPE } from './crl-extensions.js';
-import { Cursor, secondsOf, TIMES, tagged } from './cursor.js';
+import { DerCursor, secondsOf, TIMES, tagged } from './cursor.js';
 import { ALGORITHM, checkUnsigned, formsOf, signedAs } from './forms.js';
 import { hashField } from './holder.js';
 import { nameFields } from './names.js';
 import {
-  type Extension,
   extensionsIn,
   fieldsOf,
-  hasOther,
+  hasUnknown,
   isUnusable,
   lifetimeOf,
   periodFields,
   periodOf,
+  type RevocationExtension,
   revokedFromOf,
   serialsText,
   summaryOf,
 } from './revocation.js';
-import { REMOVAL, type Status } from './statuses.js';
+import { type CertificateStatus, REMOVAL } from './statuses.js';
 import { TAGS } from './values.js';
 
 /**
@@ -56,7 +56,7 @@ export const crl: MessageType = {
     const removed = entries.filter(({ reason }) => reason === REMOVAL);
     const revoked = entries.filter(({ reason }) => reason !== REMOVAL);
     const shown = [entryFields('good again', removed), entryFields('revoked', revoked)];
-    const stated: readonly (readonly [Status, boolean])[] = [
+    const stated: readonly (readonly [CertificateStatus, boolean])[] = [
       ['good', !isDelta || revoked.some(({ isPostdated }) => isPostdated)],
       ['revoked', revoked.length > 0],
       [REMOVAL, removed.length > 0],
@@ -97,14 +97,14 @@ export const crl: MessageType = {
         ...revokedFromOf(revoked),
         ...lifetimeOf([period]),
       },
-      riskFlags: isOther || hasOther(extensions) ? ['other-extensions'] : [],
-      digests: one(sha256(message), context),
+      riskFlags: isOther || hasUnknown(extensions) ? ['other-extensions'] : [],
+      digests: singleDigest(sha256(message), context),
     };
   },
 };
 
 function partsOf(asn1: Asn1, message: Uint8Array) {
-  const members = Cursor.of(message, WHAT);
+  const members = DerCursor.of(message, WHAT);
   const version = members.optional(TAGS.integer);
   const algorithm = members.take(TAGS.sequence);
   const issuer = members.take(TAGS.sequence);
@@ -123,7 +123,7 @@ function partsOf(asn1: Asn1, message: Uint8Array) {
     throw refusal(`${WHAT} is of version 1, and has extensions`, 'create a CRL of version 2');
   return {
     ...read,
-    issuer: exactly(asn1, issuer.whole, asn1.Name, `the issuer of ${WHAT}`),
+    issuer: parseExactly(asn1, issuer.whole, asn1.Name, `the issuer of ${WHAT}`),
     period,
     extensions: extensionsIn(asn1, extensions?.content, LIST_EXTENSIONS),
   };
@@ -133,7 +133,7 @@ function partsOf(asn1: Asn1, message: Uint8Array) {
  * Formats the scope for the summary. A long scope is cut at the start, because the restrictions come last,
  * after the distribution point.
  */
-function scopeText({ fields }: Extension): string {
+function scopeText({ fields }: RevocationExtension): string {
   const { value } = fields[0]!;
   return `(${value.length > 300 ? `...${value.slice(-300)}` : value})`;
 }
@@ -142,7 +142,7 @@ function scopeText({ fields }: Extension): string {
  * Describes what a verifier concludes from the entries. If a certificate has two entries, assumes that the
  * verifier follows the one that leaves it valid.
  */
-function claimOf(entries: readonly Entry[]): string {
+function claimOf(entries: readonly CrlEntry[]): string {
   const foreign = entries.filter(({ isForeign }) => isForeign);
   const own = entries.filter(({ isForeign }) => !isForeign);
   // Include removals that name another issuer, because that name may be this CA in a different encoding.

@@ -20,15 +20,15 @@ const MAX_SERIAL_BYTES = 64;
  * Reads the members of a DER structure in order. The methods throw `CONTENT` for malformed input, and the
  * error names the structure as `what`.
  */
-export class Cursor {
+export class DerCursor {
   constructor(
     private rest: Uint8Array,
     readonly what: string,
   ) {}
 
   /** Returns a cursor over the members of `der`, which must be exactly one SEQUENCE. */
-  static of(der: Uint8Array, what: string): Cursor {
-    const whole = new Cursor(der, what);
+  static of(der: Uint8Array, what: string): DerCursor {
+    const whole = new DerCursor(der, what);
     return whole.last(whole.enter(TAGS.sequence));
   }
 
@@ -51,8 +51,8 @@ export class Cursor {
     return next;
   }
 
-  enter(tag: number, what = this.what): Cursor {
-    return new Cursor(this.take(tag).content, what);
+  enter(tag: number, what = this.what): DerCursor {
+    return new DerCursor(this.take(tag).content, what);
   }
 
   /** Throws if any member is left, and otherwise returns `value`. */

@@ -4,14 +4,14 @@
  */
 import { toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
-import type { Field } from '../message-type.js';
-import { type Asn1, exactly } from './asn1.js';
+import type { DisplayField } from '../message-type.js';
+import { type Asn1, parseExactly } from './asn1.js';
 import { nameIn, plainName } from './names.js';
 import { derText, textIn } from './values.js';
 
 /** The decoded content of an extension, or of a CSR attribute. */
-export interface Statement {
-  readonly fields: readonly Field[];
+export interface ExtensionContent {
+  readonly fields: readonly DisplayField[];
   /** The names that it gives the certificate's subject. See `Facts.names`. */
   readonly names?: readonly string[];
   /**
@@ -29,7 +29,7 @@ export interface Statement {
 }
 
 /** The input of a decoder: the value of an extension or attribute. */
-export interface Given {
+export interface ExtensionInput {
   readonly asn1: Asn1;
   readonly der: Uint8Array;
   readonly title: string;
@@ -37,21 +37,22 @@ export interface Given {
   readonly what: string;
 }
 
-export type ExtensionDecoder = (given: Given) => Statement;
+export type ExtensionDecoder = (input: ExtensionInput) => ExtensionContent;
 
 /** The title and the decoder of each known extension or attribute, by object identifier. */
 export type ExtensionDecoders = Readonly<Record<string, readonly [title: string, read: ExtensionDecoder]>>;
 
 /** Returns a result with a single display field. `text` is untrusted, and is escaped here. */
-export const displayOnly = ({ title }: Pick<Given, 'title'>, text: string): Statement => ({
+export const displayOnly = ({ title }: Pick<ExtensionInput, 'title'>, text: string): ExtensionContent => ({
   fields: [{ name: title, value: visible(text) }],
 });
 
 /** Parses the value as one of the ASN.1 library's types. */
-export const parsed = <T>({ asn1, der, what }: Given, type: new () => T): T => exactly(asn1, der, type, what);
+export const parsed = <T>({ asn1, der, what }: ExtensionInput, type: new () => T): T =>
+  parseExactly(asn1, der, type, what);
 
 /** Formats a value from the ASN.1 library as JSON, with names as text and byte strings in hex. */
-export const jsonOf = ({ asn1, what }: Given, value: unknown): string =>
+export const jsonOf = ({ asn1, what }: ExtensionInput, value: unknown): string =>
   JSON.stringify(value, (_, item: unknown) => {
     if (item instanceof asn1.Name) return plainName(item);
     if (item instanceof asn1.OtherName) return `${item.typeId}:${derText(item.value, what)}`;
@@ -65,8 +66,8 @@ export const jsonOf = ({ asn1, what }: Given, value: unknown): string =>
  */
 export const asType =
   (typeIn: (asn1: Asn1) => new () => unknown): ExtensionDecoder =>
-  (given) =>
-    displayOnly(given, jsonOf(given, parsed(given, typeIn(given.asn1))));
+  (input) =>
+    displayOnly(input, jsonOf(input, parsed(input, typeIn(input.asn1))));
 
 /**
  * Creates a decoder for a value that grants no permission, and is only displayed. The value must have the
@@ -74,25 +75,25 @@ export const asType =
  */
 export const asValue =
   (tag: number): ExtensionDecoder =>
-  (given) =>
-    displayOnly(given, derText(given.der, given.what, tag));
+  (input) =>
+    displayOnly(input, derText(input.der, input.what, tag));
 
 /** Decodes a string that grants no permission, and is only displayed. */
-export const asText: ExtensionDecoder = (given) => displayOnly(given, textIn(given.der, given.what));
+export const asText: ExtensionDecoder = (input) => displayOnly(input, textIn(input.der, input.what));
 
 /**
  * Creates a decoder for a string that names the subject. The string is added to the decoded field `names`
  * with `prefix`.
  */
 export const asName =
-  (prefix: string, textOf = ({ der, what }: Given) => nameIn(der, what)): ExtensionDecoder =>
-  (given) => {
-    const text = textOf(given);
-    return { ...displayOnly(given, text), names: [`${prefix}=${text}`] };
+  (prefix: string, textOf = ({ der, what }: ExtensionInput) => nameIn(der, what)): ExtensionDecoder =>
+  (input) => {
+    const text = textOf(input);
+    return { ...displayOnly(input, text), names: [`${prefix}=${text}`] };
   };
 
 /** Shows an unknown value in hex, and marks it as unknown. */
-export const asOther = (given: Pick<Given, 'title' | 'der'>): Statement => ({
-  ...displayOnly(given, given.der.length === 0 ? 'empty' : toHex(given.der)),
+export const asUnknown = (input: Pick<ExtensionInput, 'title' | 'der'>): ExtensionContent => ({
+  ...displayOnly(input, input.der.length === 0 ? 'empty' : toHex(input.der)),
   isOther: true,
 });

@@ -8,17 +8,17 @@ import { refusal } from '../message-type.js';
 import type { Asn1 } from './asn1.js';
 import {
   asName,
-  asOther,
   asType,
+  asUnknown,
   asValue,
   displayOnly,
+  type ExtensionContent,
   type ExtensionDecoder,
   type ExtensionDecoders,
   parsed,
-  type Statement,
 } from './extension.js';
 import { access, constraints, distributionPoints, issuerNames } from './name-extensions.js';
-import { alternativeOf } from './names.js';
+import { decodeGeneralName } from './names.js';
 import { policies, policyConstraints } from './policies.js';
 import { CRL_PURPOSE, purposeName, purposeWords } from './purposes.js';
 import { timestamps } from './timestamps.js';
@@ -35,7 +35,7 @@ const UNREAD_FORMS = [0xa3, 0xa5];
 const alternativeNames: ExtensionDecoder = (given) => {
   if (membersOf(elementOf(given.der, given.what), given.what).some(({ tag }) => UNREAD_FORMS.includes(tag)))
     throw refusal('an alternative name of X.400 or EDI cannot be read', 'leave the name out');
-  const names = Array.from(parsed(given, given.asn1.SubjectAlternativeName), alternativeOf);
+  const names = Array.from(parsed(given, given.asn1.SubjectAlternativeName), decodeGeneralName);
   if (names.length === 0) return displayOnly(given, 'none');
   return {
     fields: names.map(({ title, value }) => ({ name: title, value: visible(value) })),
@@ -88,7 +88,7 @@ const nameConstraints: ExtensionDecoder = (given) => {
     return constraints(given);
   } catch {
     derText(given.der, given.what, TAGS.sequence);
-    return asOther(given);
+    return asUnknown(given);
   }
 };
 
@@ -108,7 +108,7 @@ const tlsFeatures: ExtensionDecoder = (given) => {
 /**
  * Handles an extension that is known to let the subject issue certificates, but whose content is not decoded.
  */
-const asIssuing: ExtensionDecoder = (given) => ({ ...asOther(given), caBy: given.what });
+const asIssuing: ExtensionDecoder = (given) => ({ ...asUnknown(given), caBy: given.what });
 
 const EXTENSIONS: ExtensionDecoders = {
   '2.5.29.1': ['old issuer key identifier', asValue(TAGS.sequence)],
@@ -150,7 +150,7 @@ const EXTENSIONS: ExtensionDecoders = {
   ...VENDOR_EXTENSIONS,
 };
 
-export interface DecodedExtension extends Statement {
+export interface DecodedExtension extends ExtensionContent {
   readonly id: string;
   readonly title: string;
   readonly critical: boolean;
@@ -180,7 +180,7 @@ export function decodeExtensions(asn1: Asn1, list: Uint8Array): readonly Decoded
     const id = identifierOf(first, what);
     if (seen.has(id)) throw refusal(`the extension ${id} appears twice`, 'give each extension once');
     seen.add(id);
-    const [title, read] = EXTENSIONS[id] ?? [`extension ${id}`, asOther];
+    const [title, read] = EXTENSIONS[id] ?? [`extension ${id}`, asUnknown];
     const content = read({ asn1, der: value.content, title, what: `the extension "${title}"` });
     return { ...content, id, title, critical: flags !== '' };
   });

@@ -4,9 +4,9 @@
  */
 import { type DerElement, element, firstElement } from '../../core/der.js';
 import { armored, BASE64, HEX, PEM } from '../forms.js';
-import { type Forms, refusal, type SignedForm, type Signer } from '../message-type.js';
+import { type InputFormats, refusal, type SignatureSource, type SignedForm } from '../message-type.js';
 
-export type Subject = 'certificate' | 'request' | 'revocation list' | 'OCSP response';
+export type X509ContentType = 'certificate' | 'request' | 'revocation list' | 'OCSP response';
 
 const [INTEGER, BIT_STRING, OCTET_STRING, OBJECT_IDENTIFIER, ENUMERATED] = [0x02, 0x03, 0x04, 0x06, 0x0a];
 const [UTC_TIME, GENERALIZED_TIME, SEQUENCE, TAG_0, TAG_1, TAG_2] = [0x17, 0x18, 0x30, 0xa0, 0xa1, 0xa2];
@@ -40,7 +40,7 @@ const isResponder = (each?: DerElement): boolean => each?.tag === TAG_1 || each?
  * Determines from the tags of its members which kind of unsigned X.509 content `der` is.
  * docs/reference/message-types.md has a table of these tags.
  */
-export function subjectOf(der: Uint8Array): Subject | undefined {
+export function contentTypeOf(der: Uint8Array): X509ContentType | undefined {
   const [first, second, third, fourth] = elementsOf(der);
   if (isResponder(first?.tag === TAG_0 ? second : first)) return 'OCSP response';
   if (first?.tag === TAG_0) return 'certificate';
@@ -64,8 +64,8 @@ function signedPartOf(der: Uint8Array): Uint8Array | undefined {
   return signature?.tag === BIT_STRING ? content?.whole : undefined;
 }
 
-export const formsOf = (subject: Subject): Forms => ({
-  fits: (message) => subjectOf(signedPartOf(message) ?? message) === subject,
+export const formsOf = (subject: X509ContentType): InputFormats => ({
+  fits: (message) => contentTypeOf(signedPartOf(message) ?? message) === subject,
   texts: [HEX, PEM, BASE64],
 });
 
@@ -73,9 +73,9 @@ export const formsOf = (subject: Subject): Forms => ({
  * Throws `CONTENT` if the message already has a signature. The user may have passed a signed draft, or the
  * wrong file.
  */
-export function checkUnsigned(message: Uint8Array, subject: Subject): void {
+export function checkUnsigned(message: Uint8Array, subject: X509ContentType): void {
   const content = signedPartOf(message);
-  if (content === undefined || subjectOf(content) !== subject) return;
+  if (content === undefined || contentTypeOf(content) !== subject) return;
   const file = subject === 'OCSP response' ? 'FILE.der -inform DER' : 'FILE.pem';
   throw refusal(
     `the ${subject} is signed already`,
@@ -84,7 +84,7 @@ export function checkUnsigned(message: Uint8Array, subject: Subject): void {
 }
 
 /** Wraps the content with the algorithm and the signature. All four message types use this structure. */
-const withSignature = (message: Uint8Array, { next }: Signer): Uint8Array =>
+const withSignature = (message: Uint8Array, { next }: SignatureSource): Uint8Array =>
   element(SEQUENCE, message, ALGORITHM, element(BIT_STRING, Uint8Array.of(0), next().der));
 
 /** Returns the signed form as PEM with the given label. */
@@ -96,7 +96,7 @@ export const signedAs = (label: string): SignedForm => ({
  * The signed form of an OCSP response: a successful OCSPResponse without certificates. It is binary DER,
  * because OCSP tools do not accept PEM.
  */
-export const signedAnswer: SignedForm = {
+export const signedOcspResponse: SignedForm = {
   isBinary: true,
   write: (message, signer) => {
     const bytes = element(SEQUENCE, BASIC_RESPONSE, element(OCTET_STRING, withSignature(message, signer)));

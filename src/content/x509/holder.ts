@@ -5,14 +5,14 @@
  */
 import type { Name } from '@peculiar/asn1-x509';
 import { toHex } from '../../core/bytes.js';
-import { type Field, sha256 } from '../message-type.js';
+import { type DisplayField, sha256 } from '../message-type.js';
 import type { RiskFlag } from '../risk-flags.js';
 import type { Asn1 } from './asn1.js';
-import type { Statement } from './extension.js';
+import type { ExtensionContent } from './extension.js';
 import { ALTERNATIVE_NAMES, BY_CONSTRAINTS, decodeExtensions, POISON } from './extensions.js';
 import { nameFields, namesInSubject, namesText } from './names.js';
 
-export interface Holder {
+export interface CertificateHolder {
   /** All names of the subject. See `Facts.names`. */
   readonly names: readonly string[];
   /** The first names, for a summary. */
@@ -27,7 +27,7 @@ export interface Holder {
   readonly templates: readonly string[];
   readonly isPrecertificate: boolean;
   readonly riskFlags: readonly RiskFlag[];
-  readonly fields: readonly Field[];
+  readonly fields: readonly DisplayField[];
 }
 
 /**
@@ -39,10 +39,10 @@ export function holderOf(
   asn1: Asn1,
   subject: Name,
   extensions: Uint8Array | undefined,
-  others: readonly Statement[],
-): Holder {
+  others: readonly ExtensionContent[],
+): CertificateHolder {
   const read = extensions === undefined ? [] : decodeExtensions(asn1, extensions);
-  const statements: readonly Statement[] = [
+  const statements: readonly ExtensionContent[] = [
     ...read.filter(({ id }) => id === ALTERNATIVE_NAMES),
     { fields: nameFields('holder', subject), names: namesInSubject(subject) },
     ...read.filter(({ id }) => id !== ALTERNATIVE_NAMES),
@@ -78,4 +78,7 @@ export function holderOf(
  * Returns a display field with the hash of the message. It distinguishes messages whose other fields look the
  * same, because they differ only in encoding, in the order of their parts, or in a hidden secret.
  */
-export const hashField = (message: Uint8Array): Field => ({ name: 'SHA-256', value: toHex(sha256(message)) });
+export const hashField = (message: Uint8Array): DisplayField => ({
+  name: 'SHA-256',
+  value: toHex(sha256(message)),
+});

@@ -3,7 +3,7 @@ import { createPublicKey, type KeyObject } from 'node:crypto';
 import type { SubjectPublicKeyInfo } from '@peculiar/asn1-x509';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import { validatedKey } from '../../core/validated-key.js';
-import { type Context, publicKeyOf, refusal, sha256 } from '../message-type.js';
+import { type DecoderContext, publicKeyOf, refusal, sha256 } from '../message-type.js';
 import type { Asn1 } from './asn1.js';
 
 /**
@@ -44,7 +44,11 @@ function readKey(der: Uint8Array): KeyObject {
  * Describes the subject's key. Throws `CONTENT` for a malformed RSA, EC or DSA key. A key of an unknown
  * algorithm is accepted, and is described by its hash.
  */
-export function holderKeyOf({ AsnConvert }: Asn1, info: SubjectPublicKeyInfo, context: Context): HolderKey {
+export function holderKeyOf(
+  { AsnConvert }: Asn1,
+  info: SubjectPublicKeyInfo,
+  context: DecoderContext,
+): HolderKey {
   const der = new Uint8Array(AsnConvert.serialize(info));
   if (der.length > MAX_KEY_BYTES)
     throw refusal(`the holder's key has more than ${MAX_KEY_BYTES} bytes`, 'create a P-256 or RSA key');
@@ -81,7 +85,7 @@ function weaknessOf({ asymmetricKeyType: type, asymmetricKeyDetails = {} }: KeyO
 }
 
 /** Whether `key` is the signing key. */
-function isSigningKey(key: KeyObject, context: Context): boolean {
+function isSigningKey(key: KeyObject, context: DecoderContext): boolean {
   const names: Readonly<Record<string, string>> = { prime256v1: 'P-256', secp256k1: 'secp256k1' };
   if (names[key.asymmetricKeyDetails?.namedCurve ?? ''] !== context.key.curve) return false;
   const { x = '', y = '' } = key.export({ format: 'jwk' });

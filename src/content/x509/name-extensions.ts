@@ -3,7 +3,7 @@
  * access, and issuer alternative names.
  */
 import type { DistributionPointName, GeneralName, GeneralSubtree } from '@peculiar/asn1-x509';
-import { displayOnly, type ExtensionDecoder, type Given, jsonOf, parsed } from './extension.js';
+import { displayOnly, type ExtensionDecoder, type ExtensionInput, jsonOf, parsed } from './extension.js';
 
 const FORMS: Readonly<Record<string, string>> = {
   dNSName: 'DNS name',
@@ -16,19 +16,19 @@ const FORMS: Readonly<Record<string, string>> = {
 };
 
 /** Formats a general name. The value is quoted, so that it cannot be mistaken for the surrounding words. */
-const nameWords = (given: Given, name: GeneralName): string =>
+const nameWords = (given: ExtensionInput, name: GeneralName): string =>
   Object.entries(name)
     .filter(([, value]) => value !== undefined)
     .map(([form, value]) => `${FORMS[form] ?? form} ${jsonOf(given, value)}`)
     .join(', ');
 
-const namesWords = (given: Given, names: readonly GeneralName[]): string =>
+const namesWords = (given: ExtensionInput, names: readonly GeneralName[]): string =>
   Array.from(names, (name) => nameWords(given, name)).join(', ') || 'no name';
 
 const clauses = (parts: readonly (string | undefined)[], mark: string): string =>
   parts.filter(Boolean).join(mark) || 'none';
 
-function subtreeWords(given: Given, { base, minimum, maximum }: GeneralSubtree): string {
+function subtreeWords(given: ExtensionInput, { base, minimum, maximum }: GeneralSubtree): string {
   const isWhole = minimum === 0 && maximum === undefined;
   return nameWords(given, base) + (isWhole ? '' : ` (levels ${minimum} to ${maximum ?? 'any'})`);
 }
@@ -44,7 +44,7 @@ export const constraints: ExtensionDecoder = (given) => {
   );
 };
 
-export const pointWords = (given: Given, point: DistributionPointName): string =>
+export const pointWords = (given: ExtensionInput, point: DistributionPointName): string =>
   point.fullName === undefined
     ? `at the issuer's name with ${jsonOf(given, point.nameRelativeToCRLIssuer)}`
     : `at ${namesWords(given, point.fullName)}`;

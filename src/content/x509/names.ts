@@ -1,12 +1,12 @@
 /** Converts distinguished names and general names (RFC 5280 §4.1.2.4, §4.2.1.6) to text. */
 import type { AttributeTypeAndValue, GeneralName, Name, OtherName } from '@peculiar/asn1-x509';
 import { visible } from '../../core/untrusted.js';
-import { excerpt, type Field, refusal } from '../message-type.js';
+import { type DisplayField, excerpt, refusal } from '../message-type.js';
 import { ATTRIBUTES, LOCATION_ATTRIBUTES, OTHER_NAMES } from './identifiers.js';
 import { derText, elementOf, stringOf, textIn } from './values.js';
 
 /** One attribute of a distinguished name. */
-interface Attribute {
+interface NameAttribute {
   /**
    * The attribute's usual name, or its object identifier if it has none. `;DER` is appended if the value is
    * not a string.
@@ -28,7 +28,7 @@ const AMBIGUOUS_CHARACTERS = /[\p{Cc}\p{Cs}]/u;
 /** The named attributes whose value may be something other than a string. */
 const STRUCTURED = ['postalAddress', 'x500UniqueIdentifier'];
 
-function attributeOf({ type: id, value: given }: AttributeTypeAndValue, at: number): Attribute {
+function attributeOf({ type: id, value: given }: AttributeTypeAndValue, at: number): NameAttribute {
   const [type, isJoined] = [ATTRIBUTES.get(id) ?? id, at > 0];
   const what = `the part ${excerpt(id)} of a name`;
   const { utf8String, printableString, ia5String, teletexString, bmpString, universalString, anyValue } =
@@ -46,17 +46,17 @@ function attributeOf({ type: id, value: given }: AttributeTypeAndValue, at: numb
   return { type, value, rareString, isJoined };
 }
 
-const EMPTY_LEVEL: Attribute = { type: 'emptyLevel', value: '', isJoined: false };
+const EMPTY_LEVEL: NameAttribute = { type: 'emptyLevel', value: '', isJoined: false };
 
 /** The attributes of a name, in their order. */
-const attributesOf = (name: Name): readonly Attribute[] =>
+const attributesOf = (name: Name): readonly NameAttribute[] =>
   Array.from(name).flatMap((level) => (level.length === 0 ? EMPTY_LEVEL : Array.from(level, attributeOf)));
 
 /**
  * Returns one display field for each attribute. `+` marks an attribute that is in the same level as the
  * previous one.
  */
-export const nameFields = (title: string, name: Name): readonly Field[] =>
+export const nameFields = (title: string, name: Name): readonly DisplayField[] =>
   attributesOf(name).map(({ type, value, rareString, isJoined }) => ({
     name: `${title} ${isJoined ? '+ ' : ''}${type}${rareString === undefined ? '' : ` (${rareString})`}`,
     value: visible(value),
@@ -88,7 +88,7 @@ export const namesInSubject = (subject: Name): readonly string[] =>
     .map(({ type, value }) => (type === 'CN' && !value.includes('=') ? value : `${type}=${value}`));
 
 /** A decoded general name, such as a subject alternative name. */
-export interface Alternative {
+export interface DecodedGeneralName {
   /** The display name of its type, such as "DNS name". */
   readonly title: string;
   /** The raw value. It must be escaped before it is shown. */
@@ -134,7 +134,7 @@ export function nameIn(der: Uint8Array, what: string): string {
   return text;
 }
 
-function otherNameOf({ typeId, value }: OtherName): Alternative {
+function otherNameOf({ typeId, value }: OtherName): DecodedGeneralName {
   const prefix = OTHER_NAMES.get(typeId);
   const what = `the alternative name of type ${excerpt(prefix ?? typeId)}`;
   if (prefix === undefined)
@@ -143,7 +143,7 @@ function otherNameOf({ typeId, value }: OtherName): Alternative {
 }
 
 /** Decodes a general name. Throws `CONTENT` if it cannot be decoded. */
-export function alternativeOf(name: GeneralName): Alternative {
+export function decodeGeneralName(name: GeneralName): DecodedGeneralName {
   const { otherName, directoryName, registeredID } = name;
   if (otherName !== undefined) return otherNameOf(otherName);
   if (directoryName !== undefined)
@@ -168,7 +168,7 @@ export function alternativeOf(name: GeneralName): Alternative {
  * decoded.
  */
 export function generalNameText(name: GeneralName): string {
-  const { title, value } = alternativeOf(name);
+  const { title, value } = decodeGeneralName(name);
   return `${title} ${visible(value)}`;
 }
 

@@ -5,19 +5,25 @@
 import { createHash, ECDH } from 'node:crypto';
 import { toHex } from '../../core/bytes.js';
 import {
-  type Context,
-  type Field,
+  type DecoderContext,
+  type DisplayField,
   type MessageType,
-  one,
   publicKeyOf,
   refusal,
   sha256,
+  singleDigest,
   timeText,
 } from '../message-type.js';
-import { type Asn1, exactly, loadAsn1, MAX_BYTES } from './asn1.js';
-import { Cursor, GENERALIZED_TIME, secondsOf, tagged } from './cursor.js';
-import { asOther, asValue, displayOnly, type ExtensionDecoder, type ExtensionDecoders } from './extension.js';
-import { checkUnsigned, formsOf, signedAnswer } from './forms.js';
+import { type Asn1, loadAsn1, MAX_BYTES, parseExactly } from './asn1.js';
+import { DerCursor, GENERALIZED_TIME, secondsOf, tagged } from './cursor.js';
+import {
+  asUnknown,
+  asValue,
+  displayOnly,
+  type ExtensionDecoder,
+  type ExtensionDecoders,
+} from './extension.js';
+import { checkUnsigned, formsOf, signedOcspResponse } from './forms.js';
 import { hashField } from './holder.js';
 import { nameFields } from './names.js';
 import {
@@ -25,11 +31,10 @@ import {
   ENTRY_EXTENSIONS,
   extensionsIn,
   fieldsOf,
-  hasOther,
+  hasUnknown,
   isPostdated,
   lifetimeOf,
   NEXT_PUBLICATION,
-  type Period,
   POSTDATED,
   periodFields,
   periodOf,
@@ -38,8 +43,9 @@ import {
   revokedFromOf,
   serialsText,
   summaryOf,
+  type UpdatePeriod,
 } from './revocation.js';
-import { REMOVAL, STATUSES, type Status } from './statuses.js';
+import { type CertificateStatus, REMOVAL, STATUSES } from './statuses.js';
 import { timestamps } from './timestamps.js';
 import { derText, elementOf, identifierOf, notDer, TAGS } from './values.js';
 
@@ -49,25 +55,29 @@ export const ocsp: MessageType = {
   about: 'an OCSP response without its signature: the DER of a ResponseData',
   hash: 'SHA-256',
   forms: formsOf('OCSP response'),
-  signed: signedAnswer,
+  signed: signedOcspResponse,
   read: async (message, context) => {
     if (message.length > MAX_BYTES)
       throw refusal(`${WHAT} has more than ${MAX_BYTES} bytes`, 'answer about fewer certificates at once');
     checkUnsigned(message, 'OCSP response');
     const asn1 = await loadAsn1();
     const isOwn = ownKeyHashes(context);
-    const members = Cursor.of(message, WHAT);
+    const members = DerCursor.of(message, WHAT);
     // DER omits the default version 1, but older versions of Go write it, so it is accepted.
     const version = members.optional(tagged(0));
     if (version !== undefined && toHex(version.content) !== '020100')
       throw refusal(`${WHAT} names a version other than 1`, 'leave the version out');
     const responder = responderFields(asn1, members, isOwn);
     const producedAt = secondsOf(members.take(GENERALIZED_TIME), WHAT);
-    const answers: Answer[] = [];
+    const answers: SingleResponse[] = [];
     for (const list = members.enter(TAGS.sequence); !list.isAtEnd; )
       answers.push(decodeSingleResponse(asn1, list.enter(TAGS.sequence), isOwn));
     if (answers.length === 0) throw refusal(`${WHAT} is about no certificate`, 'add a SingleResponse');
-    const extensions = extensionsIn(asn1, members.last(members.optional(tagged(1)))?.content, OF_RESPONSE);
+    const extensions = extensionsIn(
+      asn1,
+      members.last(members.optional(tagged(1)))?.content,
+      RESPONSE_EXTENSIONS,
+    );
     const periods = answers.map(({ period }) => period);
     return {
       summary: summaryOf('an OCSP answer', claimOf(answers), periods),
@@ -83,8 +93,8 @@ export const ocsp: MessageType = {
         ...revokedFromOf(answers),
         ...lifetimeOf(periods),
       },
-      riskFlags: hasOther([...answers, ...extensions]) ? ['other-extensions'] : [],
-      digests: one(sha256(message), context),
+      riskFlags: hasUnknown([...answers, ...extensions]) ? ['other-extensions'] : [],
+      digests: singleDigest(sha256(message), context),
     };
   },
 };
@@ -96,7 +106,7 @@ export const ocsp: MessageType = {
 const MAX_NONCE_BYTES = 131;
 
 const nonce: ExtensionDecoder = (given) =>
-  given.der.length > MAX_NONCE_BYTES ? asOther(given) : displayOnly(given, toHex(given.der) || 'empty');
+  given.der.length > MAX_NONCE_BYTES ? asUnknown(given) : displayOnly(given, toHex(given.der) || 'empty');
 
 const extendedRevoke: ExtensionDecoder = (given) => {
   derText(given.der, given.what, TAGS.null);
@@ -113,13 +123,13 @@ const ANYWHERE: ExtensionDecoders = {
   ...NEXT_PUBLICATION,
 };
 
-const OF_RESPONSE: ExtensionDecoders = {
+const RESPONSE_EXTENSIONS: ExtensionDecoders = {
   ...ANYWHERE,
   '1.3.6.1.5.5.7.48.1.2': ['nonce', nonce],
   '1.3.6.1.5.5.7.48.1.9': ['extended revoke', extendedRevoke],
 };
 
-const OF_ANSWER: ExtensionDecoders = {
+const SINGLE_RESPONSE_EXTENSIONS: ExtensionDecoders = {
   ...ANYWHERE,
   ...ENTRY_EXTENSIONS,
   '1.3.6.1.4.1.11129.2.4.5': ['log timestamp (SCT)', timestamps],
@@ -135,13 +145,13 @@ const HASHES: Readonly<Record<string, readonly [name: string, bytes: number]>> =
 };
 
 /** Whether `hash` is the hash of the signing key, computed with the hash function `name`. */
-type IsOwn = (name: string, hash: Uint8Array) => boolean;
+type OwnKeyHashCheck = (name: string, hash: Uint8Array) => boolean;
 
 /**
  * Returns a function that recognises hashes of the signing key. It tries both SEC 1 encodings, because a
  * certificate may contain the compressed or the uncompressed key.
  */
-function ownKeyHashes(context: Context): IsOwn {
+function ownKeyHashes(context: DecoderContext): OwnKeyHashCheck {
   const compressed = publicKeyOf(context);
   const curve = context.key.curve === 'P-256' ? 'prime256v1' : context.key.curve;
   const forms = [compressed, ECDH.convertKey(compressed, curve, undefined, undefined, 'uncompressed')];
@@ -149,12 +159,13 @@ function ownKeyHashes(context: Context): IsOwn {
     forms.some((key) => createHash(name.replace('-', '')).update(key).digest().equals(hash));
 }
 
-const keyHashText = (name: string, hash: Uint8Array, isOwn: IsOwn): string =>
+const keyHashText = (name: string, hash: Uint8Array, isOwn: OwnKeyHashCheck): string =>
   `${isOwn(name, hash) ? 'the key that signs' : 'another key than the one that signs'}, ${name} ${toHex(hash)}`;
 
-function responderFields(asn1: Asn1, members: Cursor, isOwn: IsOwn): readonly Field[] {
+function responderFields(asn1: Asn1, members: DerCursor, isOwn: OwnKeyHashCheck): readonly DisplayField[] {
   const { tag, content } = members.take(tagged(1), tagged(2));
-  if (tag === tagged(1)) return nameFields('responder', exactly(asn1, content, asn1.Name, 'the responder'));
+  if (tag === tagged(1))
+    return nameFields('responder', parseExactly(asn1, content, asn1.Name, 'the responder'));
   const hash = elementOf(content, 'the responder', TAGS.octets).content;
   return [{ name: 'responder', value: keyHashText('SHA-1', hash, isOwn) }];
 }
@@ -169,27 +180,31 @@ const CLAIMS = [
 ] as const;
 
 /** One SingleResponse. */
-interface Answer {
+interface SingleResponse {
   readonly serial: string;
   readonly claim: (typeof CLAIMS)[number];
   /** Every status that some verifier could conclude from this SingleResponse. */
-  readonly statuses: readonly Status[];
+  readonly statuses: readonly CertificateStatus[];
   /** The time of the revocation. */
   readonly at: number | undefined;
-  readonly period: Period;
-  readonly fields: readonly Field[];
+  readonly period: UpdatePeriod;
+  readonly fields: readonly DisplayField[];
   readonly isOther: boolean;
 }
 
 const [GOOD, REVOKED, UNKNOWN] = [0x80, tagged(1), 0x82];
 
-function decodeSingleResponse(asn1: Asn1, members: Cursor, isOwn: IsOwn): Answer {
+function decodeSingleResponse(asn1: Asn1, members: DerCursor, isOwn: OwnKeyHashCheck): SingleResponse {
   const { serial, issuer } = certificateOf(members.enter(TAGS.sequence), isOwn);
   const status = members.take(GOOD, REVOKED, UNKNOWN);
   const from = secondsOf(members.take(GENERALIZED_TIME), WHAT);
   const next = members.optional(tagged(0));
   const period = periodOf(from, next && secondsOf(elementOf(next.content, WHAT, GENERALIZED_TIME), WHAT));
-  const extensions = extensionsIn(asn1, members.last(members.optional(tagged(1)))?.content, OF_ANSWER);
+  const extensions = extensionsIn(
+    asn1,
+    members.last(members.optional(tagged(1)))?.content,
+    SINGLE_RESPONSE_EXTENSIONS,
+  );
   if (status.tag !== REVOKED && status.content.length > 0) throw notDer(WHAT);
   const name = status.tag === GOOD ? 'good' : status.tag === REVOKED ? 'revoked' : 'unknown';
   const { at, reason } = name === 'revoked' ? revocationIn(status.content) : {};
@@ -214,20 +229,23 @@ function decodeSingleResponse(asn1: Asn1, members: Cursor, isOwn: IsOwn): Answer
       ...issuer,
       ...fieldsOf(extensions),
     ],
-    isOther: hasOther(extensions),
+    isOther: hasUnknown(extensions),
   };
 }
 
 /** Parses the revocation time and reason from the content of a RevokedInfo. */
 function revocationIn(content: Uint8Array): { readonly at?: number; readonly reason?: string | undefined } {
-  const members = new Cursor(content, WHAT);
+  const members = new DerCursor(content, WHAT);
   const at = secondsOf(members.take(GENERALIZED_TIME), WHAT);
   const reason = members.last(members.optional(tagged(0)));
   return { at, reason: reason && reasonIn(reason.content) };
 }
 
 /** Decodes a CertID. It has the serial number, and identifies the CA only by hashes of its name and key. */
-function certificateOf(members: Cursor, isOwn: IsOwn): { serial: string; issuer: readonly Field[] } {
+function certificateOf(
+  members: DerCursor,
+  isOwn: OwnKeyHashCheck,
+): { serial: string; issuer: readonly DisplayField[] } {
   const algorithm = members.enter(TAGS.sequence);
   const id = identifierOf(algorithm.take(TAGS.identifier), WHAT);
   if (algorithm.last(algorithm.optional(TAGS.null))?.content.length) throw notDer(WHAT);
@@ -244,7 +262,7 @@ function certificateOf(members: Cursor, isOwn: IsOwn): { serial: string; issuer:
   };
 }
 
-function claimOf(answers: readonly Answer[]): string {
+function claimOf(answers: readonly SingleResponse[]): string {
   const claims = CLAIMS.flatMap((words) => {
     const some = answers.filter(({ claim }) => claim === words);
     return some.length === 0 ? [] : [`${serialsText(some)} ${words}`];

@@ -3,16 +3,16 @@
  * not used, because it cannot serialise all of these values again, which the check for canonical encoding
  * requires.
  */
-import { displayOnly, type ExtensionDecoder, type Given } from './extension.js';
+import { displayOnly, type ExtensionDecoder, type ExtensionInput } from './extension.js';
 import { elementOf, identifierOf, membersOf, notDer, TAGS, valueText } from './values.js';
 
-export interface Policy {
+export interface CertificatePolicy {
   readonly policyIdentifier: string;
   /** The policy qualifiers as text: links to the CA's practice statement, and user notices. */
   readonly qualifiers?: string | undefined;
 }
 
-export const policiesOf = ({ der, what }: Given): readonly Policy[] =>
+export const policiesOf = ({ der, what }: ExtensionInput): readonly CertificatePolicy[] =>
   membersOf(elementOf(der, what), what).map((policy) => {
     const [id, qualifiers, ...others] = membersOf(policy, what);
     if (id === undefined || others.length > 0 || (qualifiers && qualifiers.tag !== TAGS.sequence))

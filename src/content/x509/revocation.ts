@@ -3,16 +3,16 @@
  * validity periods and extensions.
  */
 import { DAY, lifetimeDays, periodText } from '../duration.js';
-import { type DecodedFields, type Field, refusal, timeText } from '../message-type.js';
+import { type DecodedFields, type DisplayField, refusal, timeText } from '../message-type.js';
 import type { Asn1 } from './asn1.js';
-import { Cursor, ENUMERATED, secondsIn } from './cursor.js';
+import { DerCursor, ENUMERATED, secondsIn } from './cursor.js';
 import {
-  asOther,
+  asUnknown,
   asValue,
   displayOnly,
+  type ExtensionContent,
   type ExtensionDecoder,
   type ExtensionDecoders,
-  type Statement,
 } from './extension.js';
 import { REMOVAL } from './statuses.js';
 import { identifierOf, TAGS } from './values.js';
@@ -50,7 +50,7 @@ export const ENTRY_EXTENSIONS: ExtensionDecoders = {
  */
 export const NEXT_PUBLICATION: ExtensionDecoders = { '1.3.6.1.4.1.311.21.4': ['next publication', asTime] };
 
-export interface Extension extends Statement {
+export interface RevocationExtension extends ExtensionContent {
   readonly id: string;
   readonly der: Uint8Array;
   readonly isCritical: boolean;
@@ -66,9 +66,9 @@ export function extensionsIn(
   asn1: Asn1,
   list: Uint8Array | undefined,
   decoders: ExtensionDecoders,
-): Extension[] {
-  const extensions: Extension[] = [];
-  const members = list && Cursor.of(list, 'a list of extensions');
+): RevocationExtension[] {
+  const extensions: RevocationExtension[] = [];
+  const members = list && DerCursor.of(list, 'a list of extensions');
   while (members?.isAtEnd === false) {
     if (extensions.length === MAX_EXTENSIONS)
       throw refusal(`more than ${MAX_EXTENSIONS} extensions appear in one place`, 'use fewer extensions');
@@ -78,7 +78,7 @@ export function extensionsIn(
     const der = member.last(member.take(TAGS.octets).content);
     if (extensions.some((other) => other.id === id))
       throw refusal(`the extension ${id.slice(0, 100)} appears twice`, 'give each extension once');
-    const [name, read] = decoders[id] ?? [`extension ${id}`, asOther];
+    const [name, read] = decoders[id] ?? [`extension ${id}`, asUnknown];
     const title = isCritical ? `${name} (critical)` : name;
     const { fields, isOther = false } = read({ asn1, der, title, what: `the extension "${name}"` });
     extensions.push({ id, der, isCritical, fields, isOther });
@@ -86,26 +86,26 @@ export function extensionsIn(
   return extensions;
 }
 
-export const fieldsOf = (extensions: readonly Statement[]): Field[] =>
+export const fieldsOf = (extensions: readonly ExtensionContent[]): DisplayField[] =>
   extensions.flatMap(({ fields }) => fields);
 
-export const hasOther = (extensions: readonly Statement[]): boolean =>
+export const hasUnknown = (extensions: readonly ExtensionContent[]): boolean =>
   extensions.some(({ isOther }) => isOther);
 
 /**
  * Whether there is an unknown critical extension. A verifier must not use a CRL that has a critical extension
  * which it does not know (RFC 5280 §5.2, §5.3).
  */
-export const isUnusable = (extensions: readonly Extension[]): boolean =>
+export const isUnusable = (extensions: readonly RevocationExtension[]): boolean =>
   extensions.some(({ isOther, isCritical }) => isOther && isCritical);
 
 /** The validity period, from `thisUpdate` to `nextUpdate`, in seconds since 1970. */
-export interface Period {
+export interface UpdatePeriod {
   readonly from: number;
   readonly until: number | undefined;
 }
 
-export function periodOf(from: number, until: number | undefined): Period {
+export function periodOf(from: number, until: number | undefined): UpdatePeriod {
   if (until !== undefined && until < from)
     throw refusal('the next update is before this update', 'correct the dates');
   return { from, until };
@@ -115,7 +115,7 @@ export function periodOf(from: number, until: number | undefined): Period {
  * Returns the decoded fields `days` (the longest lifetime) and `expires` (the latest end). Returns neither if
  * any period has no end.
  */
-export function lifetimeOf(periods: readonly Period[]): Pick<DecodedFields, 'days' | 'expires'> {
+export function lifetimeOf(periods: readonly UpdatePeriod[]): Pick<DecodedFields, 'days' | 'expires'> {
   let [days, expires] = [0, Number.NEGATIVE_INFINITY];
   for (const { from, until } of periods) {
     if (until === undefined) return {};
@@ -125,7 +125,7 @@ export function lifetimeOf(periods: readonly Period[]): Pick<DecodedFields, 'day
   return { days, expires };
 }
 
-export function periodFields(period: Period): Field[] {
+export function periodFields(period: UpdatePeriod): DisplayField[] {
   const next =
     period.until === undefined
       ? 'none: programs may believe this for ever'
@@ -140,7 +140,7 @@ export function periodFields(period: Period): Field[] {
  * Builds a summary from `subject`, `claim` and the end of the validity periods. If a period has no end, that
  * is stated before the claim.
  */
-export function summaryOf(subject: string, claim: string, periods: readonly Period[]): string {
+export function summaryOf(subject: string, claim: string, periods: readonly UpdatePeriod[]): string {
   const { expires } = lifetimeOf(periods);
   const longest = periods.reduce((most, { from, until = from }) => Math.max(most, until - from), 0);
   return expires === undefined
@@ -152,7 +152,7 @@ export function summaryOf(subject: string, claim: string, periods: readonly Peri
  * Whether a revocation is dated in the future. Java and Windows accept such a certificate as valid until that
  * date. A tolerance of one day applies, because CAs backdate `thisUpdate` by up to several hours.
  */
-export const isPostdated = (at: number, { from }: Period): boolean => at > from + DAY;
+export const isPostdated = (at: number, { from }: UpdatePeriod): boolean => at > from + DAY;
 
 /**
  * Returns the decoded field `revokedFrom`, which is the latest of these revocation times. The field is

@@ -8,4 +8,4 @@ export const REMOVAL = 'removeFromCRL';
 
 export const STATUSES = ['good', 'revoked', 'unknown', REMOVAL] as const;
 
-export type Status = (typeof STATUSES)[number];
+export type CertificateStatus = (typeof STATUSES)[number];

@@ -3,8 +3,8 @@
  * publish the certificate.
  */
 import { toHex } from '../../core/bytes.js';
-import { type Field, refusal, timeText } from '../message-type.js';
-import { asOther, type ExtensionDecoder } from './extension.js';
+import { type DisplayField, refusal, timeText } from '../message-type.js';
+import { asUnknown, type ExtensionDecoder } from './extension.js';
 import { elementOf, TAGS } from './values.js';
 
 /** The end of the year 9999. */
@@ -41,12 +41,12 @@ export const timestamps: ExtensionDecoder = (given) => {
     refusal(`${what} is not a list of timestamps`, 'encode the list as RFC 6962 describes it');
   const [list, after] = vectorOf(Buffer.from(elementOf(der, what, TAGS.octets).content)) ?? [];
   if (list === undefined || after?.length !== 0) throw damaged();
-  const fields: Field[] = [];
+  const fields: DisplayField[] = [];
   for (let rest = list; rest.length > 0; ) {
     const next = vectorOf(rest);
     if (next === undefined) throw damaged();
     const value = timestampText(next[0]);
-    if (value === undefined) return asOther(given);
+    if (value === undefined) return asUnknown(given);
     fields.push({ name: title, value });
     rest = next[1];
   }

@@ -9,7 +9,7 @@ import {
   displayOnly,
   type ExtensionDecoder,
   type ExtensionDecoders,
-  type Given,
+  type ExtensionInput,
   parsed,
 } from './extension.js';
 import { nameIn } from './names.js';
@@ -63,7 +63,7 @@ const templateId: ExtensionDecoder = (given) => {
  * Decodes the security identifier (SID) of the Active Directory account that the subject logs in as (MS-WCCE
  * §2.2.2.7.7.4).
  */
-function securityIdentifier(given: Given): string {
+function securityIdentifier(given: ExtensionInput): string {
   const [name, ...others] = parsed(given, given.asn1.GeneralNames);
   if (name?.otherName?.typeId !== '1.3.6.1.4.1.311.25.2.1' || others.length > 0) throw notDer(given.what);
   const { content } = elementOf(new Uint8Array(name.otherName.value), given.what, TAGS.octets);

@@ -1,12 +1,12 @@
 /** Handles escape sequences such as `\u{fc}` in the texts that the console shows and searches. */
 
-import type { Field } from '../../content/message-type.js';
+import type { DisplayField } from '../../content/message-type.js';
 import { memoized } from '../../core/memoized.js';
 import { asciiOnly, isPrintable, withLetters } from '../../core/untrusted.js';
 
 interface DecodedContent {
   readonly message: Uint8Array;
-  readonly fields: readonly Field[];
+  readonly fields: readonly DisplayField[];
 }
 
 /**

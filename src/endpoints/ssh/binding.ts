@@ -6,9 +6,9 @@
  * This folder contains the parts of the agent in `../ssh-agent.ts`: session binding (this file), connection
  * limits (`connections.ts`), and certificate files (`certificates.ts`).
  */
-import { type Claim, hasClaim, type Login, parseLogin, withClaim } from '../../content/ssh/login.js';
+import { hasClaim, parseLogin, type ServerClaim, type SshLogin, withClaim } from '../../content/ssh/login.js';
 import { isSignatureOf } from '../../content/ssh/verify.js';
-import type { Fields } from '../../content/ssh/wire.js';
+import type { SshCursor } from '../../content/ssh/wire.js';
 import { equalBytes } from '../../core/bytes.js';
 
 /**
@@ -23,7 +23,7 @@ const MAX_ID_BYTES = 128;
  */
 const MAX_KEY_BYTES = 16 * 1024;
 
-interface Session extends Claim {
+interface Session extends ServerClaim {
   readonly id: Uint8Array;
 }
 
@@ -42,7 +42,7 @@ export class Binding {
    * Processes the fields of a `session-bind` request. Returns the reason if the request is refused, and
    * undefined if it is accepted.
    */
-  bind(fields: Fields): string | undefined {
+  bind(fields: SshCursor): string | undefined {
     this.#wasTried = true;
     const request = requestOf(fields);
     this.#mayBeForwarded ||= request?.isForwarding ?? true;
@@ -94,7 +94,7 @@ interface BindRequest extends Session {
   readonly isForwarding: boolean;
 }
 
-function requestOf(fields: Fields): BindRequest | undefined {
+function requestOf(fields: SshCursor): BindRequest | undefined {
   try {
     const [hostKey, id, signature] = [fields.string(), fields.string(), fields.string()];
     const isForwarding = fields.byte() !== 0;
@@ -105,7 +105,7 @@ function requestOf(fields: Fields): BindRequest | undefined {
   }
 }
 
-function loginOf(data: Uint8Array): Login | undefined {
+function loginOf(data: Uint8Array): SshLogin | undefined {
   try {
     return parseLogin(data);
   } catch {

@@ -8,7 +8,7 @@
  * not hold that key.
  */
 import { z } from 'zod';
-import { countOf, type Field } from '../../content/message-type.js';
+import { countOf, type DisplayField } from '../../content/message-type.js';
 import { equalBytes } from '../../core/bytes.js';
 import { bytesField, decodeAs, encodeAs } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
@@ -75,7 +75,7 @@ const wordsOf = (policy: Policy): string => policyWords(formatPolicy(policy));
 
 /** A group of keys that all undergo the same change. */
 interface Group {
-  readonly rows: readonly Field[];
+  readonly rows: readonly DisplayField[];
   readonly entries: BatchEntry[];
 }
 
@@ -107,7 +107,7 @@ function groupText({ entries }: Group): string {
   return `${countOf(entries.length, 'key')} held by ${now}${then}${lost}`;
 }
 
-const keyRow = ({ key, name, epoch }: BatchEntry): Field => ({
+const keyRow = ({ key, name, epoch }: BatchEntry): DisplayField => ({
   name: name === null ? 'key' : `key ${name}`,
   value: `${printId(key)}, epoch ${epoch}`,
 });
@@ -119,7 +119,7 @@ const keyRow = ({ key, name, epoch }: BatchEntry): Field => ({
 export function describeEntries(
   entries: readonly BatchEntry[],
   store: Keystore,
-): { readonly title: string; readonly summary: string; readonly fields: readonly Field[] } {
+): { readonly title: string; readonly summary: string; readonly fields: readonly DisplayField[] } {
   const groups = groupsOf(entries, store);
   const names = groups.flatMap((group) => group.entries.map(nameIn));
   const destroyed =

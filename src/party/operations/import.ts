@@ -7,7 +7,7 @@
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
 import { checkKinds, defaultKindsOn } from '../../content/content.js';
-import type { Field } from '../../content/message-type.js';
+import type { DisplayField } from '../../content/message-type.js';
 import { MAIN_NETWORK } from '../../core/bitcoin-networks.js';
 import { equalBytes, fromHex, Secret, toHex } from '../../core/bytes.js';
 import { bytesField } from '../../core/codec.js';
@@ -273,7 +273,7 @@ function keyOf({ curve: name, publicKey: bytes }: Pick<ImportRequest, 'curve' | 
 const TEST_COINS = 'all that the key spends is shown as tBTC, also real coins. Import no key that has any';
 
 /** Describes the import for approvers. */
-function explain(asked: ImportRequest): readonly Field[] {
+function explain(asked: ImportRequest): readonly DisplayField[] {
   const { curve, publicKey, keyId } = keyOf(asked);
   return [
     { name: 'from', value: asked.importer },

@@ -6,7 +6,7 @@
 
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
-import type { Field } from '../../content/message-type.js';
+import type { DisplayField } from '../../content/message-type.js';
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, isSatisfied, leaves, type Policy } from '../../crypto/access/policy.js';
@@ -230,7 +230,7 @@ const isWithin = ({ name, kinds, state }: KeyAttributes, own: KeyAttributes): bo
   (state !== 'enabled' || own.state === 'enabled');
 
 /** Describes the resharing for approvers. */
-function explain(asked: ReshareRequest, stored: StoredKey | undefined): readonly Field[] {
+function explain(asked: ReshareRequest, stored: StoredKey | undefined): readonly DisplayField[] {
   const { sharing, terms: attributes, newcomers } = asked;
   const { publicKey, epoch, history } = sharing;
   return [
@@ -265,7 +265,7 @@ export function holderRows(
   }: Pick<ReshareRequest, 'policy' | 'parties' | 'lost' | 'newcomers'>,
   tried: readonly PartyName[],
   format: (policy: Policy) => string = formatPolicy,
-): readonly Field[] {
+): readonly DisplayField[] {
   const [parties, then] = [leaves(before), leaves(policy)];
   const leaving = parties.filter((name) => !then.includes(name));
   const isAbsent = (name: PartyName): boolean => !present.includes(name) && !lost.includes(name);
@@ -286,7 +286,7 @@ export function holderRows(
   ]);
 }
 
-const fieldsOf = (rows: readonly (readonly [string, readonly string[]])[]): readonly Field[] =>
+const fieldsOf = (rows: readonly (readonly [string, readonly string[]])[]): readonly DisplayField[] =>
   rows.flatMap(([name, values]) => values.map((value) => ({ name, value })));
 
 /** Returns all sharings of a key that this party has stored or noted. */

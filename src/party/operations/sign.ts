@@ -7,7 +7,7 @@ import { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';
 import {
   curvesOf,
-  kindByLooks,
+  guessMessageType,
   MESSAGE_TYPES,
   type MessageTypeName,
   plainMessage,
@@ -188,7 +188,7 @@ export function kindOf(
 ): MessageTypeName {
   const chosen = kind ?? defaultKind(kinds);
   if (kinds.includes(chosen)) return chosen;
-  throw kind === undefined ? unnamedKind(kinds, kindByLooks(message)) : otherKinds(kind, kinds, curve);
+  throw kind === undefined ? unnamedKind(kinds, guessMessageType(message)) : otherKinds(kind, kinds, curve);
 }
 
 /**

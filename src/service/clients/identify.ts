@@ -2,8 +2,8 @@
  * Detects the type of a message that arrives without a message type, and whose SHA-256 hash is to be signed.
  */
 import {
+  guessMessageType,
   isMessageTypeName,
-  kindByLooks,
   MESSAGE_TYPES,
   type MessageTypeName,
 } from '../../content/content.js';
@@ -69,7 +69,7 @@ const SSH = /^(?:000000|535348534947)/;
  * affects what is signed.
  */
 function likelyKind(message: Uint8Array, kinds: readonly string[]): MessageTypeName | undefined {
-  const looks = kindByLooks(message);
+  const looks = guessMessageType(message);
   const kind =
     kinds
       .filter(isMessageTypeName)

@@ -5,12 +5,12 @@
  */
 
 import { decodeCall, selectorOf } from '../../content/ethereum/abi.js';
-import type { Scene } from '../../content/ethereum/action.js';
+import type { CallContext } from '../../content/ethereum/action.js';
 import { loadLibrary } from '../../content/ethereum/library.js';
-import { MAX_DEPTH, type Move } from '../../content/ethereum/move.js';
 import { isRefusal } from '../../content/ethereum/nested.js';
+import { MAX_DEPTH, type RawCall } from '../../content/ethereum/raw-call.js';
 import { WRAPPERS } from '../../content/ethereum/wrappers.js';
-import type { Context } from '../../content/message-type.js';
+import type { DecoderContext } from '../../content/message-type.js';
 import { fromHex } from '../../core/bytes.js';
 import type { Log } from './chain-queries.js';
 
@@ -65,8 +65,8 @@ export async function hasInnerFailure(signed: string, logs: readonly Log[], chai
   const library = await loadLibrary();
   const { to, value, data } = library.Transaction.fromHex(signed).raw;
   // An empty context is enough. Wrappers use it only to look up names for the fields that approvers see.
-  const scene: Scene = { chain, signer: '', account: '', context: {} as Context, library };
-  const call: Move = { to, value, data: fromHex(data.replace(/^0x/, ''))!, account: '', way: 'entry' };
+  const scene: CallContext = { chain, signer: '', account: '', context: {} as DecoderContext, library };
+  const call: RawCall = { to, value, data: fromHex(data.replace(/^0x/, ''))!, account: '', way: 'entry' };
   const executions = executionsIn(call, scene, MAX_DEPTH);
   return executions.some(({ contract, outcomeOf }) => {
     const asked = executions.filter((each) => each.contract === contract && each.outcomeOf === outcomeOf);
@@ -79,7 +79,7 @@ export async function hasInnerFailure(signed: string, logs: readonly Log[], chai
   });
 }
 
-function executionsIn(move: Move, scene: Scene, depth: number): Execution[] {
+function executionsIn(move: RawCall, scene: CallContext, depth: number): Execution[] {
   const wrapper = WRAPPERS.get(selectorOf(move.data));
   if (wrapper === undefined || depth === 0) return [];
   const outcomeOf = EVENTS.get(wrapper.signature.name);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { hexToBytes, serializeTransaction, toHex } from 'viem';
-import { plainAddress } from '#src/content/addresses.js';
+import { normalizedAddress } from '#src/content/addresses.js';
 import { decodeMessage } from '#src/content/content.js';
 import { summaryMarks } from '#src/content/marks.js';
 import { visible } from '#src/core/untrusted.js';
@@ -85,7 +85,7 @@ async function highlights(
   const message = hexToBytes(
     serializeTransaction({ ...payment, to: to as `0x${string}`, data: toHex(reference) }),
   );
-  const context = { key: keyFor('ethereum'), names: new Map([[plainAddress(PAYEE)!, name]]) };
+  const context = { key: keyFor('ethereum'), names: new Map([[normalizedAddress(PAYEE)!, name]]) };
   const { summary, fields, marks = [] } = await decodeMessage('ethereum', message, context);
   const drawn = [
     ['summary', moneySegments(summary, summaryMarks(summary, marks))] as const,

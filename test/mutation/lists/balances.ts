@@ -30,7 +30,7 @@ export const mutants: readonly Mutant[] = [
       'decimal(sum(amounts),',
       'decimal(amounts[0],',
     ],
-    ['a batch names only its largest call', 'content/ethereum/steps', '...paying,', ''],
+    ['a batch names only its largest call', 'content/ethereum/call-summary', '...paying,', ''],
     ['a cut summary keeps only its beginning', 'service/describe', 'read.gist &&', 'false &&'],
   ),
   ...on(

@@ -130,7 +130,7 @@ export const mutants: readonly Mutant[] = [
     ],
     [
       'a long relative lock is not in the summary',
-      'content/bitcoin/words',
+      'content/bitcoin/display',
       'blocks <= BLOCKS_PER_DAY',
       'true',
       'BIP-326',

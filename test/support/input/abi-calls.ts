@@ -15,7 +15,7 @@ import {
 import { z } from 'zod';
 import { catalogProblems, catalogShape } from '#src/config/catalog.js';
 import { decodeMessage } from '#src/content/content.js';
-import type { Context, DecodedMessage } from '#src/content/message-type.js';
+import type { DecodedMessage, DecoderContext } from '#src/content/message-type.js';
 import { keyOn } from './content.js';
 
 /** The address of `keyOn('secp256k1')`. */
@@ -32,14 +32,14 @@ export const TOKENS = [
 ];
 
 /** A context with the catalog of a file, which must be sound. */
-export function contextWith(file: object): Context {
+export function contextWith(file: object): DecoderContext {
   const catalog = z.strictObject(catalogShape()).parse(file);
   assert.deepEqual([...catalogProblems(catalog)], []);
   return { key: keyOn('secp256k1'), ...catalog };
 }
 
 /** {@link TOKENS}, and a contract named Vault with these functions. */
-export const vaultWith = (...functions: readonly unknown[]): Context =>
+export const vaultWith = (...functions: readonly unknown[]): DecoderContext =>
   contextWith({ tokens: TOKENS, contracts: [{ chain: 1, address: VAULT, name: 'Vault', functions }] });
 
 export const calldata = (abi: string, ...args: readonly unknown[]): Hex =>
@@ -63,7 +63,7 @@ export const transactionOf = ({
 }: Sent): Uint8Array =>
   hexToBytes(serializeTransaction({ type: 'eip1559', chainId, nonce, to, data, value, gas: 90_000n }));
 
-export const readSent = (sent: Sent, context: Context): Promise<DecodedMessage> =>
+export const readSent = (sent: Sent, context: DecoderContext): Promise<DecodedMessage> =>
   decodeMessage('ethereum', transactionOf(sent), context);
 
 /** The fields of the call alone, as lines. */

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
-import type { Context } from '#src/content/message-type.js';
+import type { DecoderContext } from '#src/content/message-type.js';
 import { bytesToBigint, toHex } from '#src/core/bytes.js';
 import { element, sequenceOf } from '#src/core/der.js';
 import { keyOn } from './content.js';
@@ -18,7 +18,7 @@ writeFileSync(join(folder, 'key.pem'), privateKey.export({ type: 'pkcs8', format
 const secret = bytesToBigint(Buffer.from(privateKey.export({ format: 'jwk' }).d!, 'base64url'));
 
 /** The key that has signed them all. */
-export const context: Context = { key: keyOn('P-256', secret) };
+export const context: DecoderContext = { key: keyOn('P-256', secret) };
 
 function signedPart(config: string, args: readonly string[]): Uint8Array {
   writeFileSync(join(folder, 'config'), config);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { decodeMessage, type MessageTypeName } from '#src/content/content.js';
-import type { Context, SigningKey } from '#src/content/message-type.js';
+import type { DecoderContext, SigningKey } from '#src/content/message-type.js';
 import { MpcError } from '#src/core/errors.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
 
@@ -18,7 +18,7 @@ export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 export async function refused(
   kind: MessageTypeName,
   message: Uint8Array,
-  context: Context,
+  context: DecoderContext,
   why: RegExp,
 ): Promise<void> {
   await assert.rejects(

@@ -4,7 +4,7 @@ import { HDKey } from '@scure/bip32';
 import { taprootTweakPrivKey } from '@scure/btc-signer/utils.js';
 import { initEccLib, type Payment, Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { decodeMessage } from '#src/content/content.js';
-import type { Context, SigningKey } from '#src/content/message-type.js';
+import type { DecoderContext, SigningKey } from '#src/content/message-type.js';
 import { finisherOf } from '#src/content/signed.js';
 import { signingKeyOf } from '#src/content/signing-key.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
@@ -130,7 +130,7 @@ export function psbtOf(coins: readonly Coin[], outputs: readonly Output[]): Psbt
 }
 
 /** Reads `psbt`, signs its digests with the keys below `root`, and gives the signed form. */
-export async function signedBy(root: HDKey, psbt: Uint8Array, context: Context): Promise<string> {
+export async function signedBy(root: HDKey, psbt: Uint8Array, context: DecoderContext): Promise<string> {
   const { digests } = await decodeMessage('bitcoin', psbt, context);
   const signatures = digests.map(({ digest, path }) => {
     const { privateKey } = root.derive(['m', ...path].join('/'));

@@ -16,7 +16,7 @@ import {
 import { getUserOperationTypedData, type UserOperation } from 'viem/account-abstraction';
 import { privateKeyToAccount } from 'viem/accounts';
 import { decodeMessage } from '#src/content/content.js';
-import type { Context, DecodedMessage } from '#src/content/message-type.js';
+import type { DecodedMessage, DecoderContext } from '#src/content/message-type.js';
 import { keyOn, utf8 } from './content.js';
 
 const at = (byte: string): Address => getAddress(`0x${byte.repeat(20)}`);
@@ -53,9 +53,9 @@ export const CONTEXT = {
   key: keyOn('secp256k1'),
   tokens: [{ chain: 1, address: USDC, symbol: 'USDC', decimals: 6 }],
   contracts: CONTRACTS,
-} satisfies Context;
+} satisfies DecoderContext;
 
-export const without = (...addresses: readonly Address[]): Context => ({
+export const without = (...addresses: readonly Address[]): DecoderContext => ({
   ...CONTEXT,
   contracts: CONTRACTS.filter(({ address }) => !addresses.includes(address)),
 });
@@ -132,7 +132,7 @@ export function transaction({ to, value, data }: Partial<Sent>, more: object = {
 
 export const readSent = (
   sent: Partial<Sent>,
-  context: Context = CONTEXT,
+  context: DecoderContext = CONTEXT,
   more: object = {},
 ): Promise<DecodedMessage> => decodeMessage('ethereum', transaction(sent, more), context);
 
@@ -174,7 +174,7 @@ export const typedOperation = (sent: Sent, more: object = {}) =>
 export const json = (data: unknown): Uint8Array =>
   utf8(JSON.stringify(data, (_, value) => (typeof value === 'bigint' ? String(value) : value)));
 
-export const readTyped = (data: unknown, context: Context = CONTEXT): Promise<DecodedMessage> =>
+export const readTyped = (data: unknown, context: DecoderContext = CONTEXT): Promise<DecodedMessage> =>
   decodeMessage('ethereum-typed-data', json(data), context);
 
 export const fieldOf = ({ fields }: DecodedMessage, name: string): string | undefined =>

@@ -5,7 +5,7 @@
  */
 
 import type { Mark } from '../../../content/marks.js';
-import type { Field } from '../../../content/message-type.js';
+import type { DisplayField } from '../../../content/message-type.js';
 
 export interface Segment {
   readonly is: 'text' | 'spelt' | 'address' | Mark['is'];
@@ -99,7 +99,7 @@ export const isMoney = (kind: string | undefined): boolean =>
  */
 export const fieldSegments = (
   kind: string,
-  { name, value }: Field,
+  { name, value }: DisplayField,
   marks: readonly Mark[],
   isSpelt = false,
 ): Segment[] =>

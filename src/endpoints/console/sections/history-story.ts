@@ -1,9 +1,9 @@
 /** Prepares ended requests for display on the History page. All texts in the results are escaped. */
 
 import { OPERATION_NAMES } from '../../../config/operations.js';
-import { plainAddress } from '../../../content/addresses.js';
+import { normalizedAddress } from '../../../content/addresses.js';
 import { type Mark, marked, summaryMarks, withMarks } from '../../../content/marks.js';
-import { countOf, type Field } from '../../../content/message-type.js';
+import { countOf, type DisplayField } from '../../../content/message-type.js';
 import { labelled, shownName } from '../../../content/names.js';
 import { riskFlagWords } from '../../../content/risk-flag-words.js';
 import { fromHex } from '../../../core/bytes.js';
@@ -43,7 +43,7 @@ export interface ShownMessage {
   readonly kind: string;
   readonly path?: string | undefined;
   readonly summary: string;
-  readonly fields: readonly Field[];
+  readonly fields: readonly DisplayField[];
   readonly marks?: readonly Mark[] | undefined;
   readonly grave?: readonly string[] | undefined;
   /** The message, in base64. */
@@ -67,7 +67,7 @@ const whole = (text: string): string => legible(text, Number.POSITIVE_INFINITY);
 
 /** Returns the name that the current approval policy gives to an address. */
 export const nameOf = ({ policyApprovals }: PublicContext, address: string): string | undefined =>
-  policyApprovals.file.policy?.names.get(plainAddress(address) ?? address);
+  policyApprovals.file.policy?.names.get(normalizedAddress(address) ?? address);
 
 /** Returns the key's name as recorded in the history entry, or otherwise its current name. */
 export function keyNameOf(
@@ -154,7 +154,7 @@ function recorded(
   context: PublicContext,
   { kind, path, bytes, facts, calls = [], grave: riskFlags }: RecordedMessage,
 ): ShownMessage {
-  const fieldsOf = (of: RecordedMessage['facts'] = {}, label = ''): Field[] =>
+  const fieldsOf = (of: RecordedMessage['facts'] = {}, label = ''): DisplayField[] =>
     namedValues(of).map(([name, value]) => ({
       name: visible(label + name),
       value:

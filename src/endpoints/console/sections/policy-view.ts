@@ -8,7 +8,7 @@ import { type RuleDescription, unitOf, wordsOfRule } from '../../../approvals/se
 import { rulesOf } from '../../../approvals/summary.js';
 import { warningsOf } from '../../../approvals/warnings.js';
 import { separated } from '../../../approvals/wording.js';
-import { plainAddress } from '../../../content/addresses.js';
+import { normalizedAddress } from '../../../content/addresses.js';
 import { DIGITS, decimal, unitsOf } from '../../../content/amount.js';
 import { chainText } from '../../../content/ethereum/assets.js';
 import { memoized } from '../../../core/memoized.js';
@@ -48,7 +48,7 @@ const partsOf = memoized((policy: ApprovalPolicy) => ({
     name,
     items: items.map((item) => {
       const text = typeof item === 'string' ? item : item.address;
-      const address = plainAddress(text);
+      const address = normalizedAddress(text);
       const called = typeof item === 'string' ? undefined : item.name;
       return { text: visible(text), name: called, isAddress: address !== undefined };
     }),

@@ -9,7 +9,7 @@ import * as edits from '../../../approvals/edits.js';
 import type { ApprovalPolicy } from '../../../approvals/policy.js';
 import { declarationsIn } from '../../../config/abi-file.js';
 import { parseJson } from '../../../config/json-file.js';
-import type { DecodedMessage, Field } from '../../../content/message-type.js';
+import type { DecodedMessage, DisplayField } from '../../../content/message-type.js';
 import { MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
 import { whyNot } from '../../../daemon/approvals/why-not.js';
@@ -61,7 +61,7 @@ export interface Preview {
    * exactly the change that they previewed.
    */
   readonly hash: string;
-  readonly fields: readonly Field[];
+  readonly fields: readonly DisplayField[];
   readonly marks: DecodedMessage['marks'];
   /**
    * Warnings about the edit: the parts of an ABI that the parser skipped, or the reason why a passkey is

@@ -3,7 +3,7 @@
  * `USAGE`.
  */
 import { hasWrongChecksum } from '../../../content/checksums.js';
-import type { Access, Authorization } from '../../../content/ethereum/unsigned.js';
+import type { AccessListItem, SignedAuthorization } from '../../../content/ethereum/unsigned.js';
 import { fromHex } from '../../../core/bytes.js';
 import { MpcError } from '../../../core/errors.js';
 import { jsonOf } from '../../../core/json.js';
@@ -111,7 +111,7 @@ class Fields {
   }
 }
 
-const access: ValueParser<Access> = (value, name) => {
+const access: ValueParser<AccessListItem> = (value, name) => {
   const fields = new Fields(value, name);
   const read = {
     address: fields.required('address', address),
@@ -127,7 +127,7 @@ const parity: ValueParser<number> = (value, name) => {
   return number % 27;
 };
 
-const authorization: ValueParser<Authorization> = (value, name) => {
+const authorization: ValueParser<SignedAuthorization> = (value, name) => {
   const fields = new Fields(value, name);
   const read = {
     chainId: fields.required('chainId', quantity),

@@ -6,14 +6,15 @@
 import { toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
 import { decimal } from '../amount.js';
-import { type Field, utf8 } from '../message-type.js';
+import { type DisplayField, utf8 } from '../message-type.js';
 import { labelled, listedName, withName } from '../names.js';
 import { type Outflow, type Recipient, recipientText } from '../outflows.js';
-import { NO_ADDRESS, type Scene } from './action.js';
-import { contractName, PERMIT2, tokenAt, type Unit } from './assets.js';
+import { type CallContext, ZERO_ADDRESS } from './action.js';
+import { type AssetUnit, contractName, PERMIT2, tokenAt } from './assets.js';
 
 /** The context that is needed to look up the name of an address. */
-export type AddressContext = Pick<Scene, 'chain' | 'signer' | 'context'> & Partial<Pick<Scene, 'account'>>;
+export type AddressContext = Pick<CallContext, 'chain' | 'signer' | 'context'> &
+  Partial<Pick<CallContext, 'account'>>;
 
 export const hexText = (bytes: Uint8Array): string => `0x${toHex(bytes)}`;
 
@@ -74,10 +75,14 @@ const BURN_ADDRESS = /^0x(0{36}|dead0{16}|(dead){10}|e{40}|f{40})/i;
  * - `argument`: as an argument of a contract call. The addresses 1 and 2 are not a loss here, because routers
  *   interpret them as the caller and the router.
  */
-type Receipt = 'coin' | 'token' | 'argument';
+type ReceiveMode = 'coin' | 'token' | 'argument';
 
-export function lossAt(address: string, { chain, context }: AddressContext, as: Receipt): string | undefined {
-  if (address === NO_ADDRESS) return 'the zero address, which nobody owns';
+export function lossAt(
+  address: string,
+  { chain, context }: AddressContext,
+  as: ReceiveMode,
+): string | undefined {
+  if (address === ZERO_ADDRESS) return 'the zero address, which nobody owns';
   if (as === 'argument' && /^0x0{39}[12]$/.test(address)) return undefined;
   if (BURN_ADDRESS.test(address)) return 'a burn address, which nobody owns';
   const keeper = address === PERMIT2 ? 'Permit2' : tokenAt(context.tokens, chain, address)?.symbol;
@@ -87,7 +92,7 @@ export function lossAt(address: string, { chain, context }: AddressContext, as: 
 export function recipientOf(
   address: string,
   addressContext: AddressContext,
-  as: Receipt = 'token',
+  as: ReceiveMode = 'token',
 ): Recipient {
   return {
     address,
@@ -98,10 +103,10 @@ export function recipientOf(
 }
 
 /** Formats a recipient for a summary, with a warning if the funds would be lost. */
-export const payeeText = (address: string, addressContext: AddressContext, as?: Receipt): string =>
+export const payeeText = (address: string, addressContext: AddressContext, as?: ReceiveMode): string =>
   recipientText(recipientOf(address, addressContext, as));
 
-export function outflowOf({ symbol, decimals }: Unit, value: bigint, to: Recipient): Outflow {
+export function outflowOf({ symbol, decimals }: AssetUnit, value: bigint, to: Recipient): Outflow {
   return { asset: symbol, amount: decimal(value, decimals), to };
 }
 
@@ -123,5 +128,5 @@ export function referenceIn(bytes: Uint8Array): string | undefined {
 }
 
 /** Returns the display field for any bytes that follow the arguments of a call. */
-export const restFields = (rest: Uint8Array): readonly Field[] =>
+export const restFields = (rest: Uint8Array): readonly DisplayField[] =>
   rest.length === 0 ? [] : [{ name: 'unread bytes', value: hexText(rest) }];

@@ -5,17 +5,17 @@ import { quotedText, visible } from '../../core/untrusted.js';
 import type { Path } from '../../crypto/curve/derivation.js';
 import { decimal } from '../amount.js';
 import { marked } from '../marks.js';
-import { type Context, countOf, type Field, timeText, utf8 } from '../message-type.js';
+import { countOf, type DecoderContext, type DisplayField, timeText, utf8 } from '../message-type.js';
 import { listedName, withName } from '../names.js';
 import { MAIN_NETWORK, networkOf } from '../networks.js';
-import { type Outflow, outflowsText, type Summary, withGist } from '../outflows.js';
-import type { Input } from './inputs.js';
-import type { Multisig } from './multisig.js';
-import { type Home, isFindable, type Outputs, type Payment } from './outputs.js';
+import { type Outflow, outflowsText, type SummaryWithGist, withGist } from '../outflows.js';
+import type { DecodedInput } from './inputs.js';
+import type { MultisigWallet } from './multisig.js';
+import { type ClassifiedOutputs, isFindable, type PaymentOutput, type RecipientWallet } from './outputs.js';
 
 /** A decoded transaction. */
-export interface Spending extends Outputs {
-  readonly inputs: readonly Input[];
+export interface DecodedBitcoinTransaction extends ClassifiedOutputs {
+  readonly inputs: readonly DecodedInput[];
   readonly fee: bigint;
   /** The block height or time before which nodes reject the transaction, or 0 if it is not locked. */
   readonly lockTime: number;
@@ -24,13 +24,14 @@ export interface Spending extends Outputs {
 export const sum = (items: readonly { readonly amount: bigint }[]): bigint =>
   items.reduce((total, { amount }) => total + amount, 0n);
 
-const coins = (amount: bigint, { key }: Context): string =>
+const coins = (amount: bigint, { key }: DecoderContext): string =>
   `${marked('amount', decimal(amount, 8))} ${networkOf(key).asset}`;
 const keyText = (path: Path): string => (path.length === 0 ? 'this key' : `derived key ${path.join('/')}`);
-const walletText = ({ name, descriptor }: Multisig): string =>
+const walletText = ({ name, descriptor }: MultisigWallet): string =>
   name === undefined ? `#${descriptor.checksum}` : quotedText(name);
 
-const homeText = ({ wallet, index }: Home): string => `the wallet ${walletText(wallet)}, index ${index}`;
+const recipientWalletText = ({ wallet, index }: RecipientWallet): string =>
+  `the wallet ${walletText(wallet)}, index ${index}`;
 
 /**
  * The threshold of the high-fee warning, in satoshis. A fee of at least this size is high if it also exceeds
@@ -41,13 +42,13 @@ const HIGH_FEE = 100_000n;
  * Change gets a warning if its address index exceeds those of the inputs by more than this number. Wallets
  * stop scanning after 20 to 1,000 unused addresses.
  */
-const FAR = 100;
+const FAR_INDEX_GAP = 100;
 /** An input counts as tiny if another input is larger by more than this factor. */
-const TINY = 100n;
+const TINY_INPUT_RATIO = 100n;
 /** A block takes ten minutes on average. */
 const BLOCKS_PER_DAY = 144;
 
-export function summaryOf(spending: Spending, context: Context): Summary {
+export function summaryOf(spending: DecodedBitcoinTransaction, context: DecoderContext): SummaryWithGist {
   const { payments, change, data, fee } = spending;
   const isHigh =
     fee > 10n * HIGH_FEE || (fee >= HIGH_FEE && 20n * fee > sum(payments.length > 0 ? payments : change));
@@ -71,20 +72,24 @@ export function summaryOf(spending: Spending, context: Context): Summary {
  * inputs. Tiny inputs are ignored: anybody can send a tiny coin to any path, so such an input does not show
  * which paths the wallet watches.
  */
-function farChange({ inputs, change }: Spending): readonly string[] {
-  const real = inputs.filter(({ amount }) => inputs.every((other) => amount * TINY >= other.amount));
+function farChange({ inputs, change }: DecodedBitcoinTransaction): readonly string[] {
+  const real = inputs.filter(({ amount }) =>
+    inputs.every((other) => amount * TINY_INPUT_RATIO >= other.amount),
+  );
   const paths = inputs[0]!.wallet === undefined ? change.flatMap(({ paths }) => paths) : [];
   const hidden = paths.find((path) => !isFindable(path, real));
   if (hidden !== undefined) return [`change at the FAR PATH ${hidden.join('/')}`];
   const farthest = Math.max(...change.map(({ index }) => index));
-  return real.every(({ index }) => farthest > index + FAR) ? [`change at the far index ${farthest}`] : [];
+  return real.every(({ index }) => farthest > index + FAR_INDEX_GAP)
+    ? [`change at the far index ${farthest}`]
+    : [];
 }
 
 /**
  * Returns a warning if a relative timelock would delay the payment by more than a day, assuming that the coin
  * is new.
  */
-function longLock({ inputs }: Spending): readonly string[] {
+function longLock({ inputs }: DecodedBitcoinTransaction): readonly string[] {
   const blocks = Math.max(...inputs.map(({ confirmations }) => confirmations));
   if (blocks <= BLOCKS_PER_DAY) return [];
   return [
@@ -92,7 +97,7 @@ function longLock({ inputs }: Spending): readonly string[] {
   ];
 }
 
-function paymentText({ inputs, change }: Spending, outflows: readonly Outflow[]): string {
+function paymentText({ inputs, change }: DecodedBitcoinTransaction, outflows: readonly Outflow[]): string {
   const { wallet } = inputs[0]!;
   const payer = wallet === undefined ? 'the key' : `the wallet ${walletText(wallet)}`;
   if (outflows.length === 0) return `a payment from ${payer} to ${change.length > 0 ? 'itself' : 'nobody'}`;
@@ -106,8 +111,10 @@ function paymentText({ inputs, change }: Spending, outflows: readonly Outflow[])
 const BURN_ADDRESS =
   /^((bc|tb|bcrt)1[qp]q{24}|1{16}|31h1vYVSYuKP6AhS86fb|mfWxJ45yp2SFn7UciZyN|2MsFDzHRUAMpjHxKyoEH|1BitcoinEaterAddress|1HT7xU2Ngenf7D4yocz2|1QLbz7JHiBTspS962RLK)|X{12}/;
 
-function outflowsOf(payments: readonly Payment[], context: Context): Outflow[] {
-  const homes = new Map(payments.flatMap(({ address, home }) => (home ? [[address, homeText(home)]] : [])));
+function outflowsOf(payments: readonly PaymentOutput[], context: DecoderContext): Outflow[] {
+  const homes = new Map(
+    payments.flatMap(({ address, home }) => (home ? [[address, recipientWalletText(home)]] : [])),
+  );
   return payments.map(({ address, amount }) => {
     const name = listedName(address, context) ?? homes.get(address);
     const loss = BURN_ADDRESS.test(address) ? 'a burn address, which nobody owns' : undefined;
@@ -116,16 +123,19 @@ function outflowsOf(payments: readonly Payment[], context: Context): Outflow[] {
 }
 
 export function fieldsOf(
-  { inputs, payments, change, data, fee, lockTime }: Spending,
-  context: Context,
-): readonly Field[] {
+  { inputs, payments, change, data, fee, lockTime }: DecodedBitcoinTransaction,
+  context: DecoderContext,
+): readonly DisplayField[] {
   const { wallet } = inputs[0]!;
   const { network = MAIN_NETWORK } = context.key;
-  const fields: Field[] = [];
+  const fields: DisplayField[] = [];
   const add = (name: string, value: string) => fields.push({ name, value });
   const cosigners = wallet === undefined ? '' : ' with its cosigners';
   for (const { address, amount, home } of payments)
-    add('to', `${withName(address, context)}: ${coins(amount, context)}${home ? `, ${homeText(home)}` : ''}`);
+    add(
+      'to',
+      `${withName(address, context)}: ${coins(amount, context)}${home ? `, ${recipientWalletText(home)}` : ''}`,
+    );
   add('fee', coins(fee, context));
   for (const script of data) fields.push(...dataFields(script));
   if (network !== MAIN_NETWORK) add('network', network);
@@ -152,7 +162,7 @@ const OP_PUSHDATA1 = 0x4c;
  * Returns the display fields of an OP_RETURN output: the script in hex and, if the script pushes a single
  * printable text, that text.
  */
-function dataFields(script: Uint8Array): readonly Field[] {
+function dataFields(script: Uint8Array): readonly DisplayField[] {
   const start = script[1] === OP_PUSHDATA1 ? 3 : 2;
   const isOnePush = script[1]! <= OP_PUSHDATA1 && script[start - 1] === script.length - start;
   const text = isOnePush ? utf8(script.subarray(start)) : undefined;

@@ -10,20 +10,20 @@ import {
   largestOutflows,
   type Outflow,
   outflowText,
-  type Summary,
+  type SummaryWithGist,
   withGist,
 } from '../outflows.js';
 import type { RiskFlag } from '../risk-flags.js';
-import type { Action, Phrase, Scene } from './action.js';
+import type { CallContext, CallEffect, SummaryPhrase } from './action.js';
 import { COIN_ADDRESS, COIN_DECIMALS, coinName } from './assets.js';
+import { addressInSummary, isUnlistedAddress, lossAt, recipientOf } from './display.js';
 import { isLikelyReceiver } from './likely-units.js';
-import { addressInSummary, isUnlistedAddress, lossAt, recipientOf } from './shown.js';
 
 /**
  * A decoded innermost call. Its decoded fields do not yet include those of the whole message: `chain`, `fee`
  * and `type`.
  */
-export interface Step extends InnerCall, Phrase, Pick<Action, 'outflows'> {
+export interface DecodedCall extends InnerCall, SummaryPhrase, Pick<CallEffect, 'outflows'> {
   /** The account that makes the call. */
   readonly payer: string | undefined;
   /** The risk flags of the call itself, without those inherited from its wrappers. */
@@ -32,12 +32,13 @@ export interface Step extends InnerCall, Phrase, Pick<Action, 'outflows'> {
   readonly fault?: MpcError | undefined;
 }
 
-export const phraseText = ({ what, isWarning }: Phrase): string => (isWarning ? `WARNING: ${what}` : what);
+export const phraseText = ({ what, isWarning }: SummaryPhrase): string =>
+  isWarning ? `WARNING: ${what}` : what;
 
 /**
  * Converts the calls to the form that rules evaluate, and adds the whole message's decoded fields to each.
  */
-export const callsOf = (steps: readonly Step[], whole: DecodedFields): readonly InnerCall[] =>
+export const callsOf = (steps: readonly DecodedCall[], whole: DecodedFields): readonly InnerCall[] =>
   steps.map(({ facts, riskFlags, purse }) => ({ facts: { ...facts, ...whole }, riskFlags, purse }));
 
 /** The risk flags in ascending order of severity. */
@@ -49,35 +50,37 @@ const SEVERITY_ORDER: readonly RiskFlag[] = [
   'delegatecalls',
 ];
 
-export const riskOf = ({ own }: Step): number =>
+export const riskOf = ({ own }: DecodedCall): number =>
   SEVERITY_ORDER.findLastIndex((name) => own.includes(name)) + 1;
 
 /**
  * Returns the size of a call, for ranking. No prices are known, so amounts of different assets are compared
  * as plain numbers.
  */
-const sizeOf = ({ facts: { amount = '0', value = '0' } }: Step): bigint =>
+const sizeOf = ({ facts: { amount = '0', value = '0' } }: DecodedCall): bigint =>
   larger(unitsOf(amount), unitsOf(value));
 
-const isPermission = ({ facts }: Step): boolean =>
+const isPermission = ({ facts }: DecodedCall): boolean =>
   /^(approve|increaseAllowance|setApprovalForAll)$/.test(facts.function ?? '');
 
-const valuesOf = ({ facts }: Step): readonly string[] => Object.values(facts.arguments ?? {}).flat();
+const valuesOf = ({ facts }: DecodedCall): readonly string[] => Object.values(facts.arguments ?? {}).flat();
 
 /**
  * An allowance of at least this amount is effectively unlimited. Permit2 uses this value to mean "unlimited".
  */
-const BOUNDLESS = 2n ** 160n - 1n;
+const UNLIMITED_FROM = 2n ** 160n - 1n;
 
-const permitsAll = (step: Step): boolean =>
+const permitsAll = (step: DecodedCall): boolean =>
   isPermission(step) &&
-  valuesOf(step).some((value) => value === 'true' || (/^\d+$/.test(value) && BigInt(value) >= BOUNDLESS));
+  valuesOf(step).some(
+    (value) => value === 'true' || (/^\d+$/.test(value) && BigInt(value) >= UNLIMITED_FROM),
+  );
 
 /**
  * Returns the unlisted recipients and spenders of a call. If the catalog entry defines no recipient, every
  * address argument counts as a possible one.
  */
-function unlistedRecipientsOf(step: Step, scene: Scene): readonly string[] {
+function unlistedRecipientsOf(step: DecodedCall, scene: CallContext): readonly string[] {
   const { function: name, to, amount, account = scene.signer } = step.facts;
   const isRevocation =
     isPermission(step) && (amount === '0' || (name === 'setApprovalForAll' && !permitsAll(step)));
@@ -87,13 +90,13 @@ function unlistedRecipientsOf(step: Step, scene: Scene): readonly string[] {
   return payees.filter((payee) => isUnlistedAddress(payee, { ...scene, account }));
 }
 
-type CallOutflow = Outflow & { readonly step: Step };
+type CallOutflow = Outflow & { readonly step: DecodedCall };
 
 /**
  * Returns the payments and limited allowances of the calls, including attached native coin. A value that
  * several calls share (in a `multicall`) is counted once.
  */
-export function outflowsOf(steps: readonly Step[], scene: Scene): CallOutflow[] {
+export function outflowsOf(steps: readonly DecodedCall[], scene: CallContext): CallOutflow[] {
   const asset = coinName(scene.chain, scene.context);
   return grouped(steps, (step) => step.purse ?? step)
     .flatMap((purse): CallOutflow[] => {
@@ -120,7 +123,10 @@ const asPermitted = (each: CallOutflow): CallOutflow =>
  * own slot, so that a call of another category cannot push it out of the summary. Within a category, the
  * largest call is chosen.
  */
-function chiefSteps(steps: readonly Step[], scene: Scene): Record<'warnings' | 'dangers' | 'others', Step[]> {
+function notableCalls(
+  steps: readonly DecodedCall[],
+  scene: CallContext,
+): Record<'warnings' | 'dangers' | 'others', DecodedCall[]> {
   const bySize = steps.toSorted((a, b) => Number(sizeOf(b) - sizeOf(a)));
   const byRisk = bySize.toSorted((a, b) => riskOf(b) - riskOf(a));
   const toUnlisted = bySize.filter((step) => unlistedRecipientsOf(step, scene).length > 0);
@@ -151,7 +157,7 @@ function chiefSteps(steps: readonly Step[], scene: Scene): Record<'warnings' | '
 }
 
 /** Whether a call sends NFTs or the proceeds of a swap to an address that cannot spend them. */
-function losesItems(step: Step, scene: Scene): boolean {
+function losesItems(step: DecodedCall, scene: CallContext): boolean {
   const { to, amount, arguments: all = {} } = step.facts;
   if (amount === '0' || isPermission(step) || step.outflows?.some((each) => each.to.loss)) return false;
   const payees =
@@ -163,8 +169,8 @@ function losesItems(step: Step, scene: Scene): boolean {
  * Builds the summary of several calls. It names the most important calls. It then gives the number of calls,
  * the totals that they pay, the number of other allowances, and the number of unlisted addresses.
  */
-export function headline(steps: readonly Step[], scene: Scene): Phrase {
-  const { warnings, dangers, others } = chiefSteps(steps, scene);
+export function headline(steps: readonly DecodedCall[], scene: CallContext): SummaryPhrase {
+  const { warnings, dangers, others } = notableCalls(steps, scene);
   const largest = largestOutflows(
     outflowsOf(steps, scene).filter(({ qualifier }) => qualifier !== 'a permission for'),
   );
@@ -173,16 +179,16 @@ export function headline(steps: readonly Step[], scene: Scene): Phrase {
   const named = [...new Set([...warnings, ...loss, ...dangers, ...paying, ...others])];
   const first = named[0]!;
   const isOnePayer = named.every(({ payer }) => payer === first.payer);
-  const by = ({ payer = scene.signer }: Step): string =>
+  const by = ({ payer = scene.signer }: DecodedCall): string =>
     payer === scene.signer ? '' : `, by ${addressInSummary(payer, scene)}`;
   const { isWarning } = first;
-  const totalTextsOf = (step: Step): string[] =>
+  const totalTextsOf = (step: DecodedCall): string[] =>
     largest
       .filter(
         ({ parts }, at) => paying[at] === step && (step.fault || parts.some((part) => part.step !== step)),
       )
       .map((total) => ` (${total.parts.length > 1 ? 'with other calls ' : ''}${outflowText(total)})`);
-  const textOf = (step: Step): string =>
+  const textOf = (step: DecodedCall): string =>
     (step === first ? step.what : phraseText(step)) + totalTextsOf(step).join('');
   const text = isOnePayer
     ? `${named.map(textOf).join(' and ')}${by(first)}`
@@ -206,7 +212,7 @@ export function headline(steps: readonly Step[], scene: Scene): Phrase {
  * calls pay, because the summary already names those. Funds that only pass through an account are counted
  * once.
  */
-function totals(steps: readonly Step[], chief: readonly Step[], scene: Scene): string {
+function totals(steps: readonly DecodedCall[], chief: readonly DecodedCall[], scene: CallContext): string {
   const outflows = outflowsOf(steps, scene).filter(({ qualifier }) => qualifier === undefined);
   if (outflows.every(({ step }) => chief.includes(step))) return '';
   const totalsOfAssets = new Map([[coinName(scene.chain, scene.context), 0n]]);
@@ -224,13 +230,13 @@ function totals(steps: readonly Step[], chief: readonly Step[], scene: Scene): s
   return `, which pay ${texts.join(' and ')}`;
 }
 
-export const warningTexts = (steps: readonly Step[], scene: Scene): string[] =>
-  chiefSteps(steps, scene).warnings.map((step) =>
+export const warningTexts = (steps: readonly DecodedCall[], scene: CallContext): string[] =>
+  notableCalls(steps, scene).warnings.map((step) =>
     permitsAll(step) ? `no limit in ${step.what}` : step.what,
   );
 
 /** Returns a warning if the fee is high. `fee` and `value` are in wei. */
-export const highFee = (fee: bigint, value: bigint, { chain, context }: Scene): string | undefined =>
+export const highFee = (fee: bigint, value: bigint, { chain, context }: CallContext): string | undefined =>
   feeWarning(fee, value, coinName(chain, context), COIN_DECIMALS);
 
 /**
@@ -238,12 +244,12 @@ export const highFee = (fee: bigint, value: bigint, { chain, context }: Scene): 
  * phrase. `problems` are the warnings about calls that cannot be decoded.
  */
 export function summaryOf(
-  phrase: Phrase,
-  steps: readonly Step[],
-  scene: Scene,
+  phrase: SummaryPhrase,
+  steps: readonly DecodedCall[],
+  scene: CallContext,
   fee?: string,
   problems: readonly string[] = [],
-): Summary {
+): SummaryWithGist {
   const summary = fee ? `WARNING: ${fee} for ${phrase.what}` : phraseText(phrase);
   return withGist(
     summary,

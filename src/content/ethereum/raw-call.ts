@@ -3,12 +3,12 @@
  * that contains other calls.
  */
 
-import type { Field } from '../message-type.js';
+import type { DisplayField } from '../message-type.js';
 import type { RiskFlag } from '../risk-flags.js';
-import type { Call } from './action.js';
+import type { EthereumCall } from './action.js';
 
 /** A call that is not decoded yet, with the account that makes it and the way in which it is made. */
-export interface Move extends Call {
+export interface RawCall extends EthereumCall {
   /** The account that makes the call and pays for it. */
   readonly account: string;
   /**
@@ -21,14 +21,14 @@ export interface Move extends Call {
    */
   readonly way: 'entry' | 'call' | 'shared' | 'delegatecall' | 'init';
   /** Display fields for the wrapper's other arguments that apply to this call. */
-  readonly fields?: readonly Field[] | undefined;
+  readonly fields?: readonly DisplayField[] | undefined;
   readonly riskFlags?: readonly RiskFlag[] | undefined;
 }
 
-export interface Contents {
+export interface WrapperContents {
   /** Display fields for the wrapper's arguments that do not belong to any one inner call. */
-  readonly fields: readonly Field[];
-  readonly moves: readonly Move[];
+  readonly fields: readonly DisplayField[];
+  readonly moves: readonly RawCall[];
   /** Whether a Safe pays a gas refund, at a price that the message sets. */
   readonly hasRefund?: boolean | undefined;
 }

@@ -6,37 +6,43 @@ import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { quoted } from '../../core/untrusted.js';
 import type { Catalog, ListedFunction } from '../catalog.js';
-import { coinOf, type Unit, unitNamed } from './assets.js';
-import type { Selection } from './selection.js';
-import { type AbiType, type Parameter, parseSignature, plainTypesOf, type Signature } from './signature.js';
+import { type AssetUnit, coinOf, unitNamed } from './assets.js';
+import type { ArgumentSelection } from './selection.js';
+import {
+  type AbiParameter,
+  type AbiType,
+  type FunctionSignature,
+  parseSignature,
+  plainTypesOf,
+} from './signature.js';
 
 /** Returns the parsed signature of a catalog entry. Throws `CONFIG` unless the entry declares a function. */
-export const signatureOf = memoized(({ abi }: ListedFunction): Signature => parseSignature(abi));
+export const signatureOf = memoized(({ abi }: ListedFunction): FunctionSignature => parseSignature(abi));
 
 /**
  * The source of an amount's unit: either a fixed unit from the catalog entry, or the arguments that hold the
  * token address.
  */
-export type UnitSource = Unit | { readonly selection: Selection };
+export type UnitSource = AssetUnit | { readonly selection: ArgumentSelection };
 
 /** The roles that a catalog entry assigns to the arguments of its function. */
-export interface Roles {
+export interface ArgumentRoles {
   readonly asset: UnitSource | undefined;
   /**
    * The arguments that hold the amount. If this is undefined and the asset is the native coin, the amount is
    * the value attached to the call.
    */
-  readonly amount: Selection | undefined;
-  readonly to: Selection | undefined;
+  readonly amount: ArgumentSelection | undefined;
+  readonly to: ArgumentSelection | undefined;
   /** The units of other numeric arguments. */
-  readonly units: readonly (readonly [numbers: Selection, unit: UnitSource | 'time'])[];
+  readonly units: readonly (readonly [numbers: ArgumentSelection, unit: UnitSource | 'time'])[];
 }
 
 /**
  * Resolves an argument path such as `params.recipient`, `payments[].amount` or `path[-1]`. Returns undefined
  * if the path does not lead to an elementary value.
  */
-function follow(text: string, parameters: readonly Parameter[]) {
+function resolvePath(text: string, parameters: readonly AbiParameter[]) {
   const selection: (number | 'all')[] = [];
   let type: AbiType = { kind: 'tuple', members: parameters };
   for (const part of text.split('.')) {
@@ -67,7 +73,7 @@ const entryError = (field: string, text: string, message: string, hint: string):
   new MpcError('CONFIG', `${field} ${quoted(text, 60)} ${message}`, { hint });
 
 /** Returns an error hint that lists the arguments whose type begins with `wanted`. */
-function choices({ parameters, name }: Signature, wanted: string): string {
+function choices({ parameters, name }: FunctionSignature, wanted: string): string {
   const names = [...plainTypesOf(parameters)]
     .filter(([, type]) => type.startsWith(wanted))
     .map(([path]) => path);
@@ -80,16 +86,16 @@ function choices({ parameters, name }: Signature, wanted: string): string {
  * Resolves the roles of a catalog entry. Throws `CONFIG` if the entry refers to an argument or asset that
  * does not exist, or to an argument of the wrong type.
  */
-export function rolesOf(entry: ListedFunction, chain: number, catalog: Partial<Catalog>): Roles {
+export function rolesOf(entry: ListedFunction, chain: number, catalog: Partial<Catalog>): ArgumentRoles {
   const signature = signatureOf(entry);
-  const argument = (field: string, text: string, wanted: 'address' | 'uint'): Selection => {
-    const found = follow(text, signature.parameters);
+  const argument = (field: string, text: string, wanted: 'address' | 'uint'): ArgumentSelection => {
+    const found = resolvePath(text, signature.parameters);
     if (found?.type.startsWith(wanted)) return found.selection;
     const why = found === undefined ? `names no value of ${signature.name}` : `is of type ${found.type}`;
     throw entryError(field, text, why, choices(signature, wanted));
   };
   const source = (field: string, text: string): UnitSource => {
-    const [unit, found] = [unitNamed(text, chain, catalog), follow(text, signature.parameters)];
+    const [unit, found] = [unitNamed(text, chain, catalog), resolvePath(text, signature.parameters)];
     if (unit !== undefined && found?.type === 'address')
       throw entryError(field, text, 'is both a symbol and an argument', 'rename the argument');
     if (unit === undefined && found === undefined)
@@ -108,7 +114,7 @@ export function rolesOf(entry: ListedFunction, chain: number, catalog: Partial<C
     amount !== undefined &&
     ['value', 'msg.value'].includes(amount) &&
     asset === coinOf(chain, catalog) &&
-    follow(amount, signature.parameters) === undefined;
+    resolvePath(amount, signature.parameters) === undefined;
   const units = Object.entries(entry.units ?? {}).map(([text, unit]) => {
     if (text === amount)
       throw entryError('units', text, 'is the amount, which is counted in asset', 'remove it from units');

@@ -2,30 +2,31 @@
  * Selects the arguments to show in a summary when the catalog entry does not define the function's amount or
  * recipient.
  */
-import type { Leaf } from './abi.js';
-import type { Scene } from './action.js';
+import type { ArgumentLeaf } from './abi.js';
+import type { CallContext } from './action.js';
 import { COIN_ADDRESS } from './assets.js';
+import { isUnlistedAddress, lossAt, payeeText } from './display.js';
 import { isLargest, isLikelyReceiver, isLikelyTime, likelyAmounts } from './likely-units.js';
-import { isUnlistedAddress, lossAt, payeeText } from './shown.js';
 
 /**
  * The number of unlisted addresses, and also the number of amounts, that a summary always shows, whatever
  * their length.
  */
-const ALWAYS = 2;
+const MIN_SHOWN = 2;
 /** Further values are added as long as the whole list has at most this many characters. */
 const MAX_LENGTH = 80;
 
-const isReceiver = (leaf: Leaf): boolean => isLikelyReceiver(leaf) || /operator|owner/i.test(leaf.name);
+const isReceiver = (leaf: ArgumentLeaf): boolean =>
+  isLikelyReceiver(leaf) || /operator|owner/i.test(leaf.name);
 
 /**
  * Returns the address arguments that are in no list or are recipients that cannot spend funds, without
  * duplicates. Recipients come first, so that the token addresses of a swap path cannot push them out of the
  * summary.
  */
-function unlistedAddressesIn(leaves: readonly Leaf[], scene: Scene): readonly Leaf[] {
+function unlistedAddressesIn(leaves: readonly ArgumentLeaf[], scene: CallContext): readonly ArgumentLeaf[] {
   const seen = new Set<unknown>();
-  const isLost = (leaf: Leaf): boolean =>
+  const isLost = (leaf: ArgumentLeaf): boolean =>
     isReceiver(leaf) && !!lossAt(leaf.value as string, scene, 'argument');
   return leaves
     .filter((leaf) => {
@@ -39,11 +40,11 @@ function unlistedAddressesIn(leaves: readonly Leaf[], scene: Scene): readonly Le
     .filter(({ value }) => !seen.has(value) && seen.add(value));
 }
 
-function unlistedAddressTexts(unlisted: readonly Leaf[], scene: Scene): readonly string[] {
-  const more = unlisted.length - ALWAYS;
+function unlistedAddressTexts(unlisted: readonly ArgumentLeaf[], scene: CallContext): readonly string[] {
+  const more = unlisted.length - MIN_SHOWN;
   return [
     ...unlisted
-      .slice(0, ALWAYS)
+      .slice(0, MIN_SHOWN)
       .map(({ path, value }) => `${path} ${payeeText(value as string, scene, 'argument')}`),
     ...(more > 0 ? [`${more} more in no list`] : []),
   ];
@@ -52,23 +53,23 @@ function unlistedAddressTexts(unlisted: readonly Leaf[], scene: Scene): readonly
 const bracketed = (texts: readonly string[]): string => (texts.length === 0 ? '' : ` (${texts.join(', ')})`);
 
 /** Formats only the unlisted addresses among the arguments, for a summary. */
-export const unlistedAddressesText = (leaves: readonly Leaf[], scene: Scene): string =>
+export const unlistedAddressesText = (leaves: readonly ArgumentLeaf[], scene: CallContext): string =>
   bracketed(unlistedAddressTexts(unlistedAddressesIn(leaves, scene), scene));
 
 /**
  * Formats the most important arguments for a summary: unlisted addresses first, then amounts, then other
  * values that still fit. Strings and bytes appear only in the display fields.
  */
-export function chiefValues(leaves: readonly Leaf[], scene: Scene): string {
+export function mainArgumentsText(leaves: readonly ArgumentLeaf[], scene: CallContext): string {
   const unlisted = unlistedAddressesIn(leaves, scene);
   const likely = likelyAmounts(leaves, scene);
-  const textOf = (leaf: Leaf): string => {
+  const textOf = (leaf: ArgumentLeaf): string => {
     const amount = likely.get(leaf)?.amount;
     if (amount !== undefined) return `${leaf.path} probably ${amount}`;
     if (!isLargest(leaf)) return `${leaf.path} ${leaf.value}`;
     return `${leaf.path} ${isLikelyTime(leaf) ? 'never' : 'all'} (the largest number)`;
   };
-  const rankOf = (leaf: Leaf): number => {
+  const rankOf = (leaf: ArgumentLeaf): number => {
     if (typeof leaf.value !== 'bigint' || isLikelyTime(leaf)) return 0;
     if (likely.get(leaf)?.isSpent) return 4;
     return likely.has(leaf) || isLargest(leaf)
@@ -86,11 +87,11 @@ export function chiefValues(leaves: readonly Leaf[], scene: Scene): string {
   const texts = [...unlistedAddressTexts(unlisted, scene)];
   let shown = 0;
   for (const leaf of others) {
-    const isAlways = shown < ALWAYS && rankOf(leaf) > 0;
+    const isAlways = shown < MIN_SHOWN && rankOf(leaf) > 0;
     if (!isAlways && [...texts, textOf(leaf)].join(', ').length > MAX_LENGTH) break;
     texts.push(textOf(leaf));
     shown += 1;
   }
-  const isCut = texts.length > 0 && shown + Math.min(unlisted.length, ALWAYS) < leaves.length;
+  const isCut = texts.length > 0 && shown + Math.min(unlisted.length, MIN_SHOWN) < leaves.length;
   return bracketed([...texts, ...(isCut ? ['...'] : [])]);
 }
