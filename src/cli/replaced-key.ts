@@ -4,7 +4,7 @@
  */
 import { loadSetting } from '../config/settings.js';
 import { MpcError, type PartyName } from '../core/errors.js';
-import { lossesOf } from '../party/backups/losses.js';
+import { recoveryStateOf } from '../party/backups/losses.js';
 import { readRecipientText } from '../party/backups/recipient-text.js';
 import { replacedKeyError } from '../party/backups/replaced-key.js';
 import { fingerprint } from '../protocol/backup/recipient.js';
@@ -24,7 +24,7 @@ export function replacedKeyOfSettings(
   options: SharedOptions,
   self: PartyName,
 ): ReplacedKey | undefined {
-  if (lossesOf(store).recoveryKeys.length === 0) return undefined;
+  if (recoveryStateOf(store).recoveryKeys.length === 0) return undefined;
   try {
     const setting = loadSetting({ ...settingsSource(options, self), replacesRecoveryKey: true }, 'backup');
     if (setting === undefined) return undefined;

@@ -9,7 +9,7 @@ import { systemClock } from '../core/clock.js';
 import { terminalSafe } from '../core/untrusted.js';
 import { AutoBackup } from '../party/backups/auto-backup.js';
 import { manifestsOf } from '../party/backups/manifests.js';
-import { checkDue, chooseKey } from '../party/choose-key.js';
+import { checkDeletionDue, chooseKey } from '../party/choose-key.js';
 import { CommandLog } from '../party/key-log.js';
 import { KeyRing } from '../party/key-ring.js';
 import type { BatchOperationParams } from '../party/operations/batch-operation.js';
@@ -86,7 +86,7 @@ const HANDLERS: Handlers = {
   },
   async erase(store, { key }) {
     const stored = chooseKey(store, key);
-    checkDue(stored, new Date());
+    checkDeletionDue(stored, new Date());
     using log = new CommandLog(store, programVersion(), () => {});
     new KeyRing(store, log).erase(stored.keyId, 'operator');
     return { event: 'erased', party: store.party, keyId: printId(stored.keyId) };

@@ -12,7 +12,7 @@ import type { PartyName } from '../core/errors.js';
 import type { PartyIdentity } from '../network/party-signature.js';
 import type { EventSink } from '../party/events.js';
 import type { KeyRing } from '../party/key-ring.js';
-import type { KeyKind, SessionContext } from '../party/session.js';
+import type { CurveAndPolicy, SessionContext } from '../party/session.js';
 import type { Compute } from '../protocol/session/run.js';
 import type { Journal, JournalTable } from '../storage/journal/journal.js';
 import type { Keystore, PublicStore } from '../storage/keystore/keystore.js';
@@ -69,7 +69,7 @@ export interface DaemonContext extends Recording {
    * times out or `signal` is aborted.
    */
   readonly during: <T>(
-    kind: KeyKind,
+    kind: CurveAndPolicy,
     signal: AbortSignal,
     act: (session: Omit<SessionContext, 'progress'>) => Promise<T>,
   ) => Promise<T>;

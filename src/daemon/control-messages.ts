@@ -16,7 +16,7 @@ import { legible } from '../core/untrusted.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { anyPartiesField, keyIdField, keyNameField, partiesField } from '../party/operations/fields.js';
 import { sign } from '../party/operations/sign.js';
-import { operationOf, type Request, requestSchema } from '../party/operations/table.js';
+import { type OperationRequest, operationOf, requestSchema } from '../party/operations/table.js';
 import { MAX_PRESIGNATURES } from '../protocol/presign.js';
 import { toldOf } from '../protocol/session/blame.js';
 import { confirmationSchema } from '../protocol/share-proof.js';
@@ -374,7 +374,7 @@ export function decodeControl(subject: string, bytes: Uint8Array): ControlMessag
   return { subject, body } as ControlMessage;
 }
 
-export const encodeRequest = (content: Request): Uint8Array =>
+export const encodeRequest = (content: OperationRequest): Uint8Array =>
   content.operation === 'sign'
     ? encodePlain(sign.request, content)
     : encodeAs(operationOf(content.operation).request, content);

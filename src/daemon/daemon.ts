@@ -21,9 +21,9 @@ import { UndecodableError } from '../core/codec.js';
 import { asMpcError, type ErrorCode, MpcError, type PartyName } from '../core/errors.js';
 import { withHint } from '../core/with-hint.js';
 import type { TransportLogger } from '../network/log.js';
-import { lossesOf } from '../party/backups/losses.js';
-import type { Outcome } from '../party/operations/operation.js';
-import { operationOf, type Request } from '../party/operations/table.js';
+import { recoveryStateOf } from '../party/backups/losses.js';
+import type { OperationOutcome } from '../party/operations/operation.js';
+import { type OperationRequest, operationOf } from '../party/operations/table.js';
 import { isTransient } from '../storage/files/files.js';
 import type { Approval } from './approvals/approval-request.js';
 import { ApprovalExchange, type ExchangeOptions } from './approvals/exchange.js';
@@ -101,7 +101,7 @@ export class Daemon implements Disposable {
       warn: (reason) => logger.warn({ reason }, 'backups'),
     });
     this.recovery = new Recovery(context);
-    lossesOf(context.store).lacksShare = (peer, key) => this.epochs.differs(peer, key);
+    recoveryStateOf(context.store).lacksShare = (peer, key) => this.epochs.differs(peer, key);
     const failed: FailureListener = (from, error) => this.#reportFailure(from, error);
     this.participant = new Participant(context, {
       approval,
@@ -132,7 +132,7 @@ export class Daemon implements Disposable {
   }
 
   /** Validates and decodes a request from a user of this party. See {@link Initiator.validate}. */
-  async validate(content: Request): Promise<ValidRequest> {
+  async validate(content: OperationRequest): Promise<ValidRequest> {
     try {
       const request = await this.initiator.validate(content);
       const { key, quorum } = request.facts;
@@ -163,7 +163,7 @@ export class Daemon implements Disposable {
   }
 
   /** Executes a request that {@link open} has returned. See {@link Initiator.run}. */
-  async run(own: OwnRequest): Promise<Outcome> {
+  async run(own: OwnRequest): Promise<OperationOutcome> {
     try {
       return await this.initiator.run(own);
     } finally {
@@ -175,7 +175,7 @@ export class Daemon implements Disposable {
    * Calls {@link validate}, {@link open} and {@link run} in turn, for a request whose content is already
    * complete.
    */
-  async ask(content: Request, caller: Caller): Promise<Outcome> {
+  async ask(content: OperationRequest, caller: Caller): Promise<OperationOutcome> {
     return await this.run(this.open(await this.validate(content), caller));
   }
 
@@ -307,7 +307,7 @@ export class Daemon implements Disposable {
     this.#options.context.pool[Symbol.dispose]();
   }
 
-  #ended(content: Request, isDone: boolean): void {
+  #ended(content: OperationRequest, isDone: boolean): void {
     // Ask the peers for any confirmation of a sharing that this party lacks. A missing confirmation may be
     // the reason why the request failed.
     const { exclusive, facts } = operationOf(content.operation);

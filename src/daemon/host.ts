@@ -224,7 +224,7 @@ const peersOf = (party: Party): Peers => ({
   roundTripTo: (peer) => party.roundTripTo(peer),
   fingerprintOf: (name) => party.fingerprintOf(name),
   send: (to, subject, body) => party.sendControlMessage(to, subject, body),
-  during: (kind, signal, act) => party.during(kind, act, { signal }),
+  during: (kind, signal, act) => party.runWithSessions(kind, act, { signal }),
 });
 
 export const needsRestart = (what: string): MpcError =>

@@ -6,8 +6,8 @@ import { totalmem } from 'node:os';
 import { APPROVALS_FILE, MAX_POLICY_BYTES, MAX_RULES } from '../approvals/policy.js';
 import { MAX_BYTES as MAX_SPENDING_BYTES, SPENDING_FILE } from '../approvals/spending.js';
 import type { ResourceUsage } from '../core/usage.js';
-import { freezesOf, MOST } from '../party/freezes/freezes.js';
-import { MAX_CUT_OFF } from '../party/operations/refresh.js';
+import { FREEZE_LIMITS, freezesOf } from '../party/freezes/freezes.js';
+import { MAX_INTERRUPTED_REFRESHES } from '../party/operations/refresh.js';
 import { MAX_CLIENTS, MAX_MADE } from '../service/clients/clients-file.js';
 import type { PublicParts } from '../service/parts.js';
 import { descriptorUsage, folderUsage } from '../storage/files/usage.js';
@@ -42,10 +42,10 @@ export async function capacityOf({
       clients.all.map(({ made, begun }) => made.length + begun.length),
       MAX_MADE,
     ),
-    freezes: { used: freezesOf(store).size, limit: MOST.inAll },
+    freezes: { used: freezesOf(store).size, limit: FREEZE_LIMITS.inAll },
     unfinished_refreshes: largest(
       store.list().map(({ sharings }) => sharings.length - 1),
-      MAX_CUT_OFF,
+      MAX_INTERRUPTED_REFRESHES,
     ),
     rules: { used: rules.length, limit: MAX_RULES },
     descriptors: descriptorUsage(),

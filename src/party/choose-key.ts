@@ -85,18 +85,18 @@ export function checkEnabled(key: StoredKey, party: PartyName, code: 'USAGE' | '
   const name = nameOf(key);
   throw new MpcError(
     code,
-    `the key ${name} ${UNUSED[state]} at ${party}: to have it sign, run \`ecdsa-mpc keys enable ${name}\``,
+    `the key ${name} ${STATE_TEXT[state]} at ${party}: to have it sign, run \`ecdsa-mpc keys enable ${name}\``,
   );
 }
 
-const UNUSED = {
+const STATE_TEXT = {
   disabled: 'is disabled',
   archived: 'is archived',
   'pending-deletion': 'is to be deleted',
 } as const;
 
 /** Throws `USAGE` unless the key is deleted and its waiting period is over. */
-export function checkDue(key: StoredKey, now: Date): void {
+export function checkDeletionDue(key: StoredKey, now: Date): void {
   if (isDeletionDue(key.terms, now)) return;
   const [name, { deletedAt }] = [nameOf(key), key.terms];
   if (deletedAt === null)

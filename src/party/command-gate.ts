@@ -5,9 +5,9 @@ import type { PartyName } from '../core/errors.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
 import type { KeyLog } from './key-log.js';
 import type { Gate } from './operations/gate.js';
-import type { Outcome, RequestFacts } from './operations/operation.js';
+import type { OperationOutcome, RequestSummaryFields } from './operations/operation.js';
 
-interface Command extends Pick<RequestFacts, 'key' | 'items'> {
+interface GatedCommand extends Pick<RequestSummaryFields, 'key' | 'items'> {
   readonly operation: OperationName;
   readonly parties: readonly PartyName[];
 }
@@ -16,11 +16,11 @@ interface Command extends Pick<RequestFacts, 'key' | 'items'> {
  * Runs an operation with a gate that writes a `command` record to the audit log. If the operation signs
  * successfully, also writes a `command-signed` record.
  */
-export async function withCommandGate<Made extends Outcome>(
+export async function withCommandGate<TOutcome extends OperationOutcome>(
   log: KeyLog,
-  { operation, parties, key, items }: Command,
-  run: (gate: Gate) => Promise<Made>,
-): Promise<Made> {
+  { operation, parties, key, items }: GatedCommand,
+  run: (gate: Gate) => Promise<TOutcome>,
+): Promise<TOutcome> {
   let committed: AuditEventOf<'command'> | undefined;
   const outcome = await run(async (signing) => {
     committed = {

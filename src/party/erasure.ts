@@ -12,11 +12,11 @@ import type { Confirmation } from '../protocol/key-share.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
 import type { ConfirmedSharing, Keystore, SharingInfo } from '../storage/keystore/keystore.js';
-import { lossesOf } from './backups/losses.js';
+import { recoveryStateOf } from './backups/losses.js';
 import type { KeyLog } from './key-log.js';
 
 /** The reason for an erasure, and on whose authority it happens. */
-type Cause = Pick<AuditEventOf<'share-erased'>, 'why' | 'successor' | 'parties' | 'by'>;
+type ErasureCause = Pick<AuditEventOf<'share-erased'>, 'why' | 'successor' | 'parties' | 'by'>;
 
 export class ShareEraser {
   readonly #store: Keystore;
@@ -62,18 +62,19 @@ export class ShareEraser {
     invariant(
       key !== undefined &&
         (key.terms.state === 'pending-deletion' ||
-          (by === 'operator' && lossesOf(this.#store).isRecovering(printId(keyId)))),
+          (by === 'operator' && recoveryStateOf(this.#store).isRecovering(printId(keyId)))),
       'a key is erased that nobody has deleted',
     );
-    const word: Omit<Cause, 'why'> = by === 'operator' ? { by } : { by: 'parties', parties: [...by] };
-    this.#record(key.sharings, true, { why: 'deleted', ...word });
+    const authority: Omit<ErasureCause, 'why'> =
+      by === 'operator' ? { by } : { by: 'parties', parties: [...by] };
+    this.#record(key.sharings, true, { why: 'deleted', ...authority });
     this.#store.eraseKey(keyId);
   }
 
   #confirm(
     { keyId, shid, parties }: Sharing,
     confirmation: Confirmation | undefined,
-    { why, by }: Pick<Cause, 'why' | 'by'>,
+    { why, by }: Pick<ErasureCause, 'why' | 'by'>,
   ): void {
     const cause = { why, by, successor: printId(shid), parties: [...parties] };
     this.#store.confirmSharing(keyId, shid, confirmation, (replaced, isAll) =>
@@ -84,7 +85,7 @@ export class ShareEraser {
   /**
    * Writes and syncs one audit record for each share. `isAll` means that the party keeps no share of the key.
    */
-  #record(erased: readonly SharingInfo[], isAll: boolean, cause: Cause): void {
+  #record(erased: readonly SharingInfo[], isAll: boolean, cause: ErasureCause): void {
     for (const [at, { sharing }] of erased.entries())
       this.#log.record({
         event: isAll && at === erased.length - 1 ? 'erased' : 'share-erased',

@@ -11,7 +11,7 @@ import type { ListedKey } from '../storage/keystore/keystore.js';
 import { shareFile } from '../storage/keystore/manifest.js';
 
 /** The first record that names a key. */
-interface Mention {
+interface FirstKeyRecord {
   readonly time: number;
   /**
    * Whether the record marks the creation of the key. The request for a new key has no key id, so the id
@@ -30,7 +30,7 @@ export class KeyDates {
   readonly #folder: string;
   /** Both maps are indexed by key id in hex. */
   readonly #dates = new Map<string, Date>();
-  readonly #mentions = new Map<string, Mention>();
+  readonly #mentions = new Map<string, FirstKeyRecord>();
   /** The archived log files that have been read completely. */
   readonly #read = new Set<string>();
   #lookup: Promise<unknown> = Promise.resolve();

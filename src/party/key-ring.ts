@@ -32,7 +32,7 @@ import type {
   SharingInfo,
   StoredKey,
 } from '../storage/keystore/keystore.js';
-import { lossesOf } from './backups/losses.js';
+import { recoveryStateOf } from './backups/losses.js';
 import { manifestsOf } from './backups/manifests.js';
 import { ShareEraser } from './erasure.js';
 import type { EventSink, PartyEvent } from './events.js';
@@ -75,7 +75,7 @@ export interface KeyUse {
  * A pairwise setup that is kept loaded, so that values precomputed for it are still in memory when it is
  * used.
  */
-export interface WorkAhead extends Disposable {
+export interface PrecomputingSetup extends Disposable {
   /** Whether the pairwise setup is still stored. */
   readonly isOfUse: () => boolean;
   /** Precomputes the values for `count` uses with each peer. */
@@ -136,7 +136,8 @@ export class KeyRing {
    */
   #outdateAttributes({ keyId, shid }: Sharing): void {
     const present = this.store.key(keyId)?.sharings.find(({ confirmed }) => confirmed);
-    if (present && !equalBytes(present.sharing.shid, shid)) lossesOf(this.store).outdate(printId(keyId));
+    if (present && !equalBytes(present.sharing.shid, shid))
+      recoveryStateOf(this.store).outdate(printId(keyId));
   }
 
   /**
@@ -145,7 +146,7 @@ export class KeyRing {
    */
   #erasing(keyId: Uint8Array, erase: () => void): void {
     erase();
-    if (this.store.key(keyId) === undefined) lossesOf(this.store).setStage(printId(keyId), undefined);
+    if (this.store.key(keyId) === undefined) recoveryStateOf(this.store).setStage(printId(keyId), undefined);
     this.#changed(keyId);
   }
 
@@ -186,7 +187,7 @@ export class KeyRing {
   /** Stores attributes that this party has approved. */
   changeAttributes(keyId: Uint8Array, terms: KeyAttributes): void {
     this.#storeAttributes(keyId, terms);
-    lossesOf(this.store).agreed(printId(keyId));
+    recoveryStateOf(this.store).markAttributesApproved(printId(keyId));
     this.#changed(keyId);
   }
 
@@ -196,14 +197,14 @@ export class KeyRing {
    */
   recoverAttributes(keyId: Uint8Array, terms: KeyAttributes, parties?: readonly PartyName[]): void {
     this.#storeAttributes(keyId, terms, parties);
-    lossesOf(this.store).setStage(printId(keyId), 'unverified');
+    recoveryStateOf(this.store).setStage(printId(keyId), 'unverified');
     this.#changed(keyId);
   }
 
   /** Stores the attributes from the manifest of a sharing that this party does not hold. */
   recoverOutdatedAttributes(keyId: Uint8Array, terms: KeyAttributes): void {
     this.#storeAttributes(keyId, terms);
-    lossesOf(this.store).setStage(printId(keyId), 'outdated');
+    recoveryStateOf(this.store).setStage(printId(keyId), 'outdated');
     this.#changed(keyId);
   }
 
@@ -215,7 +216,7 @@ export class KeyRing {
     const { terms } = this.stored(keyId);
     // Keep the old revision number while the attributes are unverified. With a new number, the name and
     // message types from an old manifest would look current.
-    const isUnverified = lossesOf(this.store).stageOf(printId(keyId)) === 'unverified';
+    const isUnverified = recoveryStateOf(this.store).stageOf(printId(keyId)) === 'unverified';
     const { number = terms.number } = isUnverified ? terms : changed;
     this.#storeAttributes(keyId, { ...terms, ...changed, number });
     this.#changed(keyId);
@@ -367,11 +368,11 @@ export class KeyRing {
    * Loads the pairwise setup that `parties` are expected to use next, and keeps it loaded for precomputation.
    * Returns undefined if there is no such setup, or if the multiplication has nothing to precompute.
    */
-  ahead(
+  loadForPrecomputation(
     session: Omit<SessionContext, 'progress'>,
     keyId: Uint8Array,
     parties: readonly PartyName[],
-  ): WorkAhead | undefined {
+  ): PrecomputingSetup | undefined {
     if (!session.multiplication.worksAhead) return undefined;
     const info = this.stored(keyId).sharings.find(({ confirmed }) => confirmed);
     const [usable] = info === undefined ? [] : this.#setups.usable(session, info, parties);

@@ -90,7 +90,8 @@ export class LoadedSetups {
     const isVoid = (id: string): boolean =>
       name === 'ot' && (this.#void.has(id) || this.#log.audit.isVoid(id));
     return setups.filter(
-      (setup) => serves(setup, { multiplication: name, security, parties }) && !isVoid(printId(setup.id)),
+      (setup) =>
+        isSetupUsableFor(setup, { multiplication: name, security, parties }) && !isVoid(printId(setup.id)),
     );
   }
 }
@@ -99,7 +100,7 @@ export class LoadedSetups {
  * Whether a pairwise setup has the wanted multiplication and security level, and includes all the wanted
  * parties.
  */
-export const serves = (
+export const isSetupUsableFor = (
   setup: SetupInfo,
   wanted: { readonly multiplication: keyof typeof SETUP_FORMS } & Pick<SetupInfo, 'security' | 'parties'>,
 ): boolean =>

@@ -8,11 +8,11 @@ import { noMultiplication } from '../protocol/multiplication/none.js';
 import { otMultiplication } from '../protocol/multiplication/ot.js';
 import { type PrimeSource, paillierMultiplication } from '../protocol/multiplication/paillier.js';
 
-type Asked = Pick<ClusterConfig, 'multiplication' | 'security'>;
+type MultiplicationSettings = Pick<ClusterConfig, 'multiplication' | 'security'>;
 
 /** Returns the multiplication protocol for a key on `curve`. `primes` is used only for Paillier. */
 export const multiplicationOf = (
-  { multiplication, security }: Asked,
+  { multiplication, security }: MultiplicationSettings,
   curve: Curve,
   primes: PrimeSource,
 ): Multiplication =>

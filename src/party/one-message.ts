@@ -14,7 +14,7 @@ import { messageDigest } from '../crypto/curve/digest.js';
 import type { EventSink, PartyEvent } from './events.js';
 import type { DecodedItem } from './operations/operation.js';
 
-type Message = Pick<DecodedItem, 'kind' | 'path' | 'message'>;
+type MessageWithPath = Pick<DecodedItem, 'kind' | 'path' | 'message'>;
 
 const PLAIN_KINDS: readonly string[] = ['bytes', 'text'];
 
@@ -32,7 +32,7 @@ export interface MessageFields {
  * words finds them. The marker lines around the messages ensure that this text cannot match an allowlist that
  * checks the whole text, its beginning or its end.
  */
-export function messageFields(messages: readonly Message[]): MessageFields {
+export function messageFields(messages: readonly MessageWithPath[]): MessageFields {
   const [first, second] = messages;
   if (first === undefined) return {};
   if (second !== undefined || first.path.length > 0 || !PLAIN_KINDS.includes(first.kind))
@@ -60,7 +60,7 @@ export function hashFields(items: readonly string[] | undefined): HashFields {
   return path === undefined && PLAIN_KINDS.includes(kind) ? { messageHash, messageBytes: Number(bytes) } : {};
 }
 
-interface Signed {
+interface SigningResultFields {
   readonly party: PartyName;
   readonly epoch?: number | undefined;
   readonly receivers?: readonly PartyName[] | undefined;
@@ -79,7 +79,7 @@ export class SignatureEventBuilder {
   }
 
   /** Returns a sink that watches all events and passes them on to `emit`. */
-  before(emit: EventSink): EventSink {
+  watching(emit: EventSink): EventSink {
     return (event) => {
       // Keep the latest quorum, because a daemon proposes another one if a party fails.
       if (event.event === 'command' || event.event === 'request') this.#quorum = event.quorum ?? [];
@@ -91,7 +91,7 @@ export class SignatureEventBuilder {
    * Like {@link signatureEvent}, but also returns undefined for a repeated call, because no event then names
    * the quorum.
    */
-  eventOf(signed: Signed): PartyEvent | undefined {
+  eventOf(signed: SigningResultFields): PartyEvent | undefined {
     return this.#quorum.length === 0 ? undefined : signatureEvent(signed, this.#quorum);
   }
 }
@@ -101,7 +101,7 @@ export class SignatureEventBuilder {
  * several signatures, or if the signature has no DER form.
  */
 export function signatureEvent(
-  { party, epoch, receivers, signatures = [] }: Signed,
+  { party, epoch, receivers, signatures = [] }: SigningResultFields,
   quorum: readonly PartyName[],
 ): PartyEvent | undefined {
   if (epoch === undefined || receivers === undefined || signatures.length > 1) return undefined;

@@ -18,7 +18,7 @@ import type { PartyEvent } from './events.js';
 import { CommandLog } from './key-log.js';
 import { KeyRing } from './key-ring.js';
 import { hashFields } from './one-message.js';
-import type { Outcome, Participants, RequestFacts } from './operations/operation.js';
+import type { OperationOutcome, Participants, RequestSummaryFields } from './operations/operation.js';
 import { type OperationName, operationOf, type ParamsOf } from './operations/table.js';
 import { type PartyOptions, withParty } from './party.js';
 import { withOtherQuorum } from './quorum.js';
@@ -46,7 +46,7 @@ export async function runOneShot<N extends OperationName>(
   name: N,
   params: ParamsOf<N>,
   options: OneShotOptions,
-): Promise<Outcome> {
+): Promise<OperationOutcome> {
   const operation = operationOf(name);
   const { cluster, self, store, emit } = options;
   const request = operation.requestOf(params, {
@@ -78,7 +78,7 @@ export async function runOneShot<N extends OperationName>(
   const ended = withParty(options, async (party) => {
     party.prepareSetups(hasSetup ? 0 : 1);
     await party.connect(parties.filter((peer) => peer !== self));
-    return await party.during(participants, (session) =>
+    return await party.runWithSessions(participants, (session) =>
       withCommandGate(log, { ...facts, operation: name, parties }, (gate) =>
         operation.run(
           {
@@ -111,7 +111,7 @@ export function commandEvent(
   { cluster, self, store }: Pick<OneShotOptions, 'cluster' | 'self' | 'store'>,
   command: OperationName,
   { parties, curve, policy, sharing }: Participants,
-  { key: keyId, summary, quorum, receivers, items }: RequestFacts,
+  { key: keyId, summary, quorum, receivers, items }: RequestSummaryFields,
 ): Extract<PartyEvent, { event: 'command' }> {
   return {
     event: 'command',

@@ -28,7 +28,7 @@ import { SessionRouter, type SessionRouterOptions } from '../protocol/session/se
 import { displayPath } from '../storage/files/files.js';
 import type { EventSink } from './events.js';
 import { PrimeStock, primesPerSetup } from './primes.js';
-import type { KeyKind, SessionContext } from './session.js';
+import type { CurveAndPolicy, SessionContext } from './session.js';
 
 export interface PartyOptions {
   readonly cluster: ClusterConfig;
@@ -75,8 +75,8 @@ export interface Party {
    * Runs `body` with a session context for a key of this curve and signing policy, within `limits`. Many
    * calls may run concurrently. If a peer is disconnected, messages to it wait until it reconnects.
    */
-  during<T>(
-    key: KeyKind,
+  runWithSessions<T>(
+    key: CurveAndPolicy,
     body: (session: Omit<SessionContext, 'progress'>) => Promise<T>,
     limits?: OperationLimits,
   ): Promise<T>;
@@ -133,7 +133,7 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
   let { cluster } = options;
   const started = await startTransport(options);
   const { transport } = started;
-  let { certificate }: { certificate: Certificate } = started;
+  let { certificate }: { certificate: PartyCertificate } = started;
   const fingerprintOf: Party['fingerprintOf'] = (party) =>
     party === self ? certificate.fingerprint : transport.peerFacts(party).certificate?.fingerprint;
   if (engineName() === 'bigint') {
@@ -169,7 +169,7 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
         const [millis] = await Promise.all([connected, loadMultiplication()]);
         return millis;
       },
-      during,
+      runWithSessions: during,
       setPeerHandler(given) {
         handler = given;
       },
@@ -215,7 +215,7 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
   }
 
   async function during<R>(
-    { curve, policy }: KeyKind,
+    { curve, policy }: CurveAndPolicy,
     act: (session: Omit<SessionContext, 'progress'>) => Promise<R>,
     limits: OperationLimits = {},
   ): Promise<R> {
@@ -239,7 +239,7 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
  * The part of the TLS identity that is kept in memory. The private key that `sign` uses exists only inside
  * OpenSSL.
  */
-type Certificate = Omit<LoadedIdentity, 'ca' | 'cert' | 'key'>;
+type PartyCertificate = Omit<LoadedIdentity, 'ca' | 'cert' | 'key'>;
 
 /**
  * Starts this party's transport, and returns it with the certificate that it uses. This is separate from
@@ -260,9 +260,9 @@ async function startTransport({ cluster, self, logger }: PartyOptions) {
 async function renewCertificate(
   transport: TlsTransport,
   self: PartyName,
-  used: Certificate,
+  used: PartyCertificate,
   cluster: ClusterConfig,
-): Promise<Certificate> {
+): Promise<PartyCertificate> {
   const { ca, cert, key, ...certificate } = loadIdentity(cluster, self);
   const { caFingerprint, fingerprint } = certificate;
   if (caFingerprint !== used.caFingerprint)

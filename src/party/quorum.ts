@@ -53,7 +53,7 @@ export function resolveQuorum(
   return { quorum, receivers };
 }
 
-interface Wanted {
+interface WantedQuorum {
   readonly quorum?: readonly PartyName[] | undefined;
   readonly receiver?: string | undefined;
 }
@@ -84,7 +84,7 @@ export function chooseQuorum(
   { parties, policy }: Pick<Sharing, 'parties' | 'policy'>,
   self: PartyName,
   { isUp, failuresOf, first }: PeerState,
-  { quorum: wanted, receiver = self }: Wanted,
+  { quorum: wanted, receiver = self }: WantedQuorum,
 ): Quorum {
   if (wanted !== undefined) {
     const { quorum } = resolveQuorum(parties, policy, wanted);
@@ -105,7 +105,7 @@ export function chooseQuorum(
     });
   const rankOf = (name: PartyName): number =>
     name === receiver ? -2 * BEFORE_ALL : name === first ? -BEFORE_ALL : (failuresOf?.(name) ?? 0);
-  const chosen = around(self, policy, new Set(all), rankOf) ?? [];
+  const chosen = quorumAround(self, policy, new Set(all), rankOf) ?? [];
   if (chosen.includes(self)) return resolveQuorum(parties, policy, chosen, receiver);
   throw new MpcError('USAGE', `${self} is not needed by the parties that can be reached: ${all.join(', ')}`, {
     hint: `ask at another party, or name a quorum with ${self} in --quorum`,
@@ -117,7 +117,7 @@ export function chooseQuorum(
  * the signing policy, it first takes the child that contains `self`, and then the satisfied children with the
  * fewest failures.
  */
-function around(
+function quorumAround(
   self: PartyName,
   node: PolicyNode,
   present: ReadonlySet<PartyName>,
@@ -125,7 +125,7 @@ function around(
 ): PartyName[] | undefined {
   if (node.kind === 'leaf') return present.has(node.name) ? [node.name] : undefined;
   const chosen = node.children
-    .map((child) => around(self, child, present, failuresOf))
+    .map((child) => quorumAround(self, child, present, failuresOf))
     .filter((each) => each !== undefined);
   const failures = (parties: readonly PartyName[]): number =>
     parties.reduce((sum, name) => sum + failuresOf(name), 0);
@@ -147,7 +147,7 @@ export function withOtherQuorum(
 ): MpcError {
   const { code, message, culprits, hint, cause } = error;
   const others = present.filter((name) => !culprits.includes(name));
-  const quorum = around(self, policy, new Set(others));
+  const quorum = quorumAround(self, policy, new Set(others));
   // Suggest nothing if the outcome is unknown. A receiver may already have the signature, and another quorum
   // could create a second one.
   if (code === 'UNDECIDED' || culprits.length === 0 || !quorum?.includes(self)) return error;

@@ -18,13 +18,13 @@ import type { PairwiseSetup } from '../protocol/setup.js';
  * The curve and the signing policy of a key. Those of a stored key may differ from the current defaults in
  * the cluster file.
  */
-export interface KeyKind {
+export interface CurveAndPolicy {
   readonly curve: Curve;
   readonly policy: Policy;
 }
 
 /** The resources and parameters that all sessions of one operation share. */
-export interface SessionContext extends KeyKind {
+export interface SessionContext extends CurveAndPolicy {
   readonly cluster: ClusterConfig;
   /** SHA-256 of the certificate authority's certificate, hex. */
   readonly authority: string;

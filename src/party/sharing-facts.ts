@@ -3,7 +3,7 @@ import { toHex } from '../core/bytes.js';
 import { formatPolicy } from '../crypto/access/policy.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 
-export const factsOf = ({ keyId, epoch, curve, policy, publicKey }: Sharing) => ({
+export const describeSharing = ({ keyId, epoch, curve, policy, publicKey }: Sharing) => ({
   keyId: printId(keyId),
   epoch,
   curve: curve.name,

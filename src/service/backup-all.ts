@@ -6,7 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import { asMpcError, MpcError, throwIfAborted } from '../core/errors.js';
 import { withHint } from '../core/with-hint.js';
 import type { AutoBackup } from '../party/backups/auto-backup.js';
-import { lossesOf } from '../party/backups/losses.js';
+import { recoveryStateOf } from '../party/backups/losses.js';
 import { manifestsOf } from '../party/backups/manifests.js';
 import type { BackupContext } from '../party/backups/stored-backup.js';
 import type { EventSink } from '../party/events.js';
@@ -63,9 +63,9 @@ export async function backUpAll(
 ): Promise<Result> {
   const { store, signal } = context;
   const recipient = auto.fingerprint;
-  for (const noted of lossesOf(store).recoveryKeys)
+  for (const noted of recoveryStateOf(store).recoveryKeys)
     if (noted !== recipient) emit({ event: 'recovery-key-overruled', party: store.party, noted, recipient });
-  lossesOf(store).acceptRecoveryKey();
+  recoveryStateOf(store).acceptRecoveryKey();
   const keys = store.list();
   const backedUp: Result['backedUp'] = [];
   const left: Result['left'] = store.faults.map((problem) => ({ reason: withHint(problem) }));

@@ -18,16 +18,16 @@ import type { Daemon } from '../daemon/daemon.js';
 import type { MissingBackups } from '../daemon/keys/backup-coverage.js';
 import type { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
 import type { PeerConnectionState } from '../network/tls-transport.js';
-import { lossesOf } from '../party/backups/losses.js';
-import type { MadeBackupFile } from '../party/backups/stored-backup.js';
+import { recoveryStateOf } from '../party/backups/losses.js';
+import type { WrittenBackup } from '../party/backups/stored-backup.js';
 import { checkComplete, storedName } from '../party/choose-key.js';
 import { isForBitcoin, networkOfSharing } from '../party/key-network.js';
-import type { Outcome } from '../party/operations/operation.js';
+import type { OperationOutcome } from '../party/operations/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
 import type { Party } from '../party/party.js';
 import { rootKeyOf } from '../party/root-key.js';
 import { sharesSince } from '../party/share-age.js';
-import { factsOf } from '../party/sharing-facts.js';
+import { describeSharing } from '../party/sharing-facts.js';
 import { inForce, isPending } from '../party/sharings.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 import type { ListedKey, ListedSharing, PublicStore, StoredKey } from '../storage/keystore/keystore.js';
@@ -48,7 +48,7 @@ import {
 export const describeOutcome = <N extends OperationName>(
   party: PartyName,
   name: N,
-  outcome: Outcome,
+  outcome: OperationOutcome,
 ): OperationResult<N> =>
   ({
     event: 'result',
@@ -60,12 +60,12 @@ export const describeOutcome = <N extends OperationName>(
 export const describeBackup = (
   party: PartyName,
   sharing: Sharing,
-  backup: MadeBackupFile,
+  backup: WrittenBackup,
 ): CommandResult<'backup'> => ({
   event: 'result',
   party,
   command: 'backup create',
-  ...factsOf(sharing),
+  ...describeSharing(sharing),
   backup,
 });
 
@@ -126,7 +126,7 @@ export function describeKey(key: StoredKey): KeyDescription {
   const { terms: attributes, sharings, backups } = key;
   const [newest] = sharings;
   const used = inForce(key);
-  const { publicKey, ...facts } = factsOf(used.sharing);
+  const { publicKey, ...facts } = describeSharing(used.sharing);
   const { share, backedUp } = stateOfKey(key);
   return {
     ...facts,
@@ -154,7 +154,7 @@ export function describeWithFreezes(store: PublicStore, key: StoredKey): KeyDesc
   const described = {
     ...describeKey(key),
     sharesSince: sharesSince(store, key).toISOString(),
-    awaitsTerms: lossesOf(store).awaitsAttributes(printId(key.keyId)) || undefined,
+    awaitsTerms: recoveryStateOf(store).awaitsAttributes(printId(key.keyId)) || undefined,
   };
   return frozen === undefined ? described : { ...described, frozen };
 }

@@ -8,9 +8,9 @@ import { type Planning, planBatchOperation } from '../daemon/batch-operations/pl
 import { runBatchOperation } from '../daemon/batch-operations/run.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import { backupsOf } from '../party/batch-operations/choose-keys.js';
-import { Tally } from '../party/batch-operations/tally.js';
+import { KeyTally } from '../party/batch-operations/tally.js';
 import type { BatchOperationName, BatchOperationParams } from '../party/operations/batch-operation.js';
-import { askedBy } from '../party/operations/fields.js';
+import { commonFieldsFor } from '../party/operations/fields.js';
 import { operationOf } from '../party/operations/table.js';
 import { splitParams } from './asking.js';
 import { describeOutcome } from './describe.js';
@@ -39,7 +39,7 @@ export async function handleBatchOperation(
   const params = parse<BatchOperationParams>(operationOf(name).params, requester.authorise(fields));
   const backups = backupsOf(params, context.self);
   if (backups !== undefined) context.backups.check(backups);
-  const tally = new Tally(context.self, emit);
+  const tally = new KeyTally(context.self, emit);
   const planning: Planning = {
     ...{ context, daemon, name, params, tally, signal },
     requester: requesterContextOf(parts, requester.client, asking.note),
@@ -47,7 +47,7 @@ export async function handleBatchOperation(
   };
   // Create the nonce first, because it holds the creation time. The batch operation is then older than its
   // requests for single keys, and so expires before them.
-  const head = askedBy(planning.requester);
+  const head = commonFieldsFor(planning.requester);
   const { planned, unfinished, removal, omitted } = await planBatchOperation(planning);
   if (params.keys === undefined) leaveUnheld(planning, removal);
   if (planned.length > 0)
@@ -72,7 +72,7 @@ export async function handleBatchOperation(
         asMpcError(cause),
         removal.parties.filter((party) => party !== context.self),
       );
-      tally.giveUp(error);
+      tally.failWaitingKeys(error);
       throw error;
     }
   if (params.keys === undefined) {

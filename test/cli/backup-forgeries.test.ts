@@ -11,7 +11,7 @@ import { readBackupFolder } from '#src/cli/actions/backup-folder.js';
 import { recover } from '#src/cli/actions/backup-recover.js';
 import { loadCluster } from '#src/config/cluster.js';
 import { randomBytes } from '#src/core/bytes.js';
-import { lossesOf } from '#src/party/backups/losses.js';
+import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { manifestName, manifestText, readManifest } from '#src/party/backups/manifest-file.js';
 import { manifestsOf } from '#src/party/backups/manifests.js';
 import { NO_LOG } from '#src/party/key-log.js';
@@ -87,7 +87,7 @@ async function recovered(files: Record<string, string>, store = Keystore.inMemor
   return {
     ...outcome,
     store,
-    state: [store.key(keyId)?.terms.name, lossesOf(store).stageOf(printId(keyId))],
+    state: [store.key(keyId)?.terms.name, recoveryStateOf(store).stageOf(printId(keyId))],
   };
 }
 
@@ -305,7 +305,10 @@ test("recovery from a single file marks the attributes from an old share's manif
   for (const state of [empty, filled]) await recoverFile(file, state);
   using one = await openKeystore(empty);
   using other = await openKeystore(filled);
-  assert.deepEqual([lossesOf(one).stageOf(printId(keyId)), other.key(keyId)!.terms], ['outdated', REAL]);
+  assert.deepEqual(
+    [recoveryStateOf(one).stageOf(printId(keyId)), other.key(keyId)!.terms],
+    ['outdated', REAL],
+  );
 });
 
 test('no forged manifest makes the drill skip a key, or overlook its backups', async (t) => {

@@ -16,7 +16,7 @@ import { systemClock } from '#src/core/clock.js';
 import { decode, encode } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
-import { BackupMaker } from '#src/party/backups/recovery.js';
+import { BackupMaker } from '#src/party/backups/backup-maker.js';
 import { backUpStored, newTarget, storeRecovered } from '#src/party/backups/stored-backup.js';
 import { backupToText, encodeBackup, parseBackup } from '#src/protocol/backup/backup-file.js';
 import {

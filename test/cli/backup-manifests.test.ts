@@ -8,7 +8,7 @@ import { verifyFolders } from '#src/cli/actions/backup-drill.js';
 import { allOf, epochOf, isSuperseded, readBackupFolder } from '#src/cli/actions/backup-folder.js';
 import { recoverInto } from '#src/cli/actions/backup-recover-all.js';
 import { randomBytes } from '#src/core/bytes.js';
-import { lossesOf } from '#src/party/backups/losses.js';
+import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { manifestName, manifestText, readManifest } from '#src/party/backups/manifest-file.js';
 import { manifestsOf } from '#src/party/backups/manifests.js';
 import { backUpStored } from '#src/party/backups/stored-backup.js';
@@ -83,7 +83,11 @@ async function recover(folder: string, store = Keystore.inMemory('alice')) {
   const outcome = await recoverInto(store, context.cluster, job);
   const { sharings, terms: attributes } = store.key(keyId)!;
   const epochs = sharings.map((each) => `${each.sharing.epoch}${each.confirmed ? '' : '?'}`).join(' ');
-  return { ...outcome, store, state: [epochs, attributes.name, lossesOf(store).stageOf(printId(keyId))] };
+  return {
+    ...outcome,
+    store,
+    state: [epochs, attributes.name, recoveryStateOf(store).stageOf(printId(keyId))],
+  };
 }
 
 test("recovers the confirmed sharing, all later ones and the attributes, whatever the manifest's text encoding", async () => {

@@ -10,7 +10,7 @@ import { loadCluster } from '#src/config/cluster.js';
 import { randomBytes } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { AutoBackup } from '#src/party/backups/auto-backup.js';
-import { lossesOf } from '#src/party/backups/losses.js';
+import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { manifestName } from '#src/party/backups/manifest-file.js';
 import { newerBackupOf } from '#src/party/backups/replaced-key.js';
 import { parseBackup } from '#src/protocol/backup/backup-file.js';
@@ -49,7 +49,7 @@ const toB = await backupFile(current, B.recipient, { second: 2, hasProof: true }
 
 async function noted(files: Record<string, string>, key: RecoveryKey, store = Keystore.inMemory('alice')) {
   await recoverFolder(store, cluster, folderOf(files), key.privateKey);
-  return lossesOf(store).recoveryKeys;
+  return recoveryStateOf(store).recoveryKeys;
 }
 
 test("records the recovery key of the share's newest backup, even if an older backup was opened", async () => {
@@ -84,7 +84,7 @@ async function staleStore(): Promise<Keystore> {
   await noted(stale, A, store);
   const { keyId } = current.sharing;
   store.recordBackup(keyId, { ...store.key(keyId)!.backups[0]!, madeAt: new Date().toISOString() });
-  lossesOf(store).acceptRecoveryKey();
+  recoveryStateOf(store).acceptRecoveryKey();
   return store;
 }
 
@@ -101,7 +101,7 @@ test('a repeated recovery does not undo `backup setup`', async () => {
   for (const key of [A, B])
     for (const store of [Keystore.inMemory('alice'), await staleStore()]) {
       assert.deepEqual(await noted(newer, key, store), [b]);
-      lossesOf(store).acceptRecoveryKey();
+      recoveryStateOf(store).acceptRecoveryKey();
       for (const files of [newer, stale]) assert.deepEqual(await noted(files, key, store), []);
     }
 });

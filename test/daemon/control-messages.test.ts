@@ -13,13 +13,13 @@ import {
   MAX_REQUEST_BYTES,
 } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
-import type { Item } from '#src/party/operations/sign.js';
-import type { Request } from '#src/party/operations/table.js';
+import type { RequestItem } from '#src/party/operations/sign.js';
+import type { OperationRequest } from '#src/party/operations/table.js';
 import { MESSAGES, REQUESTS } from '../support/daemons/control-messages.js';
 
 const { sign: content, keygen: keygenRequest } = REQUESTS;
-const [item] = content.items as [Item];
-const idOf = (from: string, request: Request): string => describeRequest(from, request).id;
+const [item] = content.items as [RequestItem];
+const idOf = (from: string, request: OperationRequest): string => describeRequest(from, request).id;
 
 test('decodes the control message with the largest number of values', () => {
   const shares = new Array(MAX_BACKED_UP).fill({ key: randomBytes(16), shid: randomBytes(32) });
@@ -62,7 +62,7 @@ test('a request fits a message of 1 MiB and the maximum number of parties, but n
 });
 
 test('the id of a request depends on its initiator and on its whole content', () => {
-  const others: readonly Request[] = [
+  const others: readonly OperationRequest[] = [
     { ...content, nonce: randomBytes(16) },
     { ...content, client: 'shop' },
     { ...content, key: randomBytes(16) },

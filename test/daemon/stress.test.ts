@@ -4,7 +4,7 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import type { MpcError, PartyName } from '#src/core/errors.js';
-import type { Request } from '#src/party/operations/table.js';
+import type { OperationRequest } from '#src/party/operations/table.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import {
   assertAgreement,
@@ -46,7 +46,7 @@ async function strike(daemons: Daemons, chance: Chance): Promise<string> {
   return 'kills';
 }
 
-function contentFor(initiator: PartyName, sharing: Sharing, chance: Chance): Request {
+function contentFor(initiator: PartyName, sharing: Sharing, chance: Chance): OperationRequest {
   if (chance.between(0, 25) === 0) return refreshContent(sharing);
   const peer = chance.pick(PARTIES.filter((name) => name !== initiator));
   const quorum = PARTIES.filter((name) => name === initiator || name === peer);
@@ -54,7 +54,11 @@ function contentFor(initiator: PartyName, sharing: Sharing, chance: Chance): Req
 }
 
 /** Submits `content`. Returns `done`, `killed` if the daemon was killed, or the code of the error. */
-async function outcomeAt({ daemon, end }: TestDaemon, content: Request, sharing: Sharing): Promise<string> {
+async function outcomeAt(
+  { daemon, end }: TestDaemon,
+  content: OperationRequest,
+  sharing: Sharing,
+): Promise<string> {
   try {
     const { signatures } = await daemon.ask(content, nobody());
     if (content.operation === 'sign')

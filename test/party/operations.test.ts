@@ -14,7 +14,7 @@ import { KeyRing } from '#src/party/key-ring.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { newNonce } from '#src/party/operations/fields.js';
 import { importKey } from '#src/party/operations/import.js';
-import { complete, keygen } from '#src/party/operations/keygen.js';
+import { completePendingKey, keygen } from '#src/party/operations/keygen.js';
 import type { KeyHolder, RunContext } from '#src/party/operations/operation.js';
 import { presignBatch } from '#src/party/operations/presign.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';
@@ -279,11 +279,15 @@ test('key generation and import: a test network must be agreed on, is shown, and
 test('key generation: completes a pending key only if operation, signing policy and attributes match', async () => {
   const completes = async (held: Held, wanted = policy, network?: 'signet'): Promise<boolean> => {
     const outcomes = await at(PARTIES, { ...held, pending: true }, (context) =>
-      complete({ ...context, session: { ...context.session, policy: wanted } }, DEFAULT_ATTRIBUTES, {
-        operation: 'keygen',
-        network,
-        isWanted: () => true,
-      }),
+      completePendingKey(
+        { ...context, session: { ...context.session, policy: wanted } },
+        DEFAULT_ATTRIBUTES,
+        {
+          operation: 'keygen',
+          network,
+          isWanted: () => true,
+        },
+      ),
     );
     return valuesOf(outcomes).some((completed) => completed !== undefined);
   };

@@ -65,7 +65,7 @@ class Staying {
       parties: partiesOf(cluster),
       rounds: pendingRounds(kind.curve),
     };
-    return this.party!.during(
+    return this.party!.runWithSessions(
       kind,
       (session) =>
         openSession({ ...session, progress: () => {} }, plan, (run) =>

@@ -11,7 +11,7 @@ import { messageDigest } from '#src/crypto/curve/digest.js';
 
 import type { Presignature } from '#src/protocol/presign.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
-import type { SigningFacts } from '../../src/party/operations/gate.js';
+import type { SigningDetails } from '../../src/party/operations/gate.js';
 import { errorAt, type Intercept, outcomeOf, valuesOf } from '../support/protocol/memory-network.js';
 import { assertSignature } from '../support/protocol/signatures.js';
 import { type Home, Homes, type SigningRequest } from '../support/storage/stores.js';
@@ -150,10 +150,10 @@ describe('before a party releases its partial signature', () => {
     const parts = await presigned(1);
     const { sent, intercept } = recorder();
     const request = requestOf(['alice']);
-    const told = new Map<PartyName, { facts: SigningFacts; sent: readonly string[] }>();
+    const told = new Map<PartyName, { facts: SigningDetails; sent: readonly string[] }>();
     const sign = (home: Home) => {
       const { self, keys, work } = home;
-      const gate = async (facts?: SigningFacts) => {
+      const gate = async (facts?: SigningDetails) => {
         told.set(self, { facts: facts!, sent: [...sent] });
       };
       return keys.signPrepared({ ...work, gate }, 'sign', next(parts, home), request);

@@ -5,7 +5,7 @@ import { bigintToBytes, randomBytes, toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { deriveKey } from '#src/crypto/curve/derivation.js';
 import type { DecodedItem, KeyHolder } from '#src/party/operations/operation.js';
-import { type Item, sign } from '#src/party/operations/sign.js';
+import { type RequestItem, sign } from '#src/party/operations/sign.js';
 import { rootKeyOf } from '#src/party/root-key.js';
 import type { KeyShare } from '#src/protocol/key-share.js';
 import { describePublicKey } from '#src/service/describe.js';
@@ -15,7 +15,7 @@ import { testKey } from '../support/storage/stored-keys.js';
 const message = new TextEncoder().encode('hello');
 
 /** Returns the first message of a signing request, as alice decodes it. */
-async function read(store: Keystore, ...items: Item[]): Promise<DecodedItem> {
+async function read(store: Keystore, ...items: RequestItem[]): Promise<DecodedItem> {
   const keyId = store.keys()[0]!.keyId;
   const quorum = ['alice', 'bob'];
   const request = { operation: 'sign' as const, nonce: new Uint8Array(16), client: null, key: keyId, quorum };
@@ -91,6 +91,6 @@ test('yields to the event loop while it decodes messages', async () => {
     if (served < 100) setImmediate(serve);
   };
   setImmediate(serve);
-  await read(store, ...Array.from({ length: 10 }, (): Item => ({ kind: 'bytes', path: [], message })));
+  await read(store, ...Array.from({ length: 10 }, (): RequestItem => ({ kind: 'bytes', path: [], message })));
   assert.ok(served >= 9, `${served} times`);
 });

@@ -15,7 +15,7 @@ import {
 } from '#src/crypto/access/policy.js';
 import { publicShares, share } from '#src/crypto/access/sharing.js';
 import { curveByName, type Point } from '#src/crypto/curve/curve.js';
-import { expectedAs, knownOf, sharingsToReport } from '#src/party/operations/reshare.js';
+import { knownOf, ownRecordOf, sharingsToReport } from '#src/party/operations/reshare.js';
 import { inForce } from '#src/party/sharings.js';
 import { makeKeyShare, makeSharing, printId, type Sharing } from '#src/protocol/key-share.js';
 import { checkSuccession, type KnownSharing } from '#src/protocol/succession.js';
@@ -332,7 +332,7 @@ export class Life {
     const found = from.isUp && own ? from.store.lastConfirmed(own.keyId) : undefined;
     if (found === undefined || own === undefined || from === to) return;
     if (this.#without === 'leavers keep the confirmation' && from.key === undefined) return;
-    if (expectedAs(own, found.sharing, to.self)) this.#confirm(to, found.sharing);
+    if (ownRecordOf(own, found.sharing, to.self)) this.#confirm(to, found.sharing);
   }
 
   #confirm({ store, self }: Machine, sharing: Sharing): void {

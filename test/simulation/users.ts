@@ -4,7 +4,7 @@ import { toHex } from '#src/core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '#src/core/errors.js';
 import type { DurableRequest } from '#src/daemon/requests/durable/store.js';
 import type { OwnRequest } from '#src/daemon/requests/own-request.js';
-import type { Outcome } from '#src/party/operations/operation.js';
+import type { OperationOutcome } from '#src/party/operations/operation.js';
 import { operationOf } from '#src/party/operations/table.js';
 import { type Life, type Machine, unlessEnded } from './machine.js';
 import type { Manner, OperationName } from './plan.js';
@@ -19,7 +19,7 @@ export interface Asked {
   readonly isAmongHonest: boolean;
   id?: string;
   /** Neither is set while it is open, or when the daemon ended first. */
-  outcome?: Outcome | undefined;
+  outcome?: OperationOutcome | undefined;
   error?: MpcError | undefined;
   hasDied: boolean;
   /** Whether the user was told that the request lasts. */
@@ -112,7 +112,7 @@ export class Users {
     for (const asked of this.asked) if (asked.party === self && asked.lasts) this.#follow(life, asked);
   }
 
-  async #carryOut(life: Life, asked: Asked, options: AskOptions): Promise<Outcome> {
+  async #carryOut(life: Life, asked: Asked, options: AskOptions): Promise<OperationOutcome> {
     const { context, daemon, clock } = life;
     const { isPatient = true, millis = 0, durableAfter, isForAll, quorum } = options;
     const key = this.#key;

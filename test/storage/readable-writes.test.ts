@@ -13,11 +13,11 @@ import { encodeRequest, MAX_APPROVALS } from '#src/daemon/control-messages.js';
 import { contentOf } from '#src/daemon/requests/durable/store.js';
 import { Freezer } from '#src/party/freezes/freezer.js';
 import {
+  FREEZE_LIMITS,
   Freezes,
   freezesOf,
   MAX_INHERITED_LIFTED,
   MAX_KEPT_APPROVALS,
-  MOST,
 } from '#src/party/freezes/freezes.js';
 import { NO_LOG } from '#src/party/key-log.js';
 import { AuditLog } from '#src/storage/audit/log.js';
@@ -109,9 +109,10 @@ test('lifted freezes inherited in resharings leave enough space for all other fr
   assert.equal(freezes.liftedCount, MAX_INHERITED_LIFTED);
   for (let n = 0; n < MAX_KEPT_APPROVALS; n += 1)
     freezes.lift(name(), { ...STATEMENTS.unfreeze.lifting, approvals: [approval] });
-  for (let n = 0; n < MOST.inAll; n += 1) freezes.add({ freeze: { ...name(), ...assertion }, since: NOW });
+  for (let n = 0; n < FREEZE_LIMITS.inAll; n += 1)
+    freezes.add({ freeze: { ...name(), ...assertion }, since: NOW });
   freezes.write();
-  assert.equal(new Freezes(store).size, MOST.inAll);
+  assert.equal(new Freezes(store).size, FREEZE_LIMITS.inAll);
 });
 
 test('the largest policy change can be read back, and a larger one is neither recorded nor stored', () => {

@@ -8,8 +8,8 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { type BackupManifest, hasLeft, isConfirmed } from '../../party/backups/manifest-file.js';
-import { isNewer, manifestThatCounts } from '../../party/backups/manifest-rank.js';
-import type { KeyUse } from '../../party/backups/replaced-key.js';
+import { isNewer, trustedManifest } from '../../party/backups/manifest-rank.js';
+import type { RecoveryKeyUse } from '../../party/backups/replaced-key.js';
 import type { BackupFile } from '../../party/backups/restore.js';
 import { verifyBackup } from '../../protocol/backup/backup.js';
 import { quorumOf } from '../../protocol/backup/whole-key.js';
@@ -35,7 +35,7 @@ interface FoundKey {
   readonly files: BackupFile[];
   readonly manifests: BackupManifest[];
   /** For each party, the recovery keys that its backups are encrypted to. */
-  readonly uses: Map<PartyName, readonly KeyUse[]>;
+  readonly uses: Map<PartyName, readonly RecoveryKeyUse[]>;
 }
 
 interface Verdict {
@@ -149,7 +149,7 @@ async function evaluateKey(
   isNamed: boolean,
 ): Promise<Verdict> {
   const { sharing, files, manifests } = key;
-  const newest = manifestThatCounts(
+  const newest = trustedManifest(
     manifests,
     files.map(({ backup }) => backup.subject),
   );

@@ -10,8 +10,8 @@ import {
   isManifestName,
   readManifest,
 } from '../../party/backups/manifest-file.js';
-import { lacksChainCodeOf, manifestThatCounts } from '../../party/backups/manifest-rank.js';
-import { type KeyUse, useOf } from '../../party/backups/replaced-key.js';
+import { lacksChainCodeOf, trustedManifest } from '../../party/backups/manifest-rank.js';
+import { type RecoveryKeyUse, useOf } from '../../party/backups/replaced-key.js';
 import type { BackupFile } from '../../party/backups/restore.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
@@ -70,7 +70,7 @@ export interface BackupFolder {
    */
   readonly manifests: readonly ManifestFile[];
   /** For each key id (in hex), the recovery keys of all backups of that key, including superseded backups. */
-  readonly uses: ReadonlyMap<string, readonly KeyUse[]>;
+  readonly uses: ReadonlyMap<string, readonly RecoveryKeyUse[]>;
   /** Files that cannot be used, and may be needed. */
   readonly damaged: readonly FileProblem[];
   /**
@@ -137,7 +137,7 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
   }
   const manifests = new Map<string, ManifestFile>();
   for (const [keyId, all] of allManifests) {
-    const manifest = manifestThatCounts(all, []);
+    const manifest = trustedManifest(all, []);
     if (manifest !== undefined) manifests.set(keyId, manifest);
   }
   /**
@@ -147,11 +147,11 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
   const compare = (sharing: Sharing): void => {
     const keyId = printId(sharing.keyId);
     const manifest = manifests.get(keyId);
-    if (manifest && sharing.parties.includes(party) && !manifestThatCounts([manifest], [sharing]))
+    if (manifest && sharing.parties.includes(party) && !trustedManifest([manifest], [sharing]))
       manifests.delete(keyId);
   };
   foreign.forEach(compare);
-  const [allBackups, uses] = [new Map<string, BackupFile[]>(), new Map<string, KeyUse[]>()];
+  const [allBackups, uses] = [new Map<string, BackupFile[]>(), new Map<string, RecoveryKeyUse[]>()];
   for (const file of files.filter((each) => !isManifestName(each))) {
     const backup = read(file, readBackup);
     if (backup === undefined) continue;

@@ -5,10 +5,15 @@ import { type Secret, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { withHint } from '../../core/with-hint.js';
-import { lossesOf } from '../../party/backups/losses.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
 import type { BackupManifest } from '../../party/backups/manifest-file.js';
 import { newerBackupOf, noteLaterKeys } from '../../party/backups/replaced-key.js';
-import { type BackupFile, type Opened, restoreManifest, restoreShare } from '../../party/backups/restore.js';
+import {
+  type BackupFile,
+  type DecryptedBackup,
+  restoreManifest,
+  restoreShare,
+} from '../../party/backups/restore.js';
 import { replaces } from '../../party/backups/stored-backup.js';
 import { CommandLog, type KeyLog, NO_LOG } from '../../party/key-log.js';
 import { KeyRing } from '../../party/key-ring.js';
@@ -52,7 +57,7 @@ interface Destination {
    * key.
    */
   readonly note?: (files: readonly BackupFile[], compute?: Compute) => Promise<void>;
-  readonly store: (opened: Opened) => void;
+  readonly store: (opened: DecryptedBackup) => void;
   /** Applies a manifest to the stored key. Returns the reason if the manifest is skipped. */
   readonly restore: (manifest: BackupManifest) => string | undefined;
 }
@@ -155,7 +160,7 @@ export async function recoverInto(
   log: KeyLog = NO_LOG,
 ): Promise<Outcome> {
   const outcome = await recoverAll(job, destinationOf(store, cluster, log));
-  if (trust !== undefined) lossesOf(store).trust(trust);
+  if (trust !== undefined) recoveryStateOf(store).trust(trust);
   return outcome;
 }
 

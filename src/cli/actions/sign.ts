@@ -27,7 +27,7 @@ export async function sign(options: SignCommandOptions, context: CommandContext)
     const { params, complete, write } = await Signing.of(options, context.signal, isForDaemon);
     checkOutputFiles(options.out, params.items.length);
     const teller = new SignatureEventBuilder();
-    const how = { self, options, context, emit: teller.before(emit), complete };
+    const how = { self, options, context, emit: teller.watching(emit), complete };
     const result = await runOperation('sign', params, how);
     if (result === undefined) return;
     // With --json and a single message, a `signature` event is printed before the result.

@@ -14,7 +14,7 @@ import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
-import { type BackupMaker, backupText, type MadeBackup } from '../../party/backups/recovery.js';
+import { type BackupMaker, backupText, type CreatedBackup } from '../../party/backups/backup-maker.js';
 import type { CeremonyDone, EventSink, PartyEvent, StepMillis, StepName } from '../../party/events.js';
 import { STEPS } from '../../party/events.js';
 import { NO_LOG } from '../../party/key-log.js';
@@ -26,7 +26,7 @@ import { refresh } from '../../party/operations/refresh.js';
 import { sign } from '../../party/operations/sign.js';
 import { explainPolicy, type Quorum } from '../../party/quorum.js';
 import { listOf, openSession, type SessionContext } from '../../party/session.js';
-import { factsOf } from '../../party/sharing-facts.js';
+import { describeSharing } from '../../party/sharing-facts.js';
 import type { KeyShare, Sharing } from '../../protocol/key-share.js';
 import { confirmRound } from '../../protocol/session/run.js';
 import { Keystore } from '../../storage/keystore/keystore.js';
@@ -135,7 +135,7 @@ class Ceremony {
     emit({ event: 'signature', party, epoch, quorum, receivers, der });
   }
 
-  async #backUp(sharing: Sharing): Promise<MadeBackup> {
+  async #backUp(sharing: Sharing): Promise<CreatedBackup> {
     using share = this.#share(sharing);
     const backup = await this.input.backups.create(share);
     const { label, scheme, bytes, ownKey } = backup;
@@ -144,7 +144,7 @@ class Ceremony {
     return backup;
   }
 
-  async #verify(backup: MadeBackup, sharing: Sharing): Promise<void> {
+  async #verify(backup: CreatedBackup, sharing: Sharing): Promise<void> {
     const { self: party, backups, emit } = this.input;
     await backups.verify(backup, party, sharing);
     emit({ event: 'backup-verified', party, epoch: sharing.epoch, label: backup.label });
@@ -154,7 +154,7 @@ class Ceremony {
    * Recovers the share from the backup, and compares it with the original. Returns false if the step is
    * skipped because this party does not have the private recovery key.
    */
-  async #recover(backup: MadeBackup, sharing: Sharing): Promise<boolean> {
+  async #recover(backup: CreatedBackup, sharing: Sharing): Promise<boolean> {
     using share = this.#share(sharing);
     const { self: party, backups, emit } = this.input;
     const recovered = await backups.recoverAndCompare(backup, share);
@@ -207,10 +207,10 @@ class Ceremony {
     return result;
   }
 
-  #done(sharing: Sharing, backup: MadeBackup, recovered: boolean): CeremonyDone {
+  #done(sharing: Sharing, backup: CreatedBackup, recovered: boolean): CeremonyDone {
     const { message } = this.input;
     return {
-      ...factsOf(sharing),
+      ...describeSharing(sharing),
       message,
       messageHash: toHex(this.#digest),
       signature: this.#signatures[0]?.der,

@@ -10,7 +10,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
 import { isEcdsa } from '../../crypto/curve/names.js';
-import type { RecoveryKey } from '../../party/backups/recovery.js';
+import type { RecoveryKey } from '../../party/backups/backup-maker.js';
 import type { CeremonyDone } from '../../party/events.js';
 import { type Party, type PartyOptions, withParty } from '../../party/party.js';
 import { resolveQuorum } from '../../party/quorum.js';
@@ -47,14 +47,14 @@ type Steps = Awaited<ReturnType<typeof loadSteps>>;
 async function loadSteps() {
   const [{ ceremony }, { BackupMaker }, { curveByName }] = await Promise.all([
     import('./ceremony.js'),
-    import('../../party/backups/recovery.js'),
+    import('../../party/backups/backup-maker.js'),
     import('../../crypto/curve/curve.js'),
   ]);
   return { ceremony, BackupMaker, curveByName };
 }
 
 async function newRecoveryKey({ background }: Party): Promise<RecoveryKey> {
-  const { makeRecoveryKey } = await import('../../party/backups/recovery.js');
+  const { makeRecoveryKey } = await import('../../party/backups/backup-maker.js');
   return makeRecoveryKey(background);
 }
 
@@ -112,7 +112,7 @@ export async function runParty(options: RunOptions): Promise<RunResult> {
     }
   });
 
-  function goThrough(steps: Steps, { compute, during }: Party, key: Promise<RecoveryKey>) {
+  function goThrough(steps: Steps, { compute, runWithSessions: during }: Party, key: Promise<RecoveryKey>) {
     const label = () => `backup-${self}-${Math.floor(systemClock.now().getTime() / 1000)}`;
     return during({ curve: steps.curveByName(cluster.curve), policy: cluster.policy }, (resources) =>
       steps.ceremony(resources, {

@@ -4,7 +4,7 @@ import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { toHex } from '../../core/bytes.js';
 import { asMpcError } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
-import type { Request } from '../../party/operations/table.js';
+import type { OperationRequest } from '../../party/operations/table.js';
 import { describeRequest } from '../requests/validate-request.js';
 import type { PolicyChange } from './stored-changes.js';
 
@@ -15,7 +15,7 @@ import type { PolicyChange } from './stored-changes.js';
  * differently, as the hash of the initiator and the encoded request. So the old id is used if the first
  * approval is a valid signature over it.
  */
-export function idOfChange(policy: ApprovalPolicy, change: PolicyChange, content: Request): string {
+export function idOfChange(policy: ApprovalPolicy, change: PolicyChange, content: OperationRequest): string {
   const stored = toHex(hash('request', [change.from, change.request]));
   const [first] = change.approvals;
   try {

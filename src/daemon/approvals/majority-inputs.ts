@@ -9,7 +9,7 @@ import { toHex } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
 import type { MajorityInputs } from '../../party/operations/operation.js';
-import type { Request } from '../../party/operations/table.js';
+import type { OperationRequest } from '../../party/operations/table.js';
 import { freezeOf } from '../../party/operations/unfreeze.js';
 import { hashOfContent } from '../../storage/audit/request-id.js';
 import type { DaemonContext } from '../context.js';
@@ -78,7 +78,7 @@ export function majorityInputs(
 export function hasTakenEffect(
   { policyApprovals, store }: Pick<DaemonContext, 'policyApprovals' | 'store'>,
   id: string,
-  content: Request,
+  content: OperationRequest,
 ): boolean {
   // If the stored change cannot be read at the moment, return false. A request that has passed the gate then
   // ends with an unknown outcome (`undecided`).

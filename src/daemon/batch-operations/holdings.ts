@@ -9,7 +9,7 @@ import { fromHex, toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
 import { leaves, type Policy } from '../../crypto/access/policy.js';
 import { possibleHolders } from '../../party/operations/reshare.js';
-import type { Request } from '../../party/operations/table.js';
+import type { OperationRequest } from '../../party/operations/table.js';
 import { inForce } from '../../party/sharings.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
@@ -113,7 +113,7 @@ export class Holdings {
   }
 }
 
-function resharedBy(content: Request, isWanted: (policy: Policy) => boolean): string[] {
+function resharedBy(content: OperationRequest, isWanted: (policy: Policy) => boolean): string[] {
   const entries =
     content.operation === 'reshare'
       ? [{ key: content.sharing.keyId, resharing: content }]

@@ -21,7 +21,7 @@ export function leaveUnheld(
   const staying = partiesOf(cluster).filter((name) => !removal.parties.includes(name));
   for (const { key, party, epoch, message, hint } of epochs.stale(Number.POSITIVE_INFINITY))
     if (party === self && epoch === undefined && staying.some((peer) => epochs.differs(peer, key)))
-      tally.leave({ keyId: key }, new MpcError('DISAGREEMENT', message, { hint }));
+      tally.markFailed({ keyId: key }, new MpcError('DISAGREEMENT', message, { hint }));
 }
 
 /**
@@ -38,7 +38,7 @@ export function leaveStillHeld(
   const who = removal.parties.join(' or ');
   for (const key of store.list())
     if (!handled.has(prefixOf(printId(key.keyId))) && removal.concerns(key))
-      tally.leave(
+      tally.markFailed(
         batchKeyOf(key),
         new MpcError('DISAGREEMENT', `${who} may have got a share while the batch was open`, {
           hint: 'run the command again',
@@ -50,7 +50,7 @@ export function leaveStillHeld(
   for (const [peer, keys] of removal.foreign)
     for (const keyId of keys.filter((key) => !handled.has(key)).slice(0, MAX_FOREIGN)) {
       handled.add(keyId);
-      tally.leave(
+      tally.markFailed(
         { keyId },
         new MpcError(
           'DISAGREEMENT',

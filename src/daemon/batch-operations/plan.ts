@@ -22,14 +22,14 @@ import {
   MAX_BATCH_OPERATION_BYTES,
   MAX_BATCH_OPERATION_KEYS,
 } from '../../party/batch-operations/entry.js';
-import { type BatchKey, batchKeyOf, type Tally } from '../../party/batch-operations/tally.js';
+import { type BatchKey, batchKeyOf, type KeyTally } from '../../party/batch-operations/tally.js';
 import type { UnfinishedBatchOperation } from '../../party/batch-operations/unfinished.js';
 import type { BatchOperationName, BatchOperationParams } from '../../party/operations/batch-operation.js';
 import { changesAmong, removedBy } from '../../party/operations/holder-changes.js';
 import type { RequesterContext } from '../../party/operations/operation.js';
 import { refresh } from '../../party/operations/refresh.js';
 import { reshare } from '../../party/operations/reshare.js';
-import type { Request } from '../../party/operations/table.js';
+import type { OperationRequest } from '../../party/operations/table.js';
 import { inForce } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
 import { nameOf } from '../../storage/keystore/attributes.js';
@@ -41,7 +41,7 @@ import type { Removal } from './holdings.js';
 
 export interface PlannedKey {
   readonly key: BatchKey;
-  readonly content: Request;
+  readonly content: OperationRequest;
   readonly entry: BatchEntry;
 }
 
@@ -51,7 +51,7 @@ export interface Planning {
   readonly name: BatchOperationName;
   readonly params: BatchOperationParams;
   readonly requester: RequesterContext;
-  readonly tally: Tally;
+  readonly tally: KeyTally;
   readonly signal: AbortSignal;
   /** How long to wait for the other parties to connect. */
   readonly connectMillis?: number | undefined;
@@ -117,9 +117,9 @@ export async function planBatchOperation(planning: Planning): Promise<Plan> {
       remainingBytes -= entryBytes(entry).length + 4;
       if (planned.length === MAX_BATCH_OPERATION_KEYS || remainingBytes < 0) throw full();
       planned.push({ key, content, entry });
-      tally.waits(key);
+      tally.markWaiting(key);
     } catch (cause) {
-      tally.leave(key, asMpcError(cause));
+      tally.markFailed(key, asMpcError(cause));
     }
   }
   return { planned, unfinished, removal, omitted: [...omitted, ...except.filter(isForeign)] };
@@ -147,7 +147,11 @@ function whyNeedless({ context, daemon, params }: Planning, key: StoredKey): str
   return changesHolders(params) ? whyUnchanged(params, key, context, hasShare) : undefined;
 }
 
-function requestFor({ name, params, requester }: Planning, stored: StoredKey, removal: Removal): Request {
+function requestFor(
+  { name, params, requester }: Planning,
+  stored: StoredKey,
+  removal: Removal,
+): OperationRequest {
   const key = printId(stored.keyId);
   if (name === 'refresh-all') return refresh.requestOf({ key }, requester);
   const changes = changesAmong(params, inForce(stored).sharing.parties);

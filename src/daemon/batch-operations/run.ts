@@ -1,7 +1,7 @@
 /** Runs an approved batch operation that this party initiated, one key at a time. */
 import { whenAborted } from '../../core/abort-signal.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
-import type { Tally } from '../../party/batch-operations/tally.js';
+import type { KeyTally } from '../../party/batch-operations/tally.js';
 import { treeOf } from '../../party/operations/batch-operation.js';
 import type { BackupInputs, BackupOutcome } from '../../party/operations/operation.js';
 import type { DaemonContext } from '../context.js';
@@ -14,7 +14,7 @@ export interface BatchOperationRun extends Pick<BackupInputs, 'backupTarget'> {
   readonly context: Pick<DaemonContext, 'self' | 'signal'>;
   readonly daemon: Daemon;
   readonly planned: readonly PlannedKey[];
-  readonly tally: Tally;
+  readonly tally: KeyTally;
 }
 
 /**
@@ -36,7 +36,7 @@ export async function runBatchOperation(batchOperation: OwnRequest, run: BatchOp
     } catch (cause) {
       batchOperation.signal.throwIfAborted();
       hasFailed = true;
-      tally.leave(key, asMpcError(cause));
+      tally.markFailed(key, asMpcError(cause));
     }
   // Use the state `failed` even if some keys were rejected, because nobody rejected the batch operation
   // itself.

@@ -9,7 +9,7 @@ import { Condition } from '../../core/condition.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { withHint } from '../../core/with-hint.js';
 import type { TransportLogger } from '../../network/log.js';
-import { expectedAs } from '../../party/operations/reshare.js';
+import { ownRecordOf } from '../../party/operations/reshare.js';
 import { inForce } from '../../party/sharings.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { verifyConfirmation } from '../../protocol/share-proof.js';
@@ -140,7 +140,7 @@ export class Confirmations {
     const stored = store.key(told.keyId);
     if (stored === undefined) return undefined;
     const isForgotten = this.#forgotten.has(toHex(told.keyId)) && hasLeft(stored, told, self);
-    const sharing = isForgotten ? told : expectedAs(stored, told, self);
+    const sharing = isForgotten ? told : ownRecordOf(stored, told, self);
     if (sharing === undefined || sharing === store.lastConfirmed(told.keyId)?.sharing) return undefined;
     this.#asked.delete(questionOf(from, told.keyId));
     if (verifyConfirmation(sharing, confirmation))

@@ -7,8 +7,8 @@ import { equalBytes } from '../../core/bytes.js';
 import { Condition } from '../../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
-import { lossesOf } from '../../party/backups/losses.js';
-import { checkDue } from '../../party/choose-key.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
+import { checkDeletionDue } from '../../party/choose-key.js';
 import { inForce } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
 import { isDeletionDue, nameOf } from '../../storage/keystore/attributes.js';
@@ -114,7 +114,7 @@ export class Deletions implements Disposable {
       const stored = store.key(keyId);
       if (stored === undefined) return;
       // Check again, because the deletion may have been cancelled while this party waited for the lock.
-      if (!isAbandoned) checkDue(stored, clock.now());
+      if (!isAbandoned) checkDeletionDue(stored, clock.now());
       keys.erase(keyId, by);
       emit({ event: 'key-erased', party: self, keyId: key, name: attributes.name ?? undefined });
     } finally {
@@ -164,7 +164,7 @@ export class Deletions implements Disposable {
       for (const [peer, answer] of question.answers)
         if (answer !== 'agreed') throw objection(key, peer, answer);
       const agreed = [...question.answers.keys()].toSorted();
-      const losses = lossesOf(store);
+      const losses = recoveryStateOf(store);
       const id = printId(keyId);
       const areQuorum = isSatisfied(policy, new Set(agreed));
       if (!areQuorum && agreed.length < question.peers.length)

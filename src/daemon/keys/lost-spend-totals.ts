@@ -7,7 +7,7 @@ import type { SpendEntry } from '../../approvals/spend-entries.js';
 import { DIGITS, decimal, unitsOf } from '../../content/amount.js';
 import type { PartyName } from '../../core/errors.js';
 import { isSatisfied, type PolicyNode } from '../../crypto/access/policy.js';
-import { lossesOf } from '../../party/backups/losses.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
 import { inForce } from '../../party/sharings.js';
 import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
 
@@ -35,7 +35,7 @@ export interface LostSpendTotals {
 
 /** Computes this party's spend totals from the totals that its peers have sent. */
 export function lostSpendTotalsOf(store: Keystore, keys: readonly StoredKey[]): LostSpendTotals {
-  const { folder, trusted } = lossesOf(store);
+  const { folder, trusted } = recoveryStateOf(store);
   if (folder === null) return { entries: [], awaited: [] };
   const sharings = keys.map((key) => inForce(key).sharing);
   const hasAnswered = (name: PartyName): boolean => Object.hasOwn(folder.sums, name);

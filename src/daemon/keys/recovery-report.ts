@@ -1,6 +1,6 @@
 /** Builds the report that this party sends to a peer that has recovered a key. */
 import type { PartyName } from '../../core/errors.js';
-import { lossesOf } from '../../party/backups/losses.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
 import { sharesSince } from '../../party/share-age.js';
 import { inForce, isPending } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
@@ -10,7 +10,7 @@ import type { Report } from './recovery-step.js';
 
 export function reportFor(peer: PartyName, store: Keystore, key: StoredKey | undefined): Report {
   if (key === undefined) return { held: 'none' };
-  const losses = lossesOf(store);
+  const losses = recoveryStateOf(store);
   const id = printId(key.keyId);
   // A sharing from an unfinished operation may come into force only among recovering parties that trust each
   // other. So such sharings are reported only in that case.

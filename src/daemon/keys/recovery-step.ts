@@ -10,7 +10,7 @@ import { equalBytes } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
-import { lacksAttributesAt, type Stage } from '../../party/backups/losses.js';
+import { lacksAttributesAt, type RecoveryStage } from '../../party/backups/losses.js';
 import { inForce, isPending } from '../../party/sharings.js';
 import type { Sharing } from '../../protocol/key-share.js';
 import { highestNumber, type KeyAttributes, numberOf } from '../../storage/keystore/attributes.js';
@@ -22,7 +22,7 @@ export type Report = Omit<ControlBody<'terms-held'>['keys'][number], 'key'>;
 export interface Evidence {
   readonly self: PartyName;
   readonly key: StoredKey;
-  readonly stage: Stage;
+  readonly stage: RecoveryStage;
   /**
    * The reports of the peers. A peer's report is included only after its freezes and suspensions have
    * arrived.

@@ -11,7 +11,7 @@ import { equalBytes, fromHex } from '../../core/bytes.js';
 import { boundsOf } from '../../core/clock.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
-import { type Losses, lossesOf } from '../../party/backups/losses.js';
+import { type RecoveryState, recoveryStateOf } from '../../party/backups/losses.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
 import { inForce } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
@@ -30,7 +30,7 @@ type RecoveryContext = Pick<
 
 export class Recovery {
   readonly #context: RecoveryContext;
-  readonly #losses: Losses;
+  readonly #losses: RecoveryState;
   /**
    * `#reports` has the reports of the other holders. `#askedUnder` has the sharing that was in force here
    * when they were asked. Both are keyed by key id in hex.
@@ -57,7 +57,7 @@ export class Recovery {
   /** Throws `FILE` if the file `losses` cannot be used. */
   constructor(context: RecoveryContext) {
     this.#context = context;
-    this.#losses = lossesOf(context.store);
+    this.#losses = recoveryStateOf(context.store);
     this.#losses.noteIfEmpty(context.clock.now());
     this.#useSpendTotals();
   }

@@ -10,7 +10,7 @@
  */
 import { asMpcError, type MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
-import { lossesOf } from '../../party/backups/losses.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
 import { sharesSince } from '../../party/share-age.js';
 import { inForce, isPending } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
@@ -356,7 +356,7 @@ export class RefreshSchedule implements Disposable {
     if (down !== undefined) return `${down} is down`;
     const stale = peers.find((peer) => differs(peer, id));
     if (stale !== undefined) return `the shares of ${self} and ${stale} do not fit together`;
-    if (lossesOf(store).isHeld(id)) return 'the recovery is not complete';
+    if (recoveryStateOf(store).isHeld(id)) return 'the recovery is not complete';
     return whyNoBackups(key);
   }
 }

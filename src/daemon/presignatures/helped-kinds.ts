@@ -3,7 +3,7 @@
  * presignatures. The pairwise setup for each of them stays loaded in memory.
  */
 import type { Clock } from '../../core/clock.js';
-import type { PresignatureKind } from '../../party/operations/operation.js';
+import type { PresignatureTarget } from '../../party/operations/operation.js';
 import { kindName } from './pool.js';
 
 /**
@@ -15,26 +15,26 @@ export const MAX_HELPED = 256;
 export class HelpedKinds {
   readonly #clock: Clock;
   /** The combinations by name, least recently used first. */
-  readonly #kinds = new Map<string, { readonly kind: PresignatureKind; readonly at: number }>();
+  readonly #kinds = new Map<string, { readonly kind: PresignatureTarget; readonly at: number }>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  add(kind: PresignatureKind): void {
+  add(kind: PresignatureTarget): void {
     this.delete(kind);
     this.#kinds.set(kindName(kind), { kind, at: this.#clock.millis() });
     if (this.#kinds.size > MAX_HELPED) this.#kinds.delete(this.#kinds.keys().next().value!);
   }
 
-  delete(kind: PresignatureKind): void {
+  delete(kind: PresignatureTarget): void {
     this.#kinds.delete(kindName(kind));
   }
 
   /**
    * Returns the combinations that were used within the last `millis` milliseconds, and forgets the others.
    */
-  ofLast(millis: number): readonly PresignatureKind[] {
+  ofLast(millis: number): readonly PresignatureTarget[] {
     const now = this.#clock.millis();
     for (const [name, { at }] of this.#kinds) if (now - at > millis) this.#kinds.delete(name);
     return Array.from(this.#kinds.values(), ({ kind }) => kind);

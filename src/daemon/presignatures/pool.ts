@@ -12,7 +12,7 @@ import { equalBytes } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { Condition, Semaphore } from '../../core/condition.js';
 import { invariant, type PartyName } from '../../core/errors.js';
-import type { PresignatureKind } from '../../party/operations/operation.js';
+import type { PresignatureTarget } from '../../party/operations/operation.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
@@ -33,11 +33,11 @@ export interface PoolLevel {
 }
 
 /** Returns a string that identifies a kind, for use as a map key. */
-export const kindName = ({ keyId, quorum }: PresignatureKind): string =>
+export const kindName = ({ keyId, quorum }: PresignatureTarget): string =>
   `${printId(keyId)} ${quorum.join(',')}`;
 
 interface Ready {
-  readonly kind: PresignatureKind;
+  readonly kind: PresignatureTarget;
   presignatures: Presignature[];
   /** When a presignature of this kind was last requested, in the time of {@link Clock.millis}. */
   wantedAt: number;
@@ -62,7 +62,7 @@ export class PresignaturePool implements Disposable {
   }
 
   /** Records that presignatures of this kind are needed, and creates their pool if necessary. */
-  want(kind: PresignatureKind): void {
+  want(kind: PresignatureTarget): void {
     const name = kindName(kind);
     const ready = this.#ready.get(name) ?? {
       kind,
@@ -80,7 +80,7 @@ export class PresignaturePool implements Disposable {
    * Records that `count` signatures of this kind have started. The pool may grow up to the size `most`,
    * within the limit for all pools together.
    */
-  used(kind: PresignatureKind, count: number, most: number): void {
+  used(kind: PresignatureTarget, count: number, most: number): void {
     const demand = this.#ready.get(kindName(kind))?.demand;
     if (demand === undefined) return;
     let all = 0;
@@ -93,7 +93,7 @@ export class PresignaturePool implements Disposable {
    * Returns the target size of a pool: `setting` if it is defined, and otherwise the size that follows from
    * the demand.
    */
-  size(kind: PresignatureKind, setting: number | undefined): number {
+  size(kind: PresignatureTarget, setting: number | undefined): number {
     return setting ?? this.#ready.get(kindName(kind))?.demand.size ?? LEAST_SIZE;
   }
 
@@ -122,7 +122,7 @@ export class PresignaturePool implements Disposable {
   }
 
   /** Counts `count` presignatures of this kind as being created by a refill, until the result is disposed. */
-  expect(kind: PresignatureKind, count: number): Disposable {
+  expect(kind: PresignatureTarget, count: number): Disposable {
     const name = kindName(kind);
     const change = (by: number): void => {
       const sum = (this.#coming.get(name) ?? 0) + by;
@@ -135,7 +135,7 @@ export class PresignaturePool implements Disposable {
   }
 
   /** Returns the number of presignatures of this kind that running refills are creating. */
-  coming(kind: PresignatureKind): number {
+  coming(kind: PresignatureTarget): number {
     return this.#coming.get(kindName(kind)) ?? 0;
   }
 
@@ -143,7 +143,7 @@ export class PresignaturePool implements Disposable {
    * Waits as long as the pool is empty and running refills are creating at least `count` presignatures for
    * it. Rejects with the signal's reason.
    */
-  refilled(kind: PresignatureKind, count: number, signal: AbortSignal): Promise<void> {
+  refilled(kind: PresignatureTarget, count: number, signal: AbortSignal): Promise<void> {
     return this.#condition.until(() => this.level(kind) > 0 || this.coming(kind) < count, signal);
   }
 
@@ -152,7 +152,7 @@ export class PresignaturePool implements Disposable {
    * Waiting requests then share a session, which halves the cost of each presignature. Enter the semaphore
    * immediately, because an unused one may be discarded.
    */
-  turnOf(kind: PresignatureKind, maxSessions = 1): Semaphore {
+  turnOf(kind: PresignatureTarget, maxSessions = 1): Semaphore {
     const name = kindName(kind);
     const known = this.#turns.get(name);
     known?.resize(maxSessions);
@@ -166,17 +166,17 @@ export class PresignaturePool implements Disposable {
   }
 
   /** Whether a session has found this pool empty since its last refill began. */
-  hasRunDry(kind: PresignatureKind): boolean {
+  hasRunDry(kind: PresignatureTarget): boolean {
     return this.#ready.get(kindName(kind))?.hasRunDry === true;
   }
 
-  setRunDry(kind: PresignatureKind, hasRunDry: boolean): void {
+  setRunDry(kind: PresignatureTarget, hasRunDry: boolean): void {
     const ready = this.#ready.get(kindName(kind));
     if (ready !== undefined) ready.hasRunDry = hasRunDry;
   }
 
   /** Returns the number of milliseconds since a presignature of this kind was last requested. */
-  quietFor(kind: PresignatureKind): number {
+  quietFor(kind: PresignatureTarget): number {
     return this.#clock.millis() - (this.#ready.get(kindName(kind))?.wantedAt ?? 0);
   }
 
@@ -193,12 +193,12 @@ export class PresignaturePool implements Disposable {
   }
 
   /** The kinds for which this party keeps a pool. */
-  get kinds(): readonly PresignatureKind[] {
+  get kinds(): readonly PresignatureTarget[] {
     return [...this.#ready.values()].map(({ kind }) => kind);
   }
 
   /** Returns the number of presignatures of this kind that are ready. */
-  level(kind: PresignatureKind): number {
+  level(kind: PresignatureTarget): number {
     return this.#ready.get(kindName(kind))?.presignatures.length ?? 0;
   }
 
@@ -221,7 +221,7 @@ export class PresignaturePool implements Disposable {
    * Adds presignatures that this party owns to their pool, which disposes them from now on. Wipes them if
    * that pool has been removed.
    */
-  add(kind: PresignatureKind, presignatures: readonly Presignature[]): void {
+  add(kind: PresignatureTarget, presignatures: readonly Presignature[]): void {
     const ready = this.#ready.get(kindName(kind));
     if (ready === undefined) for (const presignature of presignatures) presignature[Symbol.dispose]();
     else ready.presignatures.push(...presignatures);
@@ -231,7 +231,7 @@ export class PresignaturePool implements Disposable {
    * Removes and returns the `count` oldest presignatures of this kind that belong to the same sharing.
    * Returns an empty list if there are not enough. The caller must dispose them.
    */
-  take(kind: PresignatureKind, count: number): readonly Presignature[] {
+  take(kind: PresignatureTarget, count: number): readonly Presignature[] {
     const ready = this.#ready.get(kindName(kind));
     const all = ready?.presignatures ?? [];
     const bySharing = new Map<string, Presignature[]>();

@@ -7,9 +7,9 @@ import { anyOf } from '../../core/abort-signal.js';
 import { toHex } from '../../core/bytes.js';
 import { Condition } from '../../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
-import type { WorkAhead } from '../../party/key-ring.js';
+import type { PrecomputingSetup } from '../../party/key-ring.js';
 import { refused } from '../../party/operations/fields.js';
-import type { PresignatureKind } from '../../party/operations/operation.js';
+import type { PresignatureTarget } from '../../party/operations/operation.js';
 import { makePresignatures, signersOf } from '../../party/operations/presign.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
@@ -95,7 +95,7 @@ export class PoolRefiller implements Disposable {
   #shrinking: Disposable | undefined;
   readonly #helped: HelpedKinds;
   /** The pairwise setups that stay loaded for precomputation, by {@link kindName}. */
-  readonly #ahead = new Map<string, WorkAhead>();
+  readonly #ahead = new Map<string, PrecomputingSetup>();
   #isPreparing = false;
 
   constructor(context: RefillerContext, listeners: RefillerListeners) {
@@ -137,7 +137,7 @@ export class PoolRefiller implements Disposable {
   }
 
   /** Records that a session of this party has started `count` signatures of this kind. */
-  used(kind: PresignatureKind, count: number): void {
+  used(kind: PresignatureTarget, count: number): void {
     const { pool, pipelineDepth, settings, cluster } = this.#context;
     const most = cluster.multiplication === 'paillier' ? MOST_SIZE.paillier : MOST_SIZE.ot;
     if (settings.presignatures === undefined) pool.used(kind, count, most);
@@ -145,7 +145,7 @@ export class PoolRefiller implements Disposable {
   }
 
   /** Returns how many presignatures the pool lacks, not counting those that are already being created. */
-  #missing(kind: PresignatureKind): number {
+  #missing(kind: PresignatureTarget): number {
     const { pool, settings } = this.#context;
     return pool.size(kind, settings.presignatures) - pool.level(kind) - pool.coming(kind);
   }
@@ -173,7 +173,7 @@ export class PoolRefiller implements Disposable {
    * - If the parties are far apart, the CPU is mostly idle and a refill takes long. The refill then starts
    *   when the pool is half empty.
    */
-  #isDue(kind: PresignatureKind): boolean {
+  #isDue(kind: PresignatureTarget): boolean {
     const { pool, pipelineDepth, settings, running, cluster } = this.#context;
     const [size, level, missing] = [
       pool.size(kind, settings.presignatures),
@@ -286,7 +286,7 @@ export class PoolRefiller implements Disposable {
     this.#over.abort(new MpcError('INTERRUPTED', 'this daemon is stopping'));
   }
 
-  async #refill(kind: PresignatureKind): Promise<void> {
+  async #refill(kind: PresignatureTarget): Promise<void> {
     const { pool, pipelineDepth, post, self, random, clock } = this.#context;
     const id = random(32);
     const { keyId: key, quorum } = kind;
@@ -315,7 +315,7 @@ export class PoolRefiller implements Disposable {
     this.refillIfDue();
   }
 
-  #pause(kind: PresignatureKind, error: MpcError): void {
+  #pause(kind: PresignatureTarget, error: MpcError): void {
     const name = kindName(kind);
     // Parallel batches fail together, so count only the first failure.
     if (this.#pausing.has(name)) return;
@@ -337,7 +337,7 @@ export class PoolRefiller implements Disposable {
    */
   async #presign(
     owner: PartyName,
-    kind: PresignatureKind,
+    kind: PresignatureTarget,
     batch: PresignatureBatch,
     count: number,
     begin?: () => void,
@@ -391,7 +391,7 @@ export class PoolRefiller implements Disposable {
   }
 
   /** Returns the kinds that this party or its peers need, by name. */
-  #kinds(): ReadonlyMap<string, PresignatureKind> {
+  #kinds(): ReadonlyMap<string, PresignatureTarget> {
     const helped = this.#helped.ofLast(UNUSED_MILLIS);
     return new Map([...this.#context.pool.kinds, ...helped].map((kind) => [kindName(kind), kind]));
   }
@@ -410,13 +410,13 @@ export class PoolRefiller implements Disposable {
     }
   }
 
-  async #prepare(kind: PresignatureKind): Promise<void> {
+  async #prepare(kind: PresignatureTarget): Promise<void> {
     const { during, keys, pool, settings } = this.#context;
     const { signal } = this.#over;
     await during(signersOf(kind, this.#context), signal, async (session) => {
       signal.throwIfAborted();
       const name = kindName(kind);
-      const ahead = this.#ahead.get(name) ?? keys.ahead(session, kind.keyId, kind.quorum);
+      const ahead = this.#ahead.get(name) ?? keys.loadForPrecomputation(session, kind.keyId, kind.quorum);
       if (ahead === undefined) return;
       this.#ahead.set(name, ahead);
       await ahead.prepare(session, Math.min(pool.size(kind, settings.presignatures), AHEAD));

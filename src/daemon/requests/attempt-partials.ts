@@ -3,7 +3,7 @@
  * sign requests that are not durable.
  */
 import { invariant, MpcError } from '../../core/errors.js';
-import type { SigningFacts } from '../../party/operations/gate.js';
+import type { SigningDetails } from '../../party/operations/gate.js';
 import type { StoredSigning } from '../../party/operations/operation.js';
 import type { PartialKeeper } from '../../protocol/deliver-partials.js';
 import type { PartialSignature } from '../../protocol/partial-signature.js';
@@ -47,7 +47,7 @@ export class AttemptPartials {
    * Returns the callbacks through which the signing protocol stores its partial signatures and signatures.
    * `signal` is aborted when the session is aborted.
    */
-  keeperOf(facts: SigningFacts, signal: AbortSignal): PartialKeeper<PartialSignature> {
+  keeperOf(facts: SigningDetails, signal: AbortSignal): PartialKeeper<PartialSignature> {
     return {
       made: (partials) => {
         // An aborted session must not overwrite the partial signatures that an earlier session has stored.

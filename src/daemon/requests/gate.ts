@@ -8,7 +8,7 @@ import { toHex } from '../../core/bytes.js';
 import type { ErrorCode, MpcError } from '../../core/errors.js';
 import { checkUnfrozen } from '../../party/freezes/check.js';
 import { refused } from '../../party/operations/fields.js';
-import type { SigningFacts } from '../../party/operations/gate.js';
+import type { SigningDetails } from '../../party/operations/gate.js';
 
 import { printId } from '../../protocol/key-share.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
@@ -96,7 +96,7 @@ export class AttemptGate implements Disposable {
    * Passes the gate, or throws. See `Gate` in party/operations/gate.ts. The checks and the audit records run
    * without an `await` between them, so that no state can change in between.
    */
-  async pass(signing?: SigningFacts): Promise<void> {
+  async pass(signing?: SigningDetails): Promise<void> {
     const { store, record } = this.#context;
     const { owners, signal, deferred } = this.#options;
     signal.throwIfAborted();
@@ -157,7 +157,7 @@ export class AttemptGate implements Disposable {
       throw new BusyError('the approval mode has changed');
   }
 
-  #records(signing: SigningFacts | undefined): AuditEvent[] {
+  #records(signing: SigningDetails | undefined): AuditEvent[] {
     const requests = this.#requests;
     if (signing === undefined)
       return requests.map(({ id }, i) => ({ event: 'committed', id, ...this.#grounds(i) }));

@@ -8,7 +8,7 @@
 import { whenAborted } from '../../core/abort-signal.js';
 import { Condition } from '../../core/condition.js';
 import { MpcError } from '../../core/errors.js';
-import type { Outcome } from '../../party/operations/operation.js';
+import type { OperationOutcome } from '../../party/operations/operation.js';
 import type { DaemonContext } from '../context.js';
 import { failureForPeer } from '../control-messages.js';
 import { type OpenRequest, SessionGroup } from './open-request.js';
@@ -32,7 +32,7 @@ export class HeadStart {
   readonly #timer: Disposable;
   readonly #unlisten: () => void;
   /** The number of the attempt and its outcomes. Set once `begin` has been sent. */
-  #session: { readonly attempt: number; readonly outcomes: Promise<readonly Outcome[]> } | undefined;
+  #session: { readonly attempt: number; readonly outcomes: Promise<readonly OperationOutcome[]> } | undefined;
   /** Set when all parties have approved. */
   #running: SessionGroup | undefined;
 
@@ -58,7 +58,7 @@ export class HeadStart {
    * Records that `begin` has been sent for the request's latest attempt. Resolves when the session of that
    * attempt has finished.
    */
-  async begun(outcomes: Promise<readonly Outcome[]>): Promise<void> {
+  async begun(outcomes: Promise<readonly OperationOutcome[]>): Promise<void> {
     this.#session = { attempt: this.#own.attemptNumber, outcomes };
     await outcomes;
   }
@@ -73,7 +73,7 @@ export class HeadStart {
    * the head start and returns undefined if that is not possible, for example because `chosen` has other
    * parties.
    */
-  finish(chosen: ValidRequest): Promise<Outcome> | undefined {
+  finish(chosen: ValidRequest): Promise<OperationOutcome> | undefined {
     if (this.isPending && this.#session !== undefined && chosen === this.#request)
       return this.#run(this.#session.outcomes);
     this.callOff();
@@ -92,7 +92,7 @@ export class HeadStart {
     for (const peer of this.#request.participants.parties) if (peer !== self) post(peer, 'failed', report);
   }
 
-  async #run(outcomes: Promise<readonly Outcome[]>): Promise<Outcome> {
+  async #run(outcomes: Promise<readonly OperationOutcome[]>): Promise<OperationOutcome> {
     using running = new SessionGroup([this.#own], 'running', this.#context.signal);
     whenAborted(running.signal, (reason) => this.#stop.abort(reason));
     this.#running = running;

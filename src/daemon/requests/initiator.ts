@@ -23,8 +23,8 @@ import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import type { ResourceUsage } from '../../core/usage.js';
 import type { PartyEvent } from '../../party/events.js';
-import type { Outcome } from '../../party/operations/operation.js';
-import type { Request } from '../../party/operations/table.js';
+import type { OperationOutcome } from '../../party/operations/operation.js';
+import type { OperationRequest } from '../../party/operations/table.js';
 import { toldOf } from '../../protocol/session/blame.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import { type Decision, recorded, refusalOf, rejecting } from '../approvals/approval-request.js';
@@ -128,7 +128,7 @@ export class Initiator {
    * Validates and decodes a request of this party in the same way as its peers will. Throws `USAGE` if the
    * request is too long, and otherwise throws like {@link validateRequest}.
    */
-  async validate(content: Request): Promise<ValidRequest> {
+  async validate(content: OperationRequest): Promise<ValidRequest> {
     if (this.#stopping) throw this.#stopping;
     const { self, audit, policyApprovals } = this.#context;
     const asked = describeRequest(self, content);
@@ -191,7 +191,7 @@ export class Initiator {
    * them, the others are asked. Throws the error that ends the request. Also throws when the daemon stops,
    * although a durable request stays open in that case.
    */
-  async run(own: OwnRequest): Promise<Outcome> {
+  async run(own: OwnRequest): Promise<OperationOutcome> {
     try {
       // Wait here, and not inside the calls below. Thousands of requests may wait for days, and those calls
       // would hold several kilobytes for each.
@@ -416,7 +416,7 @@ export class Initiator {
     this.#emitToCallerAndOutput(own, { event: 'decision', party: self, id, ...recorded(decided) });
   }
 
-  async #executeBatchOperation(own: OwnRequest): Promise<Outcome> {
+  async #executeBatchOperation(own: OwnRequest): Promise<OperationOutcome> {
     // Remove the batch operation from the scheduler. Otherwise the daemon would count as busy throughout, and
     // would create no presignatures between the keys.
     this.#scheduler.remove(own);
@@ -428,7 +428,7 @@ export class Initiator {
   }
 
   /** Runs attempts until one succeeds, or no quorum is left. */
-  async #carryOut(own: OwnRequest): Promise<Outcome> {
+  async #carryOut(own: OwnRequest): Promise<OperationOutcome> {
     for (;;)
       try {
         return await this.#scheduler.run(own);

@@ -1,6 +1,6 @@
 /** Begins an attempt for requests that this party has initiated. */
 import { setImmediate } from 'node:timers/promises';
-import type { Outcome } from '../../party/operations/operation.js';
+import type { OperationOutcome } from '../../party/operations/operation.js';
 import type { ControlBody } from '../control-messages.js';
 import { AttemptGate } from './gate.js';
 import type { HeadStart } from './head-start.js';
@@ -25,7 +25,7 @@ export async function beginAttempt(
   group: readonly OwnRequest[],
   mode: Mode | 'again',
   { presigned, headStart }: Options = {},
-): Promise<readonly Outcome[]> {
+): Promise<readonly OperationOutcome[]> {
   const { post, pool, synced } = context;
   const [{ request, peers, caller }] = group as readonly [OwnRequest];
   const requests = group.map((own) => own.request);

@@ -13,7 +13,7 @@ import { whenAborted } from '../../core/abort-signal.js';
 import type { MpcError, PartyName } from '../../core/errors.js';
 import { invariant } from '../../core/errors.js';
 import type { EventSink } from '../../party/events.js';
-import type { Outcome, RunContext } from '../../party/operations/operation.js';
+import type { OperationOutcome, RunContext } from '../../party/operations/operation.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import type { DaemonContext } from '../context.js';
 import type { HeadStart } from './head-start.js';
@@ -27,7 +27,7 @@ import { withDecoding } from './validate-request.js';
 
 /** The final state of a request of this party, with its outcome or error. */
 export type RequestEnd =
-  | { readonly state: 'done'; readonly outcome: Outcome; readonly parties: readonly PartyName[] }
+  | { readonly state: 'done'; readonly outcome: OperationOutcome; readonly parties: readonly PartyName[] }
   | {
       readonly state: Exclude<EndState, 'done'>;
       readonly error: MpcError;
@@ -69,7 +69,7 @@ export type Mode = 'prepared' | 'shared' | 'exclusive';
 export type InitiatorContext = Omit<DaemonContext, 'compute' | 'kept' | 'earlierRejections'>;
 
 /** A queue of requests that can run in the same session. */
-export type Queue = RequestQueue<OwnRequest, Outcome>;
+export type Queue = RequestQueue<OwnRequest, OperationOutcome>;
 
 /**
  * Names the timers of a request by what they wait for:
@@ -275,7 +275,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
    * Waits in `queue` for a session, and resolves with the outcome. Resolves with undefined if the request
    * leaves the queue first, for example because its parties have changed.
    */
-  async waitIn(queue: Queue): Promise<Outcome | undefined> {
+  async waitIn(queue: Queue): Promise<OperationOutcome | undefined> {
     this.#queue = queue;
     try {
       return await queue.wait(this);

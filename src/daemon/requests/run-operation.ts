@@ -6,7 +6,7 @@
 import { toHex } from '../../core/bytes.js';
 import { asMpcError, invariant } from '../../core/errors.js';
 import type { EventSink, PartyEvent } from '../../party/events.js';
-import type { Outcome, RunContext } from '../../party/operations/operation.js';
+import type { OperationOutcome, RunContext } from '../../party/operations/operation.js';
 import { reportsNewShares } from '../../party/operations/table.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
@@ -43,7 +43,7 @@ export interface Attempt {
   /** Called when the presignatures for the requests have been created. */
   readonly presigned?: (() => void) | undefined;
   /** Called for each request, with its index in the list, just before it is recorded as done. */
-  readonly done: (index: number, outcome: Outcome) => void;
+  readonly done: (index: number, outcome: OperationOutcome) => void;
   /**
    * The destination that the caller has chosen for the backup of a new share. Defaults to the one in the
    * settings.
@@ -80,7 +80,7 @@ export async function runOperation(
     privateKey,
     maker,
   }: Attempt,
-): Promise<readonly Outcome[]> {
+): Promise<readonly OperationOutcome[]> {
   const { record, running, self, keys } = context;
   const [first] = requests;
   invariant(first !== undefined, 'there is nothing to run');
@@ -157,7 +157,7 @@ const disposableAll = (all: readonly Disposable[]): Disposable => ({
   },
 });
 
-const doneRecord = (id: string, { sharing, signatures }: Outcome): AuditEvent => ({
+const doneRecord = (id: string, { sharing, signatures }: OperationOutcome): AuditEvent => ({
   event: 'done',
   id,
   key: sharing && printId(sharing.keyId),

@@ -7,7 +7,7 @@
 import { pause } from '../../core/clock.js';
 import { Condition, Semaphore } from '../../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
-import type { Outcome, PresignatureKind } from '../../party/operations/operation.js';
+import type { OperationOutcome, PresignatureTarget } from '../../party/operations/operation.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import { MAX_ATTEMPTS } from '../control-messages.js';
 import { BATCH } from '../presignatures/pipeline-depth.js';
@@ -68,7 +68,7 @@ export interface SchedulerListeners {
   /** Called when the head start of a request has failed or timed out. */
   readonly wasSlow: (own: OwnRequest) => void;
   /** Called when a session starts `count` signatures that need presignatures of this kind. */
-  readonly used: (kind: PresignatureKind, count: number) => void;
+  readonly used: (kind: PresignatureTarget, count: number) => void;
 }
 
 export class Scheduler {
@@ -157,7 +157,7 @@ export class Scheduler {
    * Runs the request once it is approved. Retries until it succeeds, or until it fails in a way that a retry
    * cannot fix.
    */
-  async run(own: OwnRequest): Promise<Outcome> {
+  async run(own: OwnRequest): Promise<OperationOutcome> {
     const { signal, request } = own;
     let losses = 0;
     for (let pauses = 0; ; ) {
@@ -204,7 +204,7 @@ export class Scheduler {
   }
 
   /** Runs one attempt, as soon as a quorum has approved the request and its key is available. */
-  async #attempt(own: OwnRequest): Promise<Outcome> {
+  async #attempt(own: OwnRequest): Promise<OperationOutcome> {
     for (;;) {
       this.#listeners.waits(own);
       await own.condition.until(() => own.isApproved, own.signal);
@@ -231,7 +231,7 @@ export class Scheduler {
    * Runs the request in one session with other requests for the same signers. Resolves with undefined if it
    * has to be approved again.
    */
-  #runTogether(own: OwnRequest): Promise<Outcome | undefined> {
+  #runTogether(own: OwnRequest): Promise<OperationOutcome | undefined> {
     const outcome = own.waitIn(this.#queueOf(own));
     this.#condition.changed();
     return outcome;
@@ -241,7 +241,7 @@ export class Scheduler {
    * Finishes an interrupted attempt, in a session of its own. Resolves with undefined if the request has to
    * be approved again.
    */
-  async #runAgain(own: OwnRequest): Promise<Outcome | undefined> {
+  async #runAgain(own: OwnRequest): Promise<OperationOutcome | undefined> {
     const { signal } = own;
     using _lock = await this.#context.locks.of(own.request.facts.key).share(signal);
     using _slot = await this.#sessionSlots.enter(signal);
@@ -367,7 +367,7 @@ export class Scheduler {
   /**
    * Runs the request with exclusive use of its key. Resolves with undefined if it has to be approved again.
    */
-  async #runAlone(own: OwnRequest): Promise<Outcome | undefined> {
+  async #runAlone(own: OwnRequest): Promise<OperationOutcome | undefined> {
     const { signal } = own;
     const lock = this.#context.locks.of(own.request.facts.key);
     try {

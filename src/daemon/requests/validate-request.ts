@@ -6,7 +6,7 @@ import { toHex } from '../../core/bytes.js';
 import type { MpcError, PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
-import { checkReleased, lossesOf } from '../../party/backups/losses.js';
+import { checkNotOnHold, recoveryStateOf } from '../../party/backups/losses.js';
 import type { BatchEntry } from '../../party/batch-operations/entry.js';
 import type { PartyEvent } from '../../party/events.js';
 import { hashFields } from '../../party/one-message.js';
@@ -15,11 +15,11 @@ import type {
   DecodedItem,
   KeyHolder,
   Operation,
-  Outcome,
+  OperationOutcome,
   Participants,
-  RequestFacts,
+  RequestSummaryFields,
 } from '../../party/operations/operation.js';
-import { operationOf, type Request } from '../../party/operations/table.js';
+import { type OperationRequest, operationOf } from '../../party/operations/table.js';
 import { newestOf } from '../../party/sharings.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import { hashOfContent, type RequestIdInputs, requestId } from '../../storage/audit/request-id.js';
@@ -34,9 +34,9 @@ export interface AnyRequest {
   readonly from: PartyName;
   /** When the initiator created the request, in milliseconds since 1970. */
   readonly made: number;
-  readonly content: Request;
-  readonly operation: Operation<Request, Outcome>;
-  readonly facts: RequestFacts;
+  readonly content: OperationRequest;
+  readonly operation: Operation<OperationRequest, OperationOutcome>;
+  readonly facts: RequestSummaryFields;
   /** Length of the encoded content. */
   readonly bytes: number;
   /**
@@ -57,7 +57,7 @@ export interface ValidRequest extends AnyRequest {
   readonly decodedUnder: string | undefined;
 }
 
-export function describeRequest(from: PartyName, content: Request): AnyRequest {
+export function describeRequest(from: PartyName, content: OperationRequest): AnyRequest {
   const operation = operationOf(content.operation);
   const facts = { client: content.client ?? undefined, note: content.note, ...operation.facts(content) };
   const id = requestId(identityOf({ from, content, operation, facts }));
@@ -66,7 +66,7 @@ export function describeRequest(from: PartyName, content: Request): AnyRequest {
 }
 
 /** Returns the entries of a batch operation, or undefined for any other request. */
-export const entriesOf = (content: Request): readonly BatchEntry[] | undefined =>
+export const entriesOf = (content: OperationRequest): readonly BatchEntry[] | undefined =>
   'entries' in content ? content.entries : undefined;
 
 /** Returns a copy of the request that is marked as part of the batch operation with the id `lot`. */
@@ -116,7 +116,7 @@ export async function validateRequest(
   isToAll = false,
 ): Promise<ValidRequest> {
   const { id, from, made, content, operation, facts, bytes } = request;
-  if (facts.key !== undefined && needsRelease(party, request)) checkReleased(party.store, facts.key);
+  if (facts.key !== undefined && needsRelease(party, request)) checkNotOnHold(party.store, facts.key);
   const participants = operation.participants(content, party);
   const { parties } = participants;
   const shownAt = isToAll ? holdersOf({ operation, participants }, party) : parties;
@@ -187,7 +187,7 @@ export function withDecoding(proposal: ValidRequest, decoded: ValidRequest): Val
  */
 function needsRelease({ store }: KeyHolder, { from, content, facts }: AnyRequest): boolean {
   if (content.operation !== 'reshare') return facts.quorum !== undefined;
-  const isTrusted = from === store.party || lossesOf(store).trusted.includes(from);
+  const isTrusted = from === store.party || recoveryStateOf(store).trusted.includes(from);
   return content.holders.includes(store.party) && !(isTrusted && content.newcomers.length === 0);
 }
 

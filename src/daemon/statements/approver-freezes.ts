@@ -15,7 +15,7 @@ import { evaluatePolicy } from '../../approvals/rules.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { lossesOf } from '../../party/backups/losses.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
 import { type Freezes, freezesOf } from '../../party/freezes/freezes.js';
 import { inForce } from '../../party/sharings.js';
 import { creationTimeOf } from '../../storage/audit/request-id.js';
@@ -113,7 +113,7 @@ export class ApproverFreezes {
     if (listed === undefined) throw uncounted(`${self} has no such key`);
     if (sender !== self) freezes.setHeldBy(sender, freeze, true);
     else if (freezes.isLifted(freeze)) throw uncounted('it was lifted', 'try again');
-    if (freezes.stands(freeze) || freezes.isLifted(freeze)) return false;
+    if (freezes.isActive(freeze) || freezes.isLifted(freeze)) return false;
     const { parties } = inForce(listed).sharing;
     let witnesses: readonly PartyName[] | undefined;
     try {
@@ -125,13 +125,13 @@ export class ApproverFreezes {
       // not enough, because a removed passkey could then keep freezing the key through that peer.
       witnesses = parties.filter((peer) => freezes.isHeldBy(peer, freeze));
       const enough = Math.min(parties.length - 1, Math.floor(parties.length / 2) + 1);
-      const losses = lossesOf(store);
+      const losses = recoveryStateOf(store);
       const isTrusted = losses.isHeld(freeze.key) && witnesses.some((peer) => losses.trusted.includes(peer));
       if (!isTrusted && witnesses.length < Math.max(1, enough)) throw error;
     }
     if (sender === self && freeze.policy !== policy?.hash)
       throw uncounted('it names another approval policy', 'try again');
-    const full = freezes.whyFull(freeze);
+    const full = freezes.limitReachedBy(freeze);
     if (full !== undefined) throw uncounted(full);
     keys.freezer.take(freeze, clock.now(), witnesses);
     return true;

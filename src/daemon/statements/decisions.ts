@@ -19,7 +19,7 @@ import { ruleOperationOf } from '../../config/operations.js';
 import { boundsOf } from '../../core/clock.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { partiesField } from '../../party/operations/fields.js';
-import type { RequestFacts } from '../../party/operations/operation.js';
+import type { RequestSummaryFields } from '../../party/operations/operation.js';
 import { creationTimeOf, requestId } from '../../storage/audit/request-id.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import { MAX_APPROVALS } from '../control-messages.js';
@@ -129,7 +129,7 @@ export class Decisions {
   open(
     id: string,
     operation: string,
-    asked?: { readonly from: PartyName; readonly facts: RequestFacts },
+    asked?: { readonly from: PartyName; readonly facts: RequestSummaryFields },
   ): Disposable {
     const open: Open = { operation, policy: this.#context.policyApprovals.file.policy, isLogged: false };
     this.#open.set(id, open);

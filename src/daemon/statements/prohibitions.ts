@@ -20,7 +20,7 @@ import { fromHex, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { quoted } from '../../core/untrusted.js';
 import type { SignatureStatus } from '../../network/party-signature.js';
-import { lossesOf } from '../../party/backups/losses.js';
+import { recoveryStateOf } from '../../party/backups/losses.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import { holdersOfKey, policyOf, type StatementsContext } from './context.js';
@@ -146,7 +146,11 @@ export class Prohibitions {
       }
       sync();
     });
-    const keys = [freezesOf(store).keys, lossesOf(store).keys, [...this.#entries['operator-freeze'].keys()]];
+    const keys = [
+      freezesOf(store).keys,
+      recoveryStateOf(store).keys,
+      [...this.#entries['operator-freeze'].keys()],
+    ];
     for (const key of new Set(keys.flat())) this.keyChanged(key);
   }
 
@@ -309,7 +313,7 @@ export class Prohibitions {
    */
   keyChanged(key: string): void {
     const { self, store } = this.#context;
-    if (lossesOf(store).isRecovering(key) && !this.#entry('operator-freeze', key, self).isRecovered)
+    if (recoveryStateOf(store).isRecovering(key) && !this.#entry('operator-freeze', key, self).isRecovered)
       this.#store(this.#entry('operator-freeze', key, self), { isRecovered: true });
     this.#restoreFreeze(key);
     const own = this.#entry('operator-freeze', key, self);
@@ -438,7 +442,11 @@ export class Prohibitions {
     const entry = this.#entry('operator-freeze', subject, sender);
     const isMissing = holdersOfKey(this.#context, subject).length === 0;
     const mayBeLost = isMissing || this.#entry('operator-freeze', subject, author).isRecovered;
-    if (!mayBeLost || !lossesOf(this.#context.store).awaitsAnswerFrom(sender) || entry.relayed.length > 0)
+    if (
+      !mayBeLost ||
+      !recoveryStateOf(this.#context.store).awaitsAnswerFrom(sender) ||
+      entry.relayed.length > 0
+    )
       throw forbidden(`the freeze is not signed under the certificate of ${author}`);
     this.#checkSubject(entry, isMissing);
     this.#store(entry, { relayed: [{ author, number: this.#plausible(number), isOverruled: false }] });

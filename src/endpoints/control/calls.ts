@@ -88,7 +88,7 @@ async function signMessage(
   { emit, signal }: User,
 ): Promise<object> {
   const signatureEvents = new SignatureEventBuilder();
-  const user = { emit: signatureEvents.before(emit), signal };
+  const user = { emit: signatureEvents.watching(emit), signal };
   const result = await operate(service, 'sign', { ...params, items: [{ message }] }, user);
   if (result.event === 'detached') return result;
   const event = signatureEvents.eventOf(result);

@@ -2,7 +2,7 @@
  * This folder backs up shares and restores them. This file implements the setting `backup`: each stored share
  * gets a backup in one folder, encrypted to one recovery key.
  *
- * stored-backup.ts and recovery.ts create and verify a backup. manifests.ts keeps the backup manifests
+ * stored-backup.ts and backup-maker.ts create and verify a backup. manifests.ts keeps the backup manifests
  * current, and manifest-file.ts defines their format. restore.ts stores recovered shares, and losses.ts
  * tracks what a recovered party still lacks.
  */
@@ -21,7 +21,7 @@ import type { Keystore } from '../../storage/keystore/keystore.js';
 import { manifestsOf } from './manifests.js';
 import { readRecipientText } from './recipient-text.js';
 import { checkNotReplaced } from './replaced-key.js';
-import { type BackupContext, backUpStored, type MadeBackupFile } from './stored-backup.js';
+import { type BackupContext, backUpStored, type WrittenBackup } from './stored-backup.js';
 
 /** The folder for backups when the settings name none. */
 export const defaultBackupFolder = (cluster: Pick<ClusterConfig, 'path'>, self: PartyName): string =>
@@ -88,7 +88,7 @@ export class AutoBackup {
   }
 
   /** Returns the backup of `share` in the folder, and creates it if it does not exist. */
-  async backUp(share: KeyShare, context: BackupContext): Promise<MadeBackupFile> {
+  async backUp(share: KeyShare, context: BackupContext): Promise<WrittenBackup> {
     using _turn = await this.#turn.enter(context.signal);
     this.checkFolder(context.store, share.sharing.keyId);
     try {
@@ -107,7 +107,7 @@ export class AutoBackup {
    * Like {@link backUp}, but returns undefined on failure, for operations that continue without the backup.
    * The error is in {@link failures}.
    */
-  async tryBackUp(share: KeyShare, context: BackupContext): Promise<MadeBackupFile | undefined> {
+  async tryBackUp(share: KeyShare, context: BackupContext): Promise<WrittenBackup | undefined> {
     try {
       return await this.backUp(share, context);
     } catch (error) {
@@ -120,9 +120,9 @@ export class AutoBackup {
    * Creates the missing backups of a key, and updates its manifests. Returns the new files. A failed backup
    * is added to {@link failures}, and is not thrown.
    */
-  async backUpKey(keyId: Uint8Array, context: BackupContext): Promise<MadeBackupFile[]> {
+  async backUpKey(keyId: Uint8Array, context: BackupContext): Promise<WrittenBackup[]> {
     const { store } = context;
-    const made: MadeBackupFile[] = [];
+    const made: WrittenBackup[] = [];
     try {
       checkNotReplaced(store, this.fingerprint);
       for (const { sharing, origin, confirmed } of store.key(keyId)?.sharings.toReversed() ?? []) {
@@ -145,7 +145,7 @@ export class AutoBackup {
   /**
    * Looks in the folder for a readable backup of this party's share that is encrypted to this recovery key.
    */
-  find(store: Keystore, { keyId, shid }: Sharing): MadeBackupFile | undefined {
+  find(store: Keystore, { keyId, shid }: Sharing): WrittenBackup | undefined {
     for (const { file, label, ...record } of store.key(keyId)?.backups.toReversed() ?? []) {
       if (!equalBytes(record.shid, shid) || dirname(file) !== this.folder || !isPlainFile(file)) continue;
       try {

@@ -38,9 +38,9 @@ const STAGES = {
   /** The key is pending deletion, but only according to a manifest or to peers. */
   deleted: { lacksTerms: false, isHeld: false },
 } as const;
-export type Stage = keyof typeof STAGES;
+export type RecoveryStage = keyof typeof STAGES;
 
-export const lacksAttributesAt = (stage: Stage): boolean => STAGES[stage].lacksTerms;
+export const lacksAttributesAt = (stage: RecoveryStage): boolean => STAGES[stage].lacksTerms;
 
 /**
  * The size limit for the peers' answers: half of the maximum size of an encrypted file. A peer whose answer
@@ -60,7 +60,7 @@ const folderFields = {
 export const lossesSchema = z.strictObject({
   version: z.literal(3),
   /** The stage of each recovered key, by key id in hex. */
-  keys: z.record(z.string(), z.enum(Object.keys(STAGES) as Stage[])),
+  keys: z.record(z.string(), z.enum(Object.keys(STAGES) as RecoveryStage[])),
   /**
    * The peers that the operator chose to trust in the last recovery. If they all report the same, that is
    * enough.
@@ -101,7 +101,7 @@ const version1 = z
   );
 
 /** Reads and updates the file `losses`. All methods identify a key by its id in hex. */
-export class Losses {
+export class RecoveryState {
   /**
    * Whether `peer` reports that it has no share of the key that matches this party's. Only a daemon knows
    * this, and sets the function.
@@ -144,7 +144,7 @@ export class Losses {
     return this.#file.recoveryKeys;
   }
 
-  stageOf(key: string): Stage | undefined {
+  stageOf(key: string): RecoveryStage | undefined {
     return this.#file.keys[key];
   }
 
@@ -173,7 +173,7 @@ export class Losses {
   }
 
   /** Sets the stage of a key. Passing undefined ends the key's recovery. */
-  setStage(key: string, stage: Stage | undefined): void {
+  setStage(key: string, stage: RecoveryStage | undefined): void {
     const { [key]: present, ...keys } = this.#file.keys;
     if (stage !== present) this.#change({ keys: stage === undefined ? keys : { ...keys, [key]: stage } });
   }
@@ -187,7 +187,7 @@ export class Losses {
   }
 
   /** Records that this party has approved all attributes of the key. */
-  agreed(key: string): void {
+  markAttributesApproved(key: string): void {
     this.setStage(key, this.isHeld(key) ? 'agreed' : undefined);
   }
 
@@ -240,12 +240,12 @@ export class Losses {
   }
 }
 
-/** Returns the single {@link Losses} instance of a key store. */
-export const lossesOf = memoized((store: PublicStore) => new Losses(store));
+/** Returns the single {@link RecoveryState} instance of a key store. */
+export const recoveryStateOf = memoized((store: PublicStore) => new RecoveryState(store));
 
 /** Throws `DISAGREEMENT` if the key was recovered and is still on hold. `key` is the id in hex. */
-export function checkReleased(store: PublicStore, key: string): void {
-  if (!lossesOf(store).isHeld(key)) return;
+export function checkNotOnHold(store: PublicStore, key: string): void {
+  if (!recoveryStateOf(store).isHeld(key)) return;
   throw new MpcError(
     'DISAGREEMENT',
     `${store.party} has recovered the key ${key}, and waits until its other holders agree on its attributes`,

@@ -37,7 +37,7 @@ export const backupManifestSchema = z.strictObject({
   confirmation: z.strictObject({ sid: idField, proofs: z.array(proofField).max(MAX_PARTIES) }).nullable(),
   signature: proofField.nullable(),
 });
-type Fields = z.output<typeof backupManifestSchema>;
+type BackupManifestFields = z.output<typeof backupManifestSchema>;
 
 export interface BackupManifest {
   readonly party: PartyName;
@@ -56,7 +56,7 @@ export interface BackupManifest {
    */
   readonly attributes: KeyAttributes | null;
   /** The unfinished operation that gave the party its first share. */
-  readonly pending: Fields['pending'];
+  readonly pending: BackupManifestFields['pending'];
   /**
    * The ids (`shid`) of sharings from later attempts with the same epoch. All other sharings of that epoch
    * are superseded.
@@ -136,12 +136,15 @@ export function readManifest(file: string): BackupManifest {
   return isConfirmed(manifest) ? manifest : { ...manifest, confirmation: null };
 }
 
-const contextOf = (fields: Fields, { curve, shid }: Sharing): ReturnType<typeof proofContext> => {
+const contextOf = (
+  fields: BackupManifestFields,
+  { curve, shid }: Sharing,
+): ReturnType<typeof proofContext> => {
   const sid = hash('backup manifest', [encode({ ...fields, signature: null })]);
   return proofContext({ sid }, { step: 'manifest', curve }, fields.party, '*', shid);
 };
 
-function isSigned(fields: Fields, sharing: Sharing): boolean {
+function isSigned(fields: BackupManifestFields, sharing: Sharing): boolean {
   if (fields.signature === null) return false;
   const bytes = fromHex(fields.signature)!;
   const A = sharing.curve.point(bytes.subarray(0, POINT_BYTES));
@@ -150,7 +153,7 @@ function isSigned(fields: Fields, sharing: Sharing): boolean {
   return A !== undefined && dlog.verify(contextOf(fields, sharing), statement, { A, z });
 }
 
-function sharingIn({ sharing }: Fields): Sharing {
+function sharingIn({ sharing }: BackupManifestFields): Sharing {
   try {
     return sharingOfRecord(fromHex(sharing) ?? new Uint8Array());
   } catch (error) {

@@ -29,7 +29,7 @@ export const lacksChainCodeOf = (sharing: Sharing, { history }: Sharing): boolea
  * - If it is unconfirmed, it counts only if all manifests and backups have the same sharing.
  * - If it is confirmed, it counts only if every other confirmed sharing is provably earlier.
  */
-export function manifestThatCounts<M extends BackupManifest>(
+export function trustedManifest<M extends BackupManifest>(
   manifests: readonly M[],
   records: readonly Sharing[],
 ): M | undefined {

@@ -22,7 +22,7 @@ import {
 import { nameOf, numberOf } from '../../storage/keystore/attributes.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { inForce } from '../sharings.js';
-import { lossesOf } from './losses.js';
+import { recoveryStateOf } from './losses.js';
 import {
   type BackupManifest,
   confirmedEpoch,
@@ -38,7 +38,7 @@ import {
 export const revisionOf = ({ terms: attributes, sharings }: ListedKey): string =>
   JSON.stringify([attributes, sharings.map(({ sharing, confirmed }) => [printId(sharing.shid), confirmed])]);
 
-export class Manifests {
+export class BackupManifestWriter {
   /** The reason why a key's manifest is out of date, by key id in hex. */
   readonly problems = new Map<string, string>();
   /** A folder whose file system is not responding. Accessing it would block the process. */
@@ -77,7 +77,7 @@ export class Manifests {
     }
     this.#revisions.set(id, this.#revisionOf(key));
     const { sharing, confirmed, confirmation, origin } = inForce(key);
-    const attributes = lossesOf(this.#store).lacksAttributes(id) ? null : key.terms;
+    const attributes = recoveryStateOf(this.#store).lacksAttributes(id) ? null : key.terms;
     if (attributes === null && confirmation === null) return;
     const siblings = key.sharings
       .filter((each) => each.sharing !== sharing && each.sharing.epoch === sharing.epoch)
@@ -92,7 +92,7 @@ export class Manifests {
    * attributes that it has stored, and its manifest, which lacked them, must then still be updated.
    */
   #revisionOf(key: ListedKey): string {
-    return `${revisionOf(key)} ${lossesOf(this.#store).lacksAttributes(printId(key.keyId))}`;
+    return `${revisionOf(key)} ${recoveryStateOf(this.#store).lacksAttributes(printId(key.keyId))}`;
   }
 
   #write(
@@ -148,7 +148,7 @@ export class Manifests {
       ? changesOf(present) - changesOf(manifest)
       : 0;
     const ahead = confirmedEpoch(present) - confirmedEpoch(manifest) || changes;
-    if (ahead <= 0) return ahead < 0 || !lossesOf(this.#store).awaitsAttributes(printId(keyId));
+    if (ahead <= 0) return ahead < 0 || !recoveryStateOf(this.#store).awaitsAttributes(printId(keyId));
     throw new MpcError('BACKUP', `${displayPath(file)} is newer than the state folder`, {
       hint: `stop the daemon, and run \`ecdsa-mpc backup recover ${displayPath(dirname(file))}\``,
     });
@@ -170,5 +170,5 @@ export function validManifest(file: string): BackupManifest | undefined {
   }
 }
 
-/** Returns the single {@link Manifests} instance of a key store. */
-export const manifestsOf = memoized((store: Keystore) => new Manifests(store));
+/** Returns the single {@link BackupManifestWriter} instance of a key store. */
+export const manifestsOf = memoized((store: Keystore) => new BackupManifestWriter(store));

@@ -10,14 +10,14 @@ import { printId, type Sharing } from '../../protocol/key-share.js';
 import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '../../storage/keystore/attributes.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import { rootKeyOf } from '../root-key.js';
-import { lossesOf } from './losses.js';
+import { recoveryStateOf } from './losses.js';
 
 export const recoveredAttributes = (curve: CurveName): KeyAttributes => ({
   ...DEFAULT_ATTRIBUTES,
   kinds: defaultKindsOn(curve),
 });
 
-interface Item {
+interface MessageToSign {
   readonly kind: string;
   readonly path: Path;
   readonly message: Uint8Array;
@@ -31,10 +31,10 @@ interface Item {
  * it could sign a payment that bypasses all decoders and rules. Every Solana transaction contains the public
  * keys of its signers, so any message that contains the signing key is refused.
  */
-export function checkNoPayment(store: Keystore, sharing: Sharing, items: readonly Item[]): void {
+export function checkNoPayment(store: Keystore, sharing: Sharing, items: readonly MessageToSign[]): void {
   const key = printId(sharing.keyId);
-  if (sharing.curve.name !== 'Ed25519' || !lossesOf(store).lacksAttributes(key)) return;
-  const namesKey = ({ kind, message, path }: Item): boolean =>
+  if (sharing.curve.name !== 'Ed25519' || !recoveryStateOf(store).lacksAttributes(key)) return;
+  const namesKey = ({ kind, message, path }: MessageToSign): boolean =>
     kind === 'bytes' &&
     Buffer.from(message).includes(
       Buffer.from(deriveKey(rootKeyOf(sharing), path).publicKey.toUncompressed()),

@@ -3,7 +3,7 @@
  * killed.
  */
 import { generateRecipientKey, RECIPIENT_KEY_TYPES } from '../../protocol/backup/recipient.js';
-import type { MadeKey } from './recovery-key.js';
+import type { GeneratedKeyMessage } from './recovery-key.js';
 
 // Ignore Ctrl-C, which reaches every process in the terminal's process group. The parent decides when this
 // process exits.
@@ -15,4 +15,6 @@ process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 
 const type = RECIPIENT_KEY_TYPES.find((known) => known === process.argv[2])!;
 const { publicPem, privatePem } = await generateRecipientKey(type);
-process.send!({ publicPem, privatePem: privatePem.bytes } satisfies MadeKey, () => privatePem.dispose());
+process.send!({ publicPem, privatePem: privatePem.bytes } satisfies GeneratedKeyMessage, () =>
+  privatePem.dispose(),
+);

@@ -10,7 +10,7 @@ import { asMpcError, MpcError, throwIfAborted } from '../../core/errors.js';
 import type { RecipientKeyPair, RecipientKeyType } from '../../protocol/backup/recipient.js';
 
 /** The single message that the child process sends. */
-export interface MadeKey {
+export interface GeneratedKeyMessage {
   readonly publicPem: string;
   /** The bytes of the private key's file. */
   readonly privatePem: Uint8Array;
@@ -33,7 +33,7 @@ export async function makeKeyPair(type: RecipientKeyType, signal: AbortSignal): 
   });
   try {
     return await new Promise((resolve, reject) => {
-      maker.once('message', (made: MadeKey) => resolve(received(made)));
+      maker.once('message', (made: GeneratedKeyMessage) => resolve(received(made)));
       maker.on('error', (cause) => reject(signal.aborted ? asMpcError(signal.reason) : notMade(cause)));
       maker.once('exit', (status, killed) =>
         reject(notMade(`the process ended with ${killed ?? `status ${status}`}`)),
@@ -44,7 +44,7 @@ export async function makeKeyPair(type: RecipientKeyType, signal: AbortSignal): 
   }
 }
 
-function received({ publicPem, privatePem }: MadeKey): RecipientKeyPair {
+function received({ publicPem, privatePem }: GeneratedKeyMessage): RecipientKeyPair {
   // Copy the bytes, because the received ones may be in a buffer that Node.js shares with other data.
   const copy = Uint8Array.from(privatePem);
   privatePem.fill(0);

@@ -14,29 +14,30 @@ import type { Sharing } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
 import type { Keystore, PublicStore } from '../../storage/keystore/keystore.js';
-import { lossesOf } from './losses.js';
+import { recoveryStateOf } from './losses.js';
 import { type BackupFile, recordFound } from './restore.js';
 import { dateInLabel } from './stored-backup.js';
 
 /** The use of a recovery key for one backup. `recipient` is the key's fingerprint. */
-export interface KeyUse {
+export interface RecoveryKeyUse {
   readonly recipient: string;
   /** The time of the backup (ISO 8601), or an empty string if its label has no date. */
   readonly madeAt: string;
 }
 
 export const useOf = memoized(
-  ({ subject, recipient }: Backup): KeyUse => ({
+  ({ subject, recipient }: Backup): RecoveryKeyUse => ({
     recipient: fingerprint(recipient),
     madeAt: dateInLabel(subject.label) ?? '',
   }),
 );
 
 /** Whether `a` is later than `b`. Compares whole seconds, because labels have no finer resolution. */
-const isLater = (a: KeyUse, b: KeyUse): boolean => a.madeAt.slice(0, 19) > b.madeAt.slice(0, 19);
+const isLater = (a: RecoveryKeyUse, b: RecoveryKeyUse): boolean =>
+  a.madeAt.slice(0, 19) > b.madeAt.slice(0, 19);
 
 /** The backups of a sharing that were made after `since`, the newest first. */
-const laterBackups = (sharing: Sharing, files: readonly BackupFile[], since?: KeyUse): BackupFile[] =>
+const laterBackups = (sharing: Sharing, files: readonly BackupFile[], since?: RecoveryKeyUse): BackupFile[] =>
   files
     .filter(({ backup }) => since === undefined || isLater(useOf(backup), since))
     .filter(({ backup }) => isSameSharing(backup.subject, sharing))
@@ -110,7 +111,7 @@ export async function noteLaterKeys(
     );
     const newest = later.some(isNew) ? await firstProved(later, compute) : undefined;
     if (newest === undefined || !isNew(newest)) continue;
-    lossesOf(store).noteRecoveryKey(useOf(newest.backup).recipient);
+    recoveryStateOf(store).noteRecoveryKey(useOf(newest.backup).recipient);
     // Also record the backup, so that repeating the recovery does not undo the operator's `backup setup`.
     recordFound(store, newest);
   }
@@ -121,7 +122,7 @@ export async function noteLaterKeys(
  * undefined if that key may be used.
  */
 export function replacedKeyError(store: PublicStore, configured: string): MpcError | undefined {
-  const other = lossesOf(store).recoveryKeys.find((each) => each !== configured);
+  const other = recoveryStateOf(store).recoveryKeys.find((each) => each !== configured);
   if (other === undefined) return undefined;
   return new MpcError(
     'CONFIG',
@@ -138,5 +139,5 @@ export function checkNotReplaced(store: PublicStore, configured: string): void {
   if (error !== undefined) throw error;
   // The settings are up to date, so any later change to them is the operator's own choice, and needs no
   // check.
-  lossesOf(store).acceptRecoveryKey();
+  recoveryStateOf(store).acceptRecoveryKey();
 }

@@ -12,7 +12,7 @@ import { isSameSharing } from '../../protocol/stored-sharing.js';
 import { numberOf } from '../../storage/keystore/attributes.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { KeyRing } from '../key-ring.js';
-import { lossesOf } from './losses.js';
+import { recoveryStateOf } from './losses.js';
 import { type BackupManifest, isConfirmed } from './manifest-file.js';
 import { whyOverruled } from './manifest-rank.js';
 import { dateInLabel, storeRecovered } from './stored-backup.js';
@@ -22,7 +22,7 @@ export interface BackupFile {
   readonly backup: Backup;
 }
 
-export interface Opened extends BackupFile {
+export interface DecryptedBackup extends BackupFile {
   readonly share: Secret;
   readonly manifest: BackupManifest | undefined;
   /** Whether the user named this file itself, rather than its folder. */
@@ -32,7 +32,7 @@ export interface Opened extends BackupFile {
 }
 
 /** Stores the share, and notes the file as its backup. Throws as {@link storeRecovered} does. */
-export function restoreShare(store: Keystore, cluster: ClusterConfig, opened: Opened): void {
+export function restoreShare(store: Keystore, cluster: ClusterConfig, opened: DecryptedBackup): void {
   const { backup, share, manifest, isSingle, newer } = opened;
   const { keyId } = backup.subject;
   const counts = manifest !== undefined && whyOverruled(manifest, store.key(keyId)) === undefined;
@@ -65,7 +65,7 @@ export function restoreManifest(keys: KeyRing, manifest: BackupManifest): string
   const isStored = key.sharings.some((info) => isSameSharing(info.sharing, sharing));
   // Confirm first, because that marks any attributes from the manifest of an earlier sharing as outdated.
   if (isStored && isConfirmed(manifest)) keys.confirm(sharing, confirmation!);
-  const lacksAttributes = lossesOf(store).lacksAttributes(printId(keyId));
+  const lacksAttributes = recoveryStateOf(store).lacksAttributes(printId(keyId));
   if (attributes === null) return undefined;
   const isLater = isStored && numberOf(attributes, store.clock) > numberOf(key.terms, store.clock);
   if (!lacksAttributes && !isLater) return undefined;

@@ -18,10 +18,10 @@ import { checkComplete, checkParties } from '../choose-key.js';
 import type { EventSink } from '../events.js';
 import { networkOfSharing, otherNetwork } from '../key-network.js';
 import type { backupField } from './backup-field.js';
-import { lossesOf } from './losses.js';
+import { BackupMaker, backupText } from './backup-maker.js';
+import { recoveryStateOf } from './losses.js';
 import { manifestsOf } from './manifests.js';
 import { recoveredAttributes } from './recovered-attributes.js';
-import { BackupMaker, backupText } from './recovery.js';
 
 /** The recovery key and the file for a new backup. */
 export interface BackupTarget {
@@ -50,7 +50,7 @@ export interface BackupContext {
 }
 
 /** A backup that was written to a file. */
-export interface MadeBackupFile {
+export interface WrittenBackup {
   readonly label: string;
   readonly file: string;
   readonly bytes: number;
@@ -61,7 +61,7 @@ export async function backUpStored(
   share: KeyShare,
   { recipient, file }: BackupTarget,
   { store, compute, signal, emit, clock, beforeBackup }: BackupContext,
-): Promise<MadeBackupFile> {
+): Promise<WrittenBackup> {
   const { sharing, self } = share;
   const { keyId, epoch, shid } = sharing;
   beforeBackup?.(sharing, recipient, store);
@@ -112,11 +112,11 @@ export function storeRecovered(
 ): void {
   checkOwner(subject, keystore.party);
   const sharing = sharingOf(subject, cluster);
-  checkUseful(keystore, sharing);
+  checkNotStoredOrSuperseded(keystore, sharing);
   checkSameNetwork(keystore, sharing);
   using share = makeKeyShare(sharing, keystore.party, x.clone());
   const { keyId, shid, curve } = sharing;
-  const [losses, id] = [lossesOf(keystore), printId(keyId)];
+  const [losses, id] = [recoveryStateOf(keystore), printId(keyId)];
   const hasAttributes = keystore.key(keyId) !== undefined && !losses.lacksAttributes(id);
   const stage = losses.stageOf(id);
   const withoutAttributes =
@@ -168,7 +168,7 @@ export const replaces = (confirmed: Sharing, { epoch, history }: Sharing): boole
   confirmed.epoch >= epoch || (confirmed.history !== undefined && history === undefined);
 
 /** Throws `BACKUP` if the share is already stored, or if a confirmed sharing has superseded it. */
-function checkUseful(keystore: Keystore, recovered: Sharing): void {
+function checkNotStoredOrSuperseded(keystore: Keystore, recovered: Sharing): void {
   const { keyId, epoch, shid } = recovered;
   const sharings = keystore.key(keyId)?.sharings ?? [];
   const folder = displayPath(keystore.folder);

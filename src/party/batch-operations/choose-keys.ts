@@ -15,7 +15,7 @@ import type { BackupInputs, KeyHolder } from '../operations/operation.js';
 import { knownOf, outsidersOf, possibleHolders } from '../operations/reshare.js';
 import { inForce } from '../sharings.js';
 import { unlessDamaged } from './entry.js';
-import { batchKeyOf, type Tally } from './tally.js';
+import { batchKeyOf, type KeyTally } from './tally.js';
 import { UnfinishedBatchOperation } from './unfinished.js';
 
 export interface ChosenKeys {
@@ -41,7 +41,7 @@ export function chooseKeys(
   params: BatchOperationParams,
   party: KeyHolder,
   now: Date,
-  tally: Tally,
+  tally: KeyTally,
   needsRemoval: (key: ListedKey) => boolean = () => false,
 ): ChosenKeys {
   const { store, cluster } = party;
@@ -72,9 +72,11 @@ export function chooseKeys(
     else if (listed.terms.state === 'pending-deletion' && !needsRemoval(listed))
       tally.skip(batchKeyOf(listed), 'to be deleted');
     else
-      keys.push(...unlessDamaged(store, listed.keyId, (problem) => tally.leave(batchKeyOf(listed), problem)));
+      keys.push(
+        ...unlessDamaged(store, listed.keyId, (problem) => tally.markFailed(batchKeyOf(listed), problem)),
+      );
   }
-  if (only === undefined) for (const problem of store.faults) tally.leave({}, problem);
+  if (only === undefined) for (const problem of store.faults) tally.markFailed({}, problem);
   const isNoted = only === undefined && !changesHolders(params);
   return {
     keys: keys.toSorted((one, other) => Buffer.compare(one.keyId, other.keyId)),

@@ -74,13 +74,13 @@ const nameIn = ({ name, key }: BatchEntry): string => name ?? printId(key);
 const wordsOf = (policy: Policy): string => policyWords(formatPolicy(policy));
 
 /** A group of keys that all undergo the same change. */
-interface Group {
+interface EntryGroup {
   readonly rows: readonly DisplayField[];
   readonly entries: BatchEntry[];
 }
 
-function groupsOf(entries: readonly BatchEntry[], store: Keystore): readonly Group[] {
-  const groups = new Map<string, Group>();
+function groupsOf(entries: readonly BatchEntry[], store: Keystore): readonly EntryGroup[] {
+  const groups = new Map<string, EntryGroup>();
   for (const entry of entries) {
     const { key, before, parties, resharing } = entry;
     const [stored] = resharing === null ? [] : unlessDamaged(store, key);
@@ -99,7 +99,7 @@ function groupsOf(entries: readonly BatchEntry[], store: Keystore): readonly Gro
   return [...groups.values()];
 }
 
-function groupText({ entries }: Group): string {
+function groupText({ entries }: EntryGroup): string {
   const [{ before, resharing }] = entries as [BatchEntry];
   const [now, after] = [wordsOf(before), resharing && wordsOf(resharing.policy)];
   const then = after === null ? '' : `, then by ${after === now ? 'the same' : after}`;

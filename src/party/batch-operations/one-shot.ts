@@ -21,9 +21,9 @@ import { refresh } from '../operations/refresh.js';
 import { type Party, withParty } from '../party.js';
 import { listOf, openSession } from '../session.js';
 import { backupsOf, chooseKeys } from './choose-keys.js';
-import { type BatchKey, batchKeyOf, Tally } from './tally.js';
+import { type BatchKey, batchKeyOf, KeyTally } from './tally.js';
 
-interface Planned {
+interface PlannedRefresh {
   readonly key: BatchKey & { readonly keyId: string };
   readonly request: ReturnType<typeof refresh.requestOf>;
   readonly participants: Participants;
@@ -38,7 +38,7 @@ interface Planned {
  * The keys that a party has in common with a peer, by id. For each key: whether the party needs a refresh,
  * and the key's index among all keys that the party will process.
  */
-type Offer = ReadonlyMap<string, { readonly isNeeded: boolean; readonly place: number }>;
+type KeyOffer = ReadonlyMap<string, { readonly isNeeded: boolean; readonly place: number }>;
 
 /**
  * The size of one key in an offer: the id (16 bytes), a flag that is 1 if a refresh is needed (1 byte), and
@@ -62,17 +62,17 @@ export async function refreshAllOnce(
   options: OneShotOptions,
 ): Promise<BatchOperationOutcome> {
   const { cluster, self, store, emit, signal, autoBackup } = options;
-  const tally = new Tally(self, emit);
+  const tally = new KeyTally(self, emit);
   const backupTarget = backupsOf(params, self)?.backupTarget;
   const { keys, unfinished } = chooseKeys(params, options, clock.now(), tally);
-  const planned = keys.flatMap((stored): Planned[] => {
+  const planned = keys.flatMap((stored): PlannedRefresh[] => {
     const key = { ...batchKeyOf(stored), keyId: printId(stored.keyId) };
     try {
       const request = refresh.requestOf({ key: key.keyId }, { cluster, store, clock, random: randomBytes });
       const participants = refresh.participants(request, options);
       return [{ key, request, participants, whyDone: unfinished?.whyDone(stored) }];
     } catch (cause) {
-      tally.leave(key, asMpcError(cause));
+      tally.markFailed(key, asMpcError(cause));
       return [];
     }
   });
@@ -98,7 +98,7 @@ export async function refreshAllOnce(
         });
         const timeoutMillis = Math.min(Math.max(1, ...turns) * options.timeoutMillis, MAX_MILLIS);
         try {
-          checkLinks(party, self, participants.parties);
+          checkConnected(party, self, participants.parties);
           const context = {
             name: `${ONE_SHOT} ${key.keyId}`,
             emit() {},
@@ -108,7 +108,7 @@ export async function refreshAllOnce(
             autoBackup,
           };
           const command = { operation: 'refresh', key: key.keyId, parties: participants.parties } as const;
-          const outcome = await party.during(
+          const outcome = await party.runWithSessions(
             participants,
             (session) =>
               withCommandGate(log, command, (gate) =>
@@ -119,12 +119,12 @@ export async function refreshAllOnce(
           tally.done(key, outcome);
         } catch (cause) {
           throwIfAborted(signal);
-          tally.leave(key, asMpcError(cause));
+          tally.markFailed(key, asMpcError(cause));
         }
       }
     });
   } catch (cause) {
-    tally.giveUp(asMpcError(cause));
+    tally.failWaitingKeys(asMpcError(cause));
     throw cause;
   }
   const outcome = tally.outcome();
@@ -139,8 +139,8 @@ export async function refreshAllOnce(
 async function compareKeys(
   party: Party,
   options: OneShotOptions,
-  planned: readonly Planned[],
-): Promise<ReadonlyMap<PartyName, Offer | MpcError>> {
+  planned: readonly PlannedRefresh[],
+): Promise<ReadonlyMap<PartyName, KeyOffer | MpcError>> {
   const holders = new Set(planned.flatMap(({ participants }) => participants.parties));
   const peers = [...holders].filter((name) => name !== options.self);
   await party.connect(peers).catch((cause: unknown) => {
@@ -157,9 +157,9 @@ async function exchange(
   party: Party,
   { self, timeoutMillis, connectTimeoutMillis }: OneShotOptions,
   peer: PartyName,
-  planned: readonly Planned[],
-): Promise<Offer> {
-  checkLinks(party, self, [peer]);
+  planned: readonly PlannedRefresh[],
+): Promise<KeyOffer> {
+  checkConnected(party, self, [peer]);
   const parties = [self, peer].toSorted();
   const plan = { id: `${ONE_SHOT} ${listOf(parties)}`, operation: 'refresh-all', parties, rounds: [round] };
   const own = planned.flatMap(({ key, participants, whyDone }, place) =>
@@ -173,7 +173,7 @@ async function exchange(
       : [],
   );
   const sent = toEach([peer], new Uint8Array(Buffer.concat(own)));
-  const received = await party.during(
+  const received = await party.runWithSessions(
     { curve: curveByName('P-256'), policy: allOf(parties) },
     (session) => openSession({ ...session, progress() {} }, plan, (run) => run.exchange(round, sent, [peer])),
     // Add the connection timeout, because the peer may still be waiting for a third party to connect.
@@ -193,9 +193,9 @@ async function exchange(
  * either case.
  */
 function isAgreed(
-  { key, participants, whyDone }: Planned,
-  offers: ReadonlyMap<PartyName, Offer | MpcError>,
-  tally: Tally,
+  { key, participants, whyDone }: PlannedRefresh,
+  offers: ReadonlyMap<PartyName, KeyOffer | MpcError>,
+  tally: KeyTally,
 ): boolean {
   let isNeeded = whyDone === undefined;
   for (const peer of participants.parties) {
@@ -203,17 +203,17 @@ function isAgreed(
     if (offer === undefined) continue;
     if (offer instanceof MpcError || !offer.has(key.keyId)) {
       if (whyDone !== undefined) tally.skip(key, whyDone);
-      else tally.leave(key, offer instanceof MpcError ? offer : notOffered(peer));
+      else tally.markFailed(key, offer instanceof MpcError ? offer : notOffered(peer));
       return false;
     }
     isNeeded ||= offer.get(key.keyId)!.isNeeded;
   }
-  if (isNeeded) tally.waits(key);
+  if (isNeeded) tally.markWaiting(key);
   else tally.skip(key, whyDone!);
   return isNeeded;
 }
 
-function checkLinks(party: Party, self: PartyName, parties: readonly PartyName[]): void {
+function checkConnected(party: Party, self: PartyName, parties: readonly PartyName[]): void {
   const culprits = parties.filter((name) => name !== self && !party.peerFacts(name).up);
   if (culprits.length > 0)
     throw new MpcError('UNREACHABLE', `no connection to ${culprits.join(', ')}`, {

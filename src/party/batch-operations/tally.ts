@@ -20,11 +20,11 @@ export const batchKeyOf = ({ keyId, terms: attributes }: Pick<ListedKey, 'keyId'
 /** The maximum number of keys that the final error names. Every key is also reported in its own event. */
 const MAX_NAMED = 20;
 
-export class Tally {
+export class KeyTally {
   readonly #party: PartyName;
   readonly #emit: (event: BatchKeyEvent) => void;
   readonly #waiting = new Set<BatchKey>();
-  readonly #left: (readonly [BatchKey, MpcError])[] = [];
+  readonly #failed: (readonly [BatchKey, MpcError])[] = [];
   #done = 0;
   #skipped = 0;
   readonly #handled = new Set<string>();
@@ -39,7 +39,7 @@ export class Tally {
     return this.#handled;
   }
 
-  waits(key: BatchKey): void {
+  markWaiting(key: BatchKey): void {
     this.#waiting.add(key);
     this.#report(key, { state: 'waiting' });
   }
@@ -54,14 +54,14 @@ export class Tally {
     this.#report(key, { state: 'skipped', reason });
   }
 
-  leave(key: BatchKey, error: MpcError): void {
-    this.#left.push([key, error]);
+  markFailed(key: BatchKey, error: MpcError): void {
+    this.#failed.push([key, error]);
     this.#report(key, { state: 'left', reason: error.message, code: error.code, hint: error.hint });
   }
 
   /** Marks all waiting keys as failed, because the whole batch operation has ended with `error`. */
-  giveUp(error: MpcError): void {
-    for (const key of this.#waiting) this.leave(key, error);
+  failWaitingKeys(error: MpcError): void {
+    for (const key of this.#waiting) this.markFailed(key, error);
   }
 
   /** Returns the counts. Throws the error of {@link failure} if any key has failed. */
@@ -76,15 +76,17 @@ export class Tally {
    * key has failed.
    */
   failure(): MpcError | undefined {
-    const [first] = this.#left;
+    const [first] = this.#failed;
     if (first === undefined) return undefined;
-    const { length } = this.#left;
-    const names = this.#left.slice(0, MAX_NAMED).map(([{ name, keyId }]) => name ?? keyId ?? 'a damaged key');
+    const { length } = this.#failed;
+    const names = this.#failed
+      .slice(0, MAX_NAMED)
+      .map(([{ name, keyId }]) => name ?? keyId ?? 'a damaged key');
     const more = length > MAX_NAMED ? ` and ${length - MAX_NAMED} more` : '';
     const count = `${length} of ${countOf(length + this.#done, 'key')} ${length === 1 ? 'is' : 'are'} left`;
     return new MpcError(first[1].code, `${count}: ${names.join(', ')}${more}`, {
       hint: 'fix the causes, and run the command again: it processes only the remaining keys',
-      culprits: [...new Set(this.#left.flatMap(([, { culprits }]) => culprits))],
+      culprits: [...new Set(this.#failed.flatMap(([, { culprits }]) => culprits))],
     });
   }
 

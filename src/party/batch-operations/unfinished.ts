@@ -26,11 +26,11 @@ export const noteSchema = z.strictObject({
   since: z.iso.datetime(),
   epochs: z.record(z.string(), z.int()),
 });
-type Note = z.output<typeof noteSchema>;
+type ProgressFile = z.output<typeof noteSchema>;
 
 export class UnfinishedBatchOperation {
   readonly #folder: SecretFolder;
-  readonly #note: Note;
+  readonly #note: ProgressFile;
   readonly #isNew: boolean;
 
   /** Resumes from the file of an earlier run, unless the user wants to process all keys `again`. */
@@ -59,7 +59,7 @@ export class UnfinishedBatchOperation {
     if (this.#folder.has(FILE)) this.#folder.remove(FILE);
   }
 
-  #read(now: Date): Note | undefined {
+  #read(now: Date): ProgressFile | undefined {
     try {
       const bytes = this.#folder.read(FILE, MAX_BYTES, 'delete the file');
       const note = noteSchema.parse(jsonOf(new TextDecoder().decode(bytes), FILE, 'FILE'));

@@ -11,7 +11,7 @@ import { printId, type Sharing } from '../../protocol/key-share.js';
 import { directRound, type PeerMap, toEach } from '../../protocol/session/run.js';
 import type { KeyContext } from '../operations/operation.js';
 import { openSession } from '../session.js';
-import { freezesOf, MAX_REPORTED_FREEZES, MOST } from './freezes.js';
+import { FREEZE_LIMITS, freezesOf, MAX_REPORTED_FREEZES } from './freezes.js';
 
 /** The maximum number of a key's lifted freezes that are passed on. The latest ones are sent. */
 const MAX_LIFTED = 512;
@@ -20,11 +20,11 @@ const carried = z.strictObject({
   standing: z.array(approverFreezeSchema).max(MAX_REPORTED_FREEZES),
   lifted: z.array(freezeNameSchema).max(MAX_LIFTED),
 });
-type Carried = z.output<typeof carried>;
+type CarriedFreezes = z.output<typeof carried>;
 
 export const round = directRound({ step: 'reshare', name: 'freezes', direct: carried, maxBytes: 256 * 1024 });
 
-interface Handover {
+interface FreezeHandover {
   /** The sharing in force. */
   readonly sharing: Sharing;
   /**
@@ -36,7 +36,7 @@ interface Handover {
 }
 
 /** Runs the session that passes on the freezes, if there are newcomers. Throws if the session fails. */
-export async function carryFreezes(context: KeyContext, handover: Handover): Promise<void> {
+export async function carryFreezes(context: KeyContext, handover: FreezeHandover): Promise<void> {
   const { keys, session, name } = context;
   const { sharing, holders, newcomers } = handover;
   const parties = [...holders, ...newcomers].toSorted();
@@ -47,7 +47,7 @@ export async function carryFreezes(context: KeyContext, handover: Handover): Pro
   await openSession(session, plan, async (run) => {
     if (newcomers.includes(keys.self)) {
       const reported = await run.exchange(round, new Map(), holders);
-      const isOfKey = ({ standing, lifted }: Carried): boolean =>
+      const isOfKey = ({ standing, lifted }: CarriedFreezes): boolean =>
         [...standing, ...lifted].every((each) => each.key === key);
       await run.check('freezes of the key', (peer) => !reported.has(peer) || isOfKey(reported.get(peer)!));
       return inherit(context, sharing, reported);
@@ -66,12 +66,16 @@ export async function carryFreezes(context: KeyContext, handover: Handover): Pro
  * Stores the freezes that the holders sent. One holder's report is enough to accept a freeze. A lifting is
  * accepted only if the holders that report it form a quorum.
  */
-function inherit({ keys, clock }: KeyContext, { keyId, policy }: Sharing, reported: PeerMap<Carried>): void {
+function inherit(
+  { keys, clock }: KeyContext,
+  { keyId, policy }: Sharing,
+  reported: PeerMap<CarriedFreezes>,
+): void {
   const lifted = reportersOf(reported, (each) => each.lifted)
     .filter(({ parties }) => isSatisfied(policy, new Set(parties)))
     .map(({ freeze }) => freeze);
   const standing = reportersOf(reported, (each) => each.standing);
-  if (freezesOf(keys.store).size + standing.length > MOST.inAll)
+  if (freezesOf(keys.store).size + standing.length > FREEZE_LIMITS.inAll)
     throw new MpcError('DISAGREEMENT', `${keys.self} has no room for the freezes of the key`, {
       hint: 'lift some freezes: ecdsa-mpc keys unfreeze KEY',
     });
@@ -80,8 +84,8 @@ function inherit({ keys, clock }: KeyContext, { keyId, policy }: Sharing, report
 
 /** Returns each distinct freeze in the holders' lists, together with the holders that reported it. */
 function reportersOf<F extends z.output<typeof freezeNameSchema>>(
-  reported: PeerMap<Carried>,
-  listOf: (carried: Carried) => readonly F[],
+  reported: PeerMap<CarriedFreezes>,
+  listOf: (carried: CarriedFreezes) => readonly F[],
 ): readonly { readonly freeze: F; readonly parties: readonly PartyName[] }[] {
   const all = new Map<string, { readonly freeze: F; readonly parties: Set<PartyName> }>();
   for (const [holder, each] of reported)

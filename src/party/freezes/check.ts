@@ -29,7 +29,7 @@ export function checkUnfrozen(
 }
 
 /** The number of failures that is added for a peer at which the key is frozen, so that it ranks last. */
-const FROZEN = 2 ** 32;
+const FROZEN_PENALTY = 2 ** 32;
 
 /**
  * Wraps `failuresOf` so that peers at which the key is frozen rank last. Such a peer is still asked if no
@@ -39,10 +39,10 @@ const FROZEN = 2 ** 32;
 export const frozenLast =
   (store: PublicStore, keyId: Uint8Array, failuresOf: (peer: PartyName) => number = () => 0) =>
   (peer: PartyName): number =>
-    failuresOf(peer) + (freezesOf(store).isFrozenAt(peer, printId(keyId)) ? FROZEN : 0);
+    failuresOf(peer) + (freezesOf(store).isFrozenAt(peer, printId(keyId)) ? FROZEN_PENALTY : 0);
 
 /** The properties of a resharing that matter for freezes. */
-interface Resharing {
+interface FrozenKeyResharing {
   readonly sharing: Sharing;
   readonly policy: Policy;
   /** The parties that bring their shares. */
@@ -57,7 +57,7 @@ interface Resharing {
  * - the holders and the signing policy stay the same, or
  * - the other holders could reshare without this party anyway.
  */
-export function checkResharing(store: PublicStore, { sharing, policy, holders }: Resharing): void {
+export function checkResharing(store: PublicStore, { sharing, policy, holders }: FrozenKeyResharing): void {
   const freezes = freezesOf(store);
   const [self, key] = [store.party, printId(sharing.keyId)];
   if (!holders.includes(self) || freezes.byOperator(key) === undefined) return;

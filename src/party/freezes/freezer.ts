@@ -38,7 +38,7 @@ export class Freezer {
     const freezes = freezesOf(this.#store);
     const isNew = freezes.byOperator(key) === undefined;
     if (isNew) freezes.setByOperator(key, now.toISOString());
-    this.#frozen(
+    this.#persistFreeze(
       key,
       isNew ? [{ event: 'freeze', key, by: 'operator', parties: parties && [...parties] }] : [],
     );
@@ -68,7 +68,7 @@ export class Freezer {
    */
   take(freeze: ApproverFreeze, now: Date, parties?: readonly PartyName[]): void {
     freezesOf(this.#store).add({ freeze, since: now.toISOString() });
-    this.#frozen(freeze.key, [freezeRecord(freeze, parties)]);
+    this.#persistFreeze(freeze.key, [freezeRecord(freeze, parties)]);
   }
 
   /**
@@ -97,17 +97,17 @@ export class Freezer {
   ): void {
     const freezes = freezesOf(this.#store);
     // Ignore reported liftings of freezes that are active here, because lifting those needs a proof.
-    const unknown = lifted.filter((name) => !freezes.stands(name) && !freezes.isLifted(name));
+    const unknown = lifted.filter((name) => !freezes.isActive(name) && !freezes.isLifted(name));
     if (unknown.length > 0 && freezes.liftedCount + unknown.length > MAX_INHERITED_LIFTED)
       throw new MpcError(
         'DISAGREEMENT',
         `${this.#store.party} has no room for the lifted freezes of the key`,
       );
     for (const name of unknown) freezes.lift(name);
-    const added = standing.filter(({ freeze }) => !freezes.stands(freeze) && !freezes.isLifted(freeze));
+    const added = standing.filter(({ freeze }) => !freezes.isActive(freeze) && !freezes.isLifted(freeze));
     for (const { freeze } of added) freezes.add({ freeze, since: now.toISOString() });
     if (unknown.length + added.length === 0) return;
-    this.#frozen(
+    this.#persistFreeze(
       key,
       added.map(({ freeze, parties }) => freezeRecord(freeze, parties)),
     );
@@ -117,7 +117,7 @@ export class Freezer {
    * Writes a freeze that is already active in memory to the disk. Records and reports it even if the write
    * fails.
    */
-  #frozen(key: string, records: readonly AuditEventOf<'freeze'>[]): void {
+  #persistFreeze(key: string, records: readonly AuditEventOf<'freeze'>[]): void {
     try {
       freezesOf(this.#store).write();
     } catch (cause) {

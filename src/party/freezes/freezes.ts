@@ -25,7 +25,7 @@ import { CONTENT_MAX_BYTES } from '../../storage/keystore/sealed.js';
  * The limits on active freezes: by one approver on one key, by one approver on all keys, and by all
  * approvers.
  */
-export const MOST = { onKey: 4, ofPerson: 256, inAll: 2_048 } as const;
+export const FREEZE_LIMITS = { onKey: 4, ofPerson: 256, inAll: 2_048 } as const;
 
 /** A resharing may bring the number of stored lifted freezes up to this. The rest of the file is reserved for new freezes. */
 export const MAX_INHERITED_LIFTED = 20_000;
@@ -57,11 +57,11 @@ export const freezesSchema = z.strictObject({
   proofs: z.array(liftingSchema),
 });
 type FreezesFile = z.output<typeof freezesSchema>;
-export type StandingFreeze = FreezesFile['standing'][number];
+export type ActiveFreeze = FreezesFile['standing'][number];
 
 const NOTHING: FreezesFile = { version: 2, operator: [], standing: [], lifted: [], proofs: [] };
 
-type Store = Pick<PublicStore, 'folder' | 'readOwn' | 'writeOwn'>;
+type FreezesStore = Pick<PublicStore, 'folder' | 'readOwn' | 'writeOwn'>;
 
 /**
  * The freezes of one party. Keys are identified by their ids in hex. A change takes effect in this process
@@ -74,17 +74,17 @@ export class Freezes {
   readonly #byPeers = new Set<string>();
   /** The names of the approvers' freezes that a peer has sent and not lifted, by peer and then by key. */
   readonly #heldBy = new Map<PartyName, Map<string, Set<string>>>();
-  readonly #store: Store;
+  readonly #store: FreezesStore;
   /** The time at which this party's operator froze a key, by key. */
   readonly #operator: Map<string, string>;
   /** The active freezes by approvers, by key. No list is empty. */
-  readonly #standing = new Map<string, readonly StandingFreeze[]>();
+  readonly #active = new Map<string, readonly ActiveFreeze[]>();
   /** The lifted freezes, indexed by `textOfName`. */
   readonly #lifted: Map<string, FreezeName>;
   #proofs: readonly FreezeLifting[];
 
   /** Throws `FILE` when the file cannot be read. */
-  constructor(store: Store) {
+  constructor(store: FreezesStore) {
     const { operator, standing, lifted, proofs } = readFile(store);
     this.#store = store;
     this.#operator = new Map(operator.map(({ key, since }) => [key, since]));
@@ -95,12 +95,12 @@ export class Freezes {
 
   /** Whether the key is frozen here, so that this party releases no partial signature with it. */
   isFrozen(key: string): boolean {
-    return this.#operator.has(key) || this.#standing.has(key);
+    return this.#operator.has(key) || this.#active.has(key);
   }
 
   /** The keys that are frozen here. */
   get keys(): readonly string[] {
-    return [...new Set([...this.#operator.keys(), ...this.#standing.keys()])];
+    return [...new Set([...this.#operator.keys(), ...this.#active.keys()])];
   }
 
   /**
@@ -111,8 +111,8 @@ export class Freezes {
   }
 
   /** Returns the active freezes of the key by approvers, oldest first. */
-  byApprovers(key: string): readonly StandingFreeze[] {
-    return this.#standing.get(key) ?? [];
+  byApprovers(key: string): readonly ActiveFreeze[] {
+    return this.#active.get(key) ?? [];
   }
 
   /** Whether `peer` has reported that the key is frozen there. */
@@ -148,7 +148,7 @@ export class Freezes {
     this.#heldBy.delete(peer);
   }
 
-  stands({ key, person, id }: FreezeName): boolean {
+  isActive({ key, person, id }: FreezeName): boolean {
     return this.byApprovers(key).some(({ freeze }) => freeze.id === id && freeze.person === person);
   }
 
@@ -179,13 +179,16 @@ export class Freezes {
    * Returns the reason why no more freezes by this approver can be stored, or undefined if no limit is
    * reached.
    */
-  whyFull({ key, person }: FreezeName): string | undefined {
+  limitReachedBy({ key, person }: FreezeName): string | undefined {
     const all = this.#all;
     const own = all.filter(({ freeze }) => freeze.person === person);
-    if (own.filter(({ freeze }) => freeze.key === key).length >= MOST.onKey)
-      return `${person} has frozen this key ${MOST.onKey} times already`;
-    if (own.length >= MOST.ofPerson) return `${MOST.ofPerson} freezes by ${person} are already active`;
-    return all.length >= MOST.inAll ? `${MOST.inAll} freezes by approvers are already active` : undefined;
+    if (own.filter(({ freeze }) => freeze.key === key).length >= FREEZE_LIMITS.onKey)
+      return `${person} has frozen this key ${FREEZE_LIMITS.onKey} times already`;
+    if (own.length >= FREEZE_LIMITS.ofPerson)
+      return `${FREEZE_LIMITS.ofPerson} freezes by ${person} are already active`;
+    return all.length >= FREEZE_LIMITS.inAll
+      ? `${FREEZE_LIMITS.inAll} freezes by approvers are already active`
+      : undefined;
   }
 
   /** Sets the operator's freeze, or lifts it if `since` is undefined. */
@@ -194,17 +197,17 @@ export class Freezes {
     else this.#operator.set(key, since);
   }
 
-  add(standing: StandingFreeze): void {
+  add(standing: ActiveFreeze): void {
     const { key } = standing.freeze;
-    this.#standing.set(key, [...this.byApprovers(key), standing]);
+    this.#active.set(key, [...this.byApprovers(key), standing]);
   }
 
   /** Lifts a freeze permanently, even if this party has not yet received that freeze. */
   lift({ key, person, id }: FreezeName, proof?: FreezeLifting): void {
     const name = { key, person, id };
     const rest = this.byApprovers(key).filter(({ freeze }) => textOfName(freeze) !== textOfName(name));
-    if (rest.length === 0) this.#standing.delete(key);
-    else this.#standing.set(key, rest);
+    if (rest.length === 0) this.#active.delete(key);
+    else this.#active.set(key, rest);
     this.#lifted.set(textOfName(name), name);
     if (proof !== undefined) this.#proofs = latestOf([...this.#proofs, proof]);
   }
@@ -222,8 +225,8 @@ export class Freezes {
     this.#store.writeOwn('freezes', content);
   }
 
-  get #all(): StandingFreeze[] {
-    return [...this.#standing.values()].flat();
+  get #all(): ActiveFreeze[] {
+    return [...this.#active.values()].flat();
   }
 }
 
@@ -231,7 +234,7 @@ export class Freezes {
  * Returns the freezes of an open key store. The file is read on first use. Throws `FILE` if it cannot be
  * read.
  */
-export const freezesOf = memoized((store: Store) => new Freezes(store));
+export const freezesOf = memoized((store: FreezesStore) => new Freezes(store));
 
 /**
  * Returns the latest `liftings` that together have at most {@link MAX_KEPT_APPROVALS} approvals, and at most
@@ -246,7 +249,7 @@ export function latestOf(liftings: readonly FreezeLifting[]): readonly FreezeLif
   return liftings.slice(tooOld + 1);
 }
 
-function readFile(store: Store): Omit<FreezesFile, 'version'> {
+function readFile(store: FreezesStore): Omit<FreezesFile, 'version'> {
   using content = store.readOwn('freezes');
   if (content === undefined) return NOTHING;
   try {

@@ -8,7 +8,7 @@ import { z } from 'zod';
 import { MpcError } from '../../core/errors.js';
 import { allOf } from '../../crypto/access/policy.js';
 import { curveByName } from '../../crypto/curve/curve.js';
-import { askedBy, askedFields, partiesField } from './fields.js';
+import { commonFieldsFor, commonRequestFields, partiesField } from './fields.js';
 import { gated } from './gate.js';
 import {
   anyMajority,
@@ -29,7 +29,7 @@ const params = z.strictObject({
 
 const request = z.strictObject({
   operation: z.literal('approvals'),
-  ...askedFields,
+  ...commonRequestFields,
   /**
    * The participants. They must be more than half of all parties, so that two conflicting changes of the same
    * policy cannot both succeed.
@@ -58,7 +58,7 @@ export const approvals: CallableOperation<
 
   requestOf({ text }, party) {
     const parties = reachableMajority(party, party.isUp ?? (() => true));
-    return { operation: 'approvals', ...askedBy(party), parties, text };
+    return { operation: 'approvals', ...commonFieldsFor(party), parties, text };
   },
 
   participants({ parties, text }, party) {

@@ -12,13 +12,13 @@ import { printId, type Sharing } from '../../protocol/key-share.js';
 import { broadcastRound, confirmRound, type Run } from '../../protocol/session/run.js';
 import { highestNumber, type KeyAttributes, nameOf, numberOf } from '../../storage/keystore/attributes.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
-import { lossesOf } from '../backups/losses.js';
+import { recoveryStateOf } from '../backups/losses.js';
 import { checkParties, chooseKey } from '../choose-key.js';
 import { openSession } from '../session.js';
 import { newestOf } from '../sharings.js';
 import {
-  askedBy,
-  askedFields,
+  commonFieldsFor,
+  commonRequestFields,
   keyField,
   keyIdField,
   keyNameField,
@@ -48,12 +48,12 @@ const params = z.strictObject({
 
 /** The fields of every request that changes a key's attributes. */
 export const changeFields = {
-  ...askedFields,
+  ...commonRequestFields,
   key: keyIdField,
   /** The revision number of the current attributes, plus one. */
   number: z.int().min(1).max(0xffffffff),
 };
-type Change = z.output<z.ZodObject<typeof changeFields>>;
+type AttributeChange = z.output<z.ZodObject<typeof changeFields>>;
 
 const request = z.strictObject({
   operation: z.literal('terms'),
@@ -126,7 +126,7 @@ export const attributes: CallableOperation<z.output<typeof params>, AttributesRe
     checkKinds(wanted, sharing.curve.name);
     return {
       operation: 'terms',
-      ...askedBy({ clock, random, client, note }),
+      ...commonFieldsFor({ clock, random, client, note }),
       key: stored.keyId,
       number: numberOf(stored.terms, clock) + 1,
       name: name ?? stored.terms.name,
@@ -167,7 +167,7 @@ export const attributes: CallableOperation<z.output<typeof params>, AttributesRe
  * attributes would replace the real ones at all holders.
  */
 function checkAttributesKnown(store: KeyHolder['store'], { keyId }: StoredKey): void {
-  const stage = lossesOf(store).stageOf(printId(keyId));
+  const stage = recoveryStateOf(store).stageOf(printId(keyId));
   if (stage !== 'unknown' && stage !== 'outdated') return;
   throw new MpcError(
     'USAGE',
@@ -184,7 +184,7 @@ function checkAttributesKnown(store: KeyHolder['store'], { keyId }: StoredKey): 
  * share.
  */
 function settersOf(store: KeyHolder['store'], { keyId, parties, policy }: Sharing): readonly PartyName[] {
-  const losses = lossesOf(store);
+  const losses = recoveryStateOf(store);
   const quorum = parties.filter((name) => name === store.party || losses.trusted.includes(name));
   const id = printId(keyId);
   const isAlone =
@@ -214,7 +214,7 @@ export function keptState(key: StoredKey): AttributesRequest['state'] {
  * takes part again, so that the others can finish.
  */
 export function holdersOf(
-  { key, number }: Pick<Change, 'key' | 'number'>,
+  { key, number }: Pick<AttributeChange, 'key' | 'number'>,
   { cluster, store, clock }: KeyHolder,
   isMade: (attributes: KeyAttributes) => boolean,
 ): Participants {
@@ -235,7 +235,7 @@ export function holdersOf(
  */
 export async function changeAttributes(
   { keys, session, name: id, clock, gate }: Pick<KeyContext, 'gate' | 'keys' | 'session' | 'name' | 'clock'>,
-  { key, number }: Pick<Change, 'key' | 'number'>,
+  { key, number }: Pick<AttributeChange, 'key' | 'number'>,
   text: string,
   changed: Partial<KeyAttributes>,
 ): Promise<KeyOutcome> {

@@ -18,10 +18,16 @@ import {
   entryField,
   MAX_BATCH_OPERATION_KEYS,
 } from '../batch-operations/entry.js';
-import { askedFields, keyField, refused } from './fields.js';
+import { commonRequestFields, keyField, refused } from './fields.js';
 import { gated } from './gate.js';
 import { holderFields } from './holder-changes.js';
-import type { CallableOperation, DecodedItem, KeyHolder, Outcome, Participants } from './operation.js';
+import type {
+  CallableOperation,
+  DecodedItem,
+  KeyHolder,
+  OperationOutcome,
+  Participants,
+} from './operation.js';
 import { resultOf } from './results.js';
 
 const keysField = z.array(keyField.unwrap()).max(MAX_BATCH_OPERATION_KEYS).optional();
@@ -43,13 +49,13 @@ export type BatchOperationName = 'refresh-all' | 'reshare-all';
 const requestOf = <N extends BatchOperationName>(name: N) =>
   z.strictObject({
     operation: z.literal(name),
-    ...askedFields,
+    ...commonRequestFields,
     entries: z.array(entryField).min(1).max(MAX_BATCH_OPERATION_KEYS),
   });
 const [refreshRequest, reshareRequest] = [requestOf('refresh-all'), requestOf('reshare-all')];
 export type BatchOperationRequest = z.output<typeof refreshRequest | typeof reshareRequest>;
 
-export interface BatchOperationOutcome extends Outcome {
+export interface BatchOperationOutcome extends OperationOutcome {
   readonly done: number;
   readonly skipped: number;
 }
@@ -73,10 +79,10 @@ const shared = {
   },
 
   participants({ operation, entries }: BatchOperationRequest, { cluster, store }: KeyHolder): Participants {
-    const isSound =
+    const isValid =
       entries.every(({ resharing }) => (resharing === null) === (operation === 'refresh-all')) &&
       new Set(entries.map(({ key }) => toHex(key))).size === entries.length;
-    if (!isSound) throw refused('the batch names a key twice, or has keys of another operation');
+    if (!isValid) throw refused('the batch names a key twice, or has keys of another operation');
     const parties = [...new Set(entries.flatMap((entry) => entry.parties))].toSorted();
     const unknownParties = parties.filter((name) => !partiesOf(cluster).includes(name));
     if (unknownParties.length > 0)

@@ -12,7 +12,7 @@ import { nameOf, numberOf } from '../../storage/keystore/attributes.js';
 import { checkParties, chooseKey } from '../choose-key.js';
 import { inForce, newestOf } from '../sharings.js';
 import { BEFORE_STORING, changeAttributes, changeFields, holdersOf } from './attributes.js';
-import { askedBy, keyField } from './fields.js';
+import { commonFieldsFor, keyField } from './fields.js';
 import { gated } from './gate.js';
 import type { CallableOperation } from './operation.js';
 import { keyResult } from './results.js';
@@ -51,7 +51,7 @@ export const deletion: CallableOperation<z.output<typeof params>, DeleteRequest,
     const number = numberOf(stored.terms, clock) + 1;
     return {
       operation: 'delete',
-      ...askedBy({ clock, random, client, note }),
+      ...commonFieldsFor({ clock, random, client, note }),
       key: stored.keyId,
       number,
       days,

@@ -45,7 +45,7 @@ export const noteField = z
   .refine((text) => !/\p{Surrogate}/u.test(text), 'has half of a character');
 
 /** The fields that every request has. */
-export const askedFields = {
+export const commonRequestFields = {
   nonce: bytesField(16),
   /**
    * The client that made the request, as reported by the initiator. Null if the initiator's own user made it.
@@ -54,8 +54,10 @@ export const askedFields = {
   note: noteField.min(1).exactOptional(),
 };
 
-/** Returns the values of {@link askedFields} for a new request. */
-export const askedBy = (requester: Pick<RequesterContext, 'clock' | 'random' | 'client' | 'note'>) => ({
+/** Returns the values of {@link commonRequestFields} for a new request. */
+export const commonFieldsFor = (
+  requester: Pick<RequesterContext, 'clock' | 'random' | 'client' | 'note'>,
+) => ({
   nonce: newNonce(requester),
   client: requester.client ?? null,
   ...(requester.note ? { note: requester.note } : {}),

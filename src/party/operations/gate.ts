@@ -9,7 +9,7 @@ import type { PartyName } from '../../core/errors.js';
 import { invariant } from '../../core/errors.js';
 
 /** Describes the partial signatures that this party is about to release. */
-export interface SigningFacts {
+export interface SigningDetails {
   readonly keyId: Uint8Array;
   readonly epoch: number;
   readonly quorum: readonly PartyName[];
@@ -26,13 +26,16 @@ export interface SigningFacts {
  * Resolves once this party may continue and the audit record of that is on the disk. A signing operation
  * passes a description of its partial signatures.
  */
-export type Gate = (signing?: SigningFacts) => Promise<void>;
+export type Gate = (signing?: SigningDetails) => Promise<void>;
 
 /** The gate for keys that are never stored. No rules apply to them, and they have no audit log. */
 export const EPHEMERAL_GATE: Gate = () => Promise.resolve();
 
 /** The `run` function of an operation. Only {@link gated} can create one. */
-export type GatedRun<Context, Request, Made> = ((context: Context, request: Request) => Promise<Made>) & {
+export type GatedRun<Context, Request, TOutcome> = ((
+  context: Context,
+  request: Request,
+) => Promise<TOutcome>) & {
   readonly commitPoint: string;
 };
 
@@ -40,11 +43,11 @@ export type GatedRun<Context, Request, Made> = ((context: Context, request: Requ
  * Wraps `run`, and declares its commit point. `run` must await `context.gate` at that point. If it finishes
  * without having passed the gate, the wrapper throws `BUG` instead of returning the result.
  */
-export function gated<Context extends { readonly gate: Gate }, Request, Made>(
+export function gated<Context extends { readonly gate: Gate }, Request, TOutcome>(
   commitPoint: string,
-  run: (context: Context, request: Request) => Promise<Made>,
-): GatedRun<Context, Request, Made> {
-  const checked = async (context: Context, request: Request): Promise<Made> => {
+  run: (context: Context, request: Request) => Promise<TOutcome>,
+): GatedRun<Context, Request, TOutcome> {
+  const checked = async (context: Context, request: Request): Promise<TOutcome> => {
     let hasPassed = false;
     const gate: Gate = async (signing) => {
       await context.gate(signing);

@@ -22,11 +22,11 @@ import { policyField } from '../../protocol/stored-sharing.js';
 import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '../../storage/keystore/attributes.js';
 import { checkNetwork, networkText } from '../key-network.js';
 import { openSession } from '../session.js';
-import { factsOf } from '../sharing-facts.js';
+import { describeSharing } from '../sharing-facts.js';
 import { inForce, isPending } from '../sharings.js';
 import {
-  askedBy,
-  askedFields,
+  commonFieldsFor,
+  commonRequestFields,
   keyNameField,
   kindsField,
   nameTaken,
@@ -37,7 +37,7 @@ import {
   testNetworkField,
 } from './fields.js';
 import { gated } from './gate.js';
-import { attributesText, complete, partiesUnder, setUpKey } from './keygen.js';
+import { attributesText, completePendingKey, partiesUnder, setUpKey } from './keygen.js';
 import { backUpNewShare } from './new-share.js';
 import type { CallableOperation, ImportInputs, KeyContext, KeyHolder } from './operation.js';
 import { keyResult } from './results.js';
@@ -73,7 +73,7 @@ const params = z.strictObject({
 const request = z
   .strictObject({
     operation: z.literal('import'),
-    ...askedFields,
+    ...commonRequestFields,
     /** The party that has the private key. */
     importer: z.string().refine(isPartyName, 'is not the name of a party'),
     curve: z.enum(CURVE_NAMES),
@@ -124,7 +124,7 @@ export const importKey: CallableOperation<
       throw new MpcError('USAGE', `the private key is not valid on ${name}`, { hint: 'name its curve' });
     return {
       operation: 'import',
-      ...askedBy({ clock, random, client, note }),
+      ...commonFieldsFor({ clock, random, client, note }),
       importer: store.party,
       curve: name,
       publicKey: curve.multiplyBase(x).toBytes(),
@@ -155,9 +155,9 @@ export const importKey: CallableOperation<
     if (
       held &&
       !isPending(held) &&
-      !(held.origin === 'import' && isAskedFor(asked, held.sharing, stored.terms))
+      !(held.origin === 'import' && matchesRequest(asked, held.sharing, stored.terms))
     )
-      throw isHeld(store.party, keyId);
+      throw alreadyHeld(store.party, keyId);
     const namesake = name === null ? undefined : store.find(name).find((each) => each.terms.name === name);
     if (namesake !== undefined && printId(namesake.keyId) !== printId(keyId))
       throw nameTaken(`${store.party} has another key named ${name}`);
@@ -194,21 +194,21 @@ export const importKey: CallableOperation<
       const { keyId } = keyOf(asked);
       const { keys, emit } = context;
       const attributes = { ...DEFAULT_ATTRIBUTES, name: asked.name, kinds: asked.kinds };
-      const isAsked = (sharing: Sharing): boolean => isAskedFor(asked, sharing, attributes);
+      const isAsked = (sharing: Sharing): boolean => matchesRequest(asked, sharing, attributes);
       const sharing = await keys.confirming(
         keyId,
         async () =>
-          (await complete(context, attributes, {
+          (await completePendingKey(context, attributes, {
             operation: 'import',
             keyId,
             network: asked.network,
             isWanted: isAsked,
-          })) ?? (await share(context, asked, attributes)),
+          })) ?? (await shareImportedKey(context, asked, attributes)),
       );
       // In this step all parties report that they have seen all confirmations. The original key must not be
       // destroyed before that.
       await setUpKey(context, sharing);
-      emit({ event: 'key', party: keys.self, ...factsOf(sharing), imported: true });
+      emit({ event: 'key', party: keys.self, ...describeSharing(sharing), imported: true });
       return { sharing };
     },
   ),
@@ -250,7 +250,11 @@ function checkScheme({ curve: name, publicKey, chainCode }: ImportRequest, store
 }
 
 /** Whether an already imported key matches the request. */
-const isAskedFor = (asked: ImportRequest, { policy, history }: Sharing, attributes: KeyAttributes): boolean =>
+const matchesRequest = (
+  asked: ImportRequest,
+  { policy, history }: Sharing,
+  attributes: KeyAttributes,
+): boolean =>
   formatPolicy(policy) === formatPolicy(asked.policy) &&
   attributesText(attributes) === attributesText(asked) &&
   history?.network === asked.network &&
@@ -291,7 +295,7 @@ function explain(asked: ImportRequest): readonly DisplayField[] {
 }
 
 /** Runs the session in which the importer shares the private key among all parties. */
-async function share(
+async function shareImportedKey(
   context: KeyContext & ImportInputs,
   asked: ImportRequest,
   attributes: KeyAttributes,
@@ -304,7 +308,7 @@ async function share(
   const stored = store.key(keyId);
   // Never share a complete key again. Otherwise a peer that denies having its share could give the key
   // another chain code or other attributes.
-  if (stored !== undefined && !isPending(inForce(stored))) throw isHeld(self, keyId);
+  if (stored !== undefined && !isPending(inForce(stored))) throw alreadyHeld(self, keyId);
   const epoch = Math.max(0, ...(stored?.sharings ?? []).map(({ sharing }) => sharing.epoch));
   const plan = {
     id: `${name} import`,
@@ -320,7 +324,7 @@ async function share(
     },
   };
   using made = await openSession(session, plan, async (run) => {
-    if (importer === self && privateKey === undefined) throw notAsked(self);
+    if (importer === self && privateKey === undefined) throw noPrivateKey(self);
     await context.gate();
     return await importSession(run, params, { privateKey, epoch }, async (pending) => {
       // An earlier attempt may have stored other attributes.
@@ -333,10 +337,10 @@ async function share(
   return made.sharing;
 }
 
-const isHeld = (party: PartyName, keyId: Uint8Array): MpcError =>
+const alreadyHeld = (party: PartyName, keyId: Uint8Array): MpcError =>
   new MpcError('DISAGREEMENT', `${party} has the key ${printId(keyId)} already`, {
     hint: 'to give the key to other parties, or another policy: ecdsa-mpc reshare',
   });
 
-const notAsked = (party: PartyName): MpcError =>
+const noPrivateKey = (party: PartyName): MpcError =>
   refused(`${party} was not given the private key: its own user must ask for the import`);

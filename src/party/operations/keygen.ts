@@ -20,11 +20,11 @@ import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '../../storage/keystore/a
 import type { ListedKey, ListedSharing, SharingInfo } from '../../storage/keystore/keystore.js';
 import { checkNetwork, networkText } from '../key-network.js';
 import { listOf, openSession, type SessionContext } from '../session.js';
-import { factsOf } from '../sharing-facts.js';
+import { describeSharing } from '../sharing-facts.js';
 import { isPending, newestOf } from '../sharings.js';
 import {
-  askedBy,
-  askedFields,
+  commonFieldsFor,
+  commonRequestFields,
   keyNameField,
   kindsField,
   nameTaken,
@@ -51,7 +51,7 @@ const params = z.strictObject({
 
 const request = z.strictObject({
   operation: z.literal('keygen'),
-  ...askedFields,
+  ...commonRequestFields,
   name: keyNameField.nullable(),
   curve: z.enum(CURVE_NAMES),
   policy: policyField,
@@ -83,7 +83,7 @@ export const keygen: CallableOperation<
     checkNetwork(on, wanted);
     return {
       operation: 'keygen',
-      ...askedBy({ clock, random, client, note }),
+      ...commonFieldsFor({ clock, random, client, note }),
       name,
       curve: wanted,
       policy: policy === undefined ? cluster.policy : parsePolicy(policy, partiesOf(cluster), true),
@@ -141,14 +141,14 @@ export async function makeKey(
   attributes: KeyAttributes = DEFAULT_ATTRIBUTES,
   { network }: OnNetwork = {},
 ): Promise<Sharing> {
-  const completed = await complete(context, attributes, {
+  const completed = await completePendingKey(context, attributes, {
     operation: 'keygen',
     network,
     isWanted: ({ epoch }) => epoch === 0,
   });
   const sharing = completed ?? (await generate(context, attributes, network));
   context.maker?.completed(sharing.keyId);
-  const { keyId, epoch, curve, publicKey } = factsOf(sharing);
+  const { keyId, epoch, curve, publicKey } = describeSharing(sharing);
   const event = { event: 'key', party: context.keys.self, keyId, epoch, curve, publicKey } as const;
   context.emit(completed === undefined ? event : { ...event, completed: true });
   return sharing;
@@ -164,7 +164,7 @@ export async function setUpKey(context: KeyContext, sharing: Sharing): Promise<v
 }
 
 /** The criteria for a key that can be completed. */
-export interface Completable {
+export interface CompletionCriteria {
   readonly operation: 'keygen' | 'import';
   /**
    * The id of the key, if it is known in advance. That key is confirmed again even if this party has already
@@ -180,10 +180,10 @@ export interface Completable {
  * Confirms a key with these attributes that all parties have already stored. Returns undefined if there is no
  * such key.
  */
-export async function complete(
+export async function completePendingKey(
   { keys, session, name, gate }: KeyContext,
   attributes: KeyAttributes,
-  { operation, keyId, network, ...wanted }: Completable,
+  { operation, keyId, network, ...wanted }: CompletionCriteria,
 ): Promise<Sharing | undefined> {
   // Whatever a peer names, never confirm a sharing here that comes from a refresh or has other parties.
   const isWanted = ({ sharing, origin }: SharingInfo) =>

@@ -8,7 +8,7 @@ import { partySignatureSchema } from '../../network/party-signature.js';
 import { directRound, toEach } from '../../protocol/session/run.js';
 import { openSession, type SessionPlan } from '../session.js';
 import { refused } from './fields.js';
-import type { Choice, KeyContext, KeyHolder, PolicyInputs } from './operation.js';
+import type { KeyContext, KeyHolder, PartyChoice, PolicyInputs } from './operation.js';
 
 const isMajority = (parties: readonly PartyName[], all: readonly PartyName[]): boolean =>
   2 * parties.length > all.length;
@@ -34,8 +34,8 @@ export function checkMajority(parties: readonly PartyName[], { cluster }: KeyHol
   if (!isMajority(parties, all)) throw refused(`${parties.join(', ')} are not a majority of the parties`);
 }
 
-/** Returns the {@link Choice} for a request whose field `parties` may be any majority. */
-export const anyMajority = <Request extends { readonly parties: PartyName[] }>(): Choice<Request> => ({
+/** Returns the {@link PartyChoice} for a request whose field `parties` may be any majority. */
+export const anyMajority = <Request extends { readonly parties: PartyName[] }>(): PartyChoice<Request> => ({
   holders: (_participants, { cluster }) => partiesOf(cluster),
   choose: (_request, party, { isUp }) => reachableMajority(party, isUp),
   with: (request, parties) => ({ ...request, parties: [...parties] }),

@@ -3,7 +3,7 @@
  * sharing can come into force.
  */
 import type { KeyShare } from '../../protocol/key-share.js';
-import { backUpStored, type MadeBackupFile } from '../backups/stored-backup.js';
+import { backUpStored, type WrittenBackup } from '../backups/stored-backup.js';
 import type { BackupInputs, KeyContext } from './operation.js';
 
 /**
@@ -15,7 +15,7 @@ export async function backUpNewShare(
   { keys, session, emit, clock, autoBackup, backupTarget, beforeBackup }: KeyContext & BackupInputs,
   share: KeyShare,
   { isRequired = false }: { readonly isRequired?: boolean } = {},
-): Promise<MadeBackupFile | undefined> {
+): Promise<WrittenBackup | undefined> {
   const context = { ...session, store: keys.store, emit, clock, beforeBackup };
   if (backupTarget === undefined)
     return await (isRequired ? autoBackup?.backUp(share, context) : autoBackup?.tryBackUp(share, context));

@@ -22,12 +22,12 @@ import type { PartialSignature } from '../../protocol/partial-signature.js';
 import type { Presignature } from '../../protocol/presign.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { AutoBackup } from '../backups/auto-backup.js';
-import type { BackupContext, BackupTarget, MadeBackupFile } from '../backups/stored-backup.js';
+import type { BackupContext, BackupTarget, WrittenBackup } from '../backups/stored-backup.js';
 import type { PartyEvent } from '../events.js';
 import type { KeyRing, OperationContext } from '../key-ring.js';
 import type { PeerState } from '../quorum.js';
-import type { KeyKind } from '../session.js';
-import type { Gate, GatedRun, SigningFacts } from './gate.js';
+import type { CurveAndPolicy } from '../session.js';
+import type { Gate, GatedRun, SigningDetails } from './gate.js';
 
 /** The base type of a request, which the initiator sends to all participants for approval. */
 interface NamedRequest {
@@ -50,7 +50,7 @@ type Not<B extends boolean> = B extends true ? false : true;
  */
 export interface Operation<
   Request extends NamedRequest,
-  Made extends Outcome = KeyOutcome,
+  TOutcome extends OperationOutcome = KeyOutcome,
   Inputs = RunContext,
 > {
   readonly name: Request['operation'];
@@ -77,14 +77,14 @@ export interface Operation<
    * this party's cluster file and keys.
    */
   participants(request: Request, party: KeyHolder): Participants;
-  facts(request: Request): RequestFacts;
+  facts(request: Request): RequestSummaryFields;
   /**
    * Set if `facts` returns all of the request's own fields. Otherwise the request id also covers a hash of
    * the whole request.
    */
   readonly isToldByFacts?: true;
   /** Set if several different sets of parties can perform a request. */
-  readonly choice?: Choice<Request>;
+  readonly choice?: PartyChoice<Request>;
   /**
    * Returns the name that the request gives its key. Returns null if the key then has no name, and undefined
    * if the request changes no name.
@@ -96,21 +96,21 @@ export interface Operation<
    */
   decode?(request: Request, party: KeyHolder): Promise<readonly DecodedItem[]>;
   /** Returns the key and quorum whose presignatures the request can use, or undefined if it uses none. */
-  presignatures?(request: Request, participants: KeyKind): PresignatureKind | undefined;
+  presignatures?(request: Request, participants: CurveAndPolicy): PresignatureTarget | undefined;
   /**
    * Merges requests that have the same key, quorum and receivers. If this method is missing, each request
    * runs alone.
    */
   together?(requests: readonly Request[]): Request;
   /** Runs the operation, together with all other participants. */
-  readonly run: GatedRun<KeyContext & Inputs, Request, Made>;
+  readonly run: GatedRun<KeyContext & Inputs, Request, TOutcome>;
 }
 
 /**
  * Chooses the parties of a request. The request id does not cover these parties, so `facts` must return all
  * other fields of the request.
  */
-export interface Choice<Request> {
+export interface PartyChoice<Request> {
   /** Returns all parties that could take part if the request named none. */
   holders(participants: Participants, party: KeyHolder): readonly PartyName[];
   /**
@@ -129,8 +129,12 @@ export interface Choice<Request> {
  * An operation, with the additional members that its initiator uses. `Params` is the API call or command of
  * this party's user, before defaults are applied.
  */
-export interface CallableOperation<Params, Request extends NamedRequest, R extends Result, Inputs = unknown>
-  extends Operation<Request, OutcomeOf<R>, Inputs> {
+export interface CallableOperation<
+  Params,
+  Request extends NamedRequest,
+  R extends ResultFormat,
+  Inputs = unknown,
+> extends Operation<Request, OutcomeOf<R>, Inputs> {
   readonly params: z.ZodType<Params, unknown>;
   readonly result: R;
   /** Builds the request for an API call. Throws `USAGE` or `CONFIG` if the call cannot be performed. */
@@ -201,7 +205,7 @@ export interface RequesterContext extends KeyHolder, Partial<PeerState> {
   readonly predecessors?: string[] | undefined;
 }
 
-export interface Participants extends KeyKind {
+export interface Participants extends CurveAndPolicy {
   /** The parties, sorted by name. */
   readonly parties: readonly PartyName[];
   /** The newest sharing of the key. Undefined if the key does not exist yet. */
@@ -211,7 +215,7 @@ export interface Participants extends KeyKind {
 }
 
 /** The description of a request for logs, listings and approvers. */
-export interface RequestFacts {
+export interface RequestSummaryFields {
   /** A one-line description of the request. */
   readonly summary: string;
   /** The client that made the request, as reported by the initiator. */
@@ -242,7 +246,7 @@ export interface RequestFacts {
 }
 
 /** The key and the quorum that presignatures are made for. */
-export interface PresignatureKind {
+export interface PresignatureTarget {
   readonly keyId: Uint8Array;
   readonly quorum: readonly PartyName[];
 }
@@ -263,7 +267,7 @@ export interface SignInputs {
   /** Called once the presignatures that the signing needs have been created. */
   readonly presigned?: (() => void) | undefined;
   /** Returns the store for the partial signatures that `facts` describes. Only daemons have this function. */
-  readonly keeperOf?: ((facts: SigningFacts) => PartialKeeper<PartialSignature>) | undefined;
+  readonly keeperOf?: ((facts: SigningDetails) => PartialKeeper<PartialSignature>) | undefined;
   /**
    * The partial signatures of an earlier attempt. If set, the run finishes that attempt, and creates no new
    * partial signature.
@@ -286,7 +290,7 @@ export interface ImportInputs extends BackupInputs {
 
 export interface KeygenInputs extends BackupInputs {
   /** Notified about the new key, if this party's own user requested it. */
-  readonly maker?: KeyMaker | undefined;
+  readonly maker?: NewKeyListener | undefined;
 }
 
 export interface PolicyInputs {
@@ -320,7 +324,7 @@ export interface RunContext
     PolicyInputs {}
 
 /** This party's partial signatures of one attempt, one for each digest. */
-export interface StoredSigning extends SigningFacts {
+export interface StoredSigning extends SigningDetails {
   readonly partials: readonly PartialSignature[];
 }
 
@@ -328,7 +332,7 @@ export interface StoredSigning extends SigningFacts {
  * The part of a run's return value that the audit log records. An operation may return further fields for its
  * result.
  */
-export interface Outcome {
+export interface OperationOutcome {
   /** The sharing that was made or used. */
   readonly sharing?: Sharing | undefined;
   /**
@@ -339,26 +343,29 @@ export interface Outcome {
 }
 
 /** The outcome of an operation on a key. */
-export interface KeyOutcome extends Outcome {
+export interface KeyOutcome extends OperationOutcome {
   readonly sharing: Sharing;
 }
 
 /** An outcome with the backup of this party's share, if one was made. */
 export interface BackupOutcome extends KeyOutcome {
-  readonly backup?: MadeBackupFile | undefined;
+  readonly backup?: WrittenBackup | undefined;
 }
 
 /** The JSON fields that a caller gets for an outcome. See `resultOf` in results.ts. */
-export interface Result<Made extends Outcome = Outcome, Fields extends object = object> {
+export interface ResultFormat<
+  TOutcome extends OperationOutcome = OperationOutcome,
+  TFields extends object = object,
+> {
   /** The schema of each field. */
   readonly shape: z.ZodRawShape;
-  describe(outcome: Made): Fields;
+  describe(outcome: TOutcome): TFields;
 }
 
-type OutcomeOf<R> = R extends Result<infer Made extends Outcome> ? Made : never;
+type OutcomeOf<R> = R extends ResultFormat<infer TOutcome extends OperationOutcome> ? TOutcome : never;
 
 /** Callbacks that tie a new key to the caller who requested it, so that this caller gets the key. */
-export interface KeyMaker {
+export interface NewKeyListener {
   /** Called just before the new key is stored. If it throws, no key is created. */
   begins(keyId: Uint8Array): void;
   /**

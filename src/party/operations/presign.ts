@@ -10,17 +10,20 @@ import type { Presignature } from '../../protocol/presign.js';
 import { presign, presignRounds } from '../../protocol/presign.js';
 import type { SharingState } from '../../protocol/refresh.js';
 import { checkEnabled, checkParties } from '../choose-key.js';
-import { serves } from '../loaded-setups.js';
+import { isSetupUsableFor } from '../loaded-setups.js';
 import { listOf, openSession, type SessionContext } from '../session.js';
 import { isPending, newestOf } from '../sharings.js';
 import { NotHolderError, refused } from './fields.js';
-import type { KeyContext, KeyHolder, Participants, PresignatureKind } from './operation.js';
+import type { KeyContext, KeyHolder, Participants, PresignatureTarget } from './operation.js';
 
 /**
  * Returns the participants of a signing or presigning. Throws `DISAGREEMENT` or `CONFIG` unless `quorum` is a
  * minimal quorum of the key's signing policy, and the key is usable at this party.
  */
-export function signersOf({ keyId, quorum }: PresignatureKind, { cluster, store }: KeyHolder): Participants {
+export function signersOf(
+  { keyId, quorum }: PresignatureTarget,
+  { cluster, store }: KeyHolder,
+): Participants {
   const stored = store.key(keyId);
   if (stored === undefined) throw new NotHolderError(`${store.party} has no key ${printId(keyId)}`);
   const newest = newestOf(stored);
@@ -34,14 +37,16 @@ export function signersOf({ keyId, quorum }: PresignatureKind, { cluster, store 
     throw refused(`${quorum.join(', ')} are not a quorum of the key's policy`);
   const { security } = cluster;
   const multiplication = isEcdsa(curve.name) ? cluster.multiplication : 'none';
-  const hasSetup = setups.some((setup) => serves(setup, { multiplication, security, parties: quorum }));
+  const hasSetup = setups.some((setup) =>
+    isSetupUsableFor(setup, { multiplication, security, parties: quorum }),
+  );
   return { parties: quorum, curve, policy, sharing, hasSetup };
 }
 
 /** Creates `count` presignatures (1 to 64). The caller must dispose of them. */
 export async function makePresignatures(
   context: Omit<KeyContext, 'gate'>,
-  { keyId, quorum }: PresignatureKind,
+  { keyId, quorum }: PresignatureTarget,
   count: number,
 ): Promise<{ readonly presignatures: Presignature[]; readonly epoch: number }> {
   const { session, name, shared } = context;
@@ -58,7 +63,7 @@ export function presignBatch(
   session: SessionContext,
   id: string,
   state: SharingState,
-  quorum: PresignatureKind['quorum'],
+  quorum: PresignatureTarget['quorum'],
   count: number,
 ): Promise<Presignature[]> {
   const { multiplication } = session;

@@ -9,13 +9,20 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { refreshRounds, refresh as refreshSession, type SharingState } from '../../protocol/refresh.js';
 import { backupField } from '../backups/backup-field.js';
-import { type MadeBackupFile, newTarget } from '../backups/stored-backup.js';
+import { newTarget, type WrittenBackup } from '../backups/stored-backup.js';
 import { checkParties, chooseKey } from '../choose-key.js';
 import { agreedEvent, toStore } from '../key-ring.js';
 import { openSession } from '../session.js';
-import { factsOf } from '../sharing-facts.js';
+import { describeSharing } from '../sharing-facts.js';
 import { newestOf } from '../sharings.js';
-import { askedBy, askedFields, keyField, keyIdField, NotHolderError, refused } from './fields.js';
+import {
+  commonFieldsFor,
+  commonRequestFields,
+  keyField,
+  keyIdField,
+  NotHolderError,
+  refused,
+} from './fields.js';
 import { gated } from './gate.js';
 import { backUpNewShare } from './new-share.js';
 import type { BackupInputs, BackupOutcome, CallableOperation, KeyContext } from './operation.js';
@@ -32,7 +39,7 @@ const params = z.strictObject({
 });
 const request = z.strictObject({
   operation: z.literal('refresh'),
-  ...askedFields,
+  ...commonRequestFields,
   key: keyIdField,
   /** The epoch of the newest sharing at the initiator. The request is done as soon as all parties hold a newer one. */
   epoch: z.int().min(0),
@@ -51,7 +58,7 @@ const result = resultOf(
     voided: z.array(z.string()).optional(),
   },
   ({ sharing, backup, voided }: RefreshOutcome) => ({
-    ...factsOf(sharing),
+    ...describeSharing(sharing),
     backup,
     voided: voided && [...voided],
   }),
@@ -76,7 +83,7 @@ export const refresh: CallableOperation<
     const { sharing } = newestOf(chooseKey(store, key));
     checkParties(cluster, sharing);
     const { keyId, epoch } = sharing;
-    return { operation: 'refresh', ...askedBy({ clock, random, client, note }), key: keyId, epoch };
+    return { operation: 'refresh', ...commonFieldsFor({ clock, random, client, note }), key: keyId, epoch };
   },
 
   backupTarget: ({ backup }) => backup && newTarget(backup),
@@ -125,7 +132,7 @@ async function refreshKey(
   const isMade = sharing.epoch > before;
   if (isMade) await context.gate();
   const { refreshed, backup } = isMade ? { refreshed: sharing } : await renewShares(context, sharing);
-  const { epoch, publicKey } = factsOf(refreshed);
+  const { epoch, publicKey } = describeSharing(refreshed);
   const backedUp = keys.stored(keyId).backups.some(({ shid }) => equalBytes(shid, refreshed.shid));
   emit({ event: 'refreshed', party: keys.self, epoch, publicKey, backedUp });
   const voided = valid.filter((each) => each.epoch < epoch).map(({ file }) => file);
@@ -136,24 +143,24 @@ async function refreshKey(
  * The limit on shares from interrupted refreshes. Each interrupted attempt leaves a share that must be kept,
  * so a peer could otherwise fill the disk.
  */
-export const MAX_CUT_OFF = 200;
+export const MAX_INTERRUPTED_REFRESHES = 200;
 
-const tooManyCutOff = (party: PartyName): MpcError =>
+const tooManyInterrupted = (party: PartyName): MpcError =>
   new MpcError(
     'DISAGREEMENT',
-    `${party} keeps the shares of ${MAX_CUT_OFF} interrupted refreshes: run reshare, without the party that interrupts them`,
+    `${party} keeps the shares of ${MAX_INTERRUPTED_REFRESHES} interrupted refreshes: run reshare, without the party that interrupts them`,
   );
 
 /** Runs the session in which all parties create new shares of the key of `sharing`. */
 async function renewShares(
   context: KeyContext & BackupInputs,
   sharing: Sharing,
-): Promise<{ readonly refreshed: Sharing; readonly backup?: MadeBackupFile | undefined }> {
+): Promise<{ readonly refreshed: Sharing; readonly backup?: WrittenBackup | undefined }> {
   const { keys, session, name } = context;
   const { keyId, shid, parties } = sharing;
-  if (keys.stored(keyId).sharings.length > MAX_CUT_OFF) throw tooManyCutOff(keys.self);
+  if (keys.stored(keyId).sharings.length > MAX_INTERRUPTED_REFRESHES) throw tooManyInterrupted(keys.self);
   using old = keys.store.loadShare(keyId, shid);
-  let backup: MadeBackupFile | undefined;
+  let backup: WrittenBackup | undefined;
   const store = async ({ share, setup }: SharingState): Promise<void> => {
     // Back up the share before storing it, because any later use of the key may put a stored share in force.
     backup = await backUpNewShare(context, share, { isRequired: true });

@@ -23,19 +23,19 @@ import type { KnownSharing } from '../../protocol/succession.js';
 import { attributesSchema, highestNumber, type KeyAttributes } from '../../storage/keystore/attributes.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { backupField } from '../backups/backup-field.js';
-import { type MadeBackupFile, newTarget } from '../backups/stored-backup.js';
+import { newTarget, type WrittenBackup } from '../backups/stored-backup.js';
 import { checkComplete, chooseKey } from '../choose-key.js';
 import { carryFreezes } from '../freezes/carry.js';
 import { checkResharing } from '../freezes/check.js';
 import { networkOfSharing, otherNetwork } from '../key-network.js';
 import { listOf, openSession } from '../session.js';
-import { factsOf } from '../sharing-facts.js';
+import { describeSharing } from '../sharing-facts.js';
 import { inForce } from '../sharings.js';
 import { keptState, stateField, textOf } from './attributes.js';
 import {
   anyPartiesField,
-  askedBy,
-  askedFields,
+  commonFieldsFor,
+  commonRequestFields,
   keyField,
   needsDaemon,
   partiesField,
@@ -60,7 +60,7 @@ const params = z.strictObject({
 
 const request = z.strictObject({
   operation: z.literal('reshare'),
-  ...askedFields,
+  ...commonRequestFields,
   /** The sharing in force. */
   sharing: recordField,
   /**
@@ -88,7 +88,7 @@ export const resharingFields = request.pick({ terms: true, policy: true, lost: t
 
 const result = resultOf(
   { ...sharingFields, backup: madeBackupField.optional() },
-  ({ sharing, backup }: BackupOutcome) => ({ ...factsOf(sharing), backup }),
+  ({ sharing, backup }: BackupOutcome) => ({ ...describeSharing(sharing), backup }),
 );
 
 export const reshare: CallableOperation<
@@ -140,7 +140,7 @@ export const reshare: CallableOperation<
     const tried = knownOf(stored).flatMap((each) => each.sharing.parties.filter(brings));
     return {
       operation: 'reshare',
-      ...askedBy({ clock, random, client, note }),
+      ...commonFieldsFor({ clock, random, client, note }),
       sharing,
       terms: { ...stored.terms, state, deletedAt: null },
       policy,
@@ -160,12 +160,12 @@ export const reshare: CallableOperation<
     if (unknownParties.length > 0)
       throw refused(`${unknownParties.join(', ')} are not in ${store.party}'s cluster file`);
     const added = leaves(policy).filter((name) => !holders.includes(name));
-    const isSound =
+    const isConsistent =
       isSatisfied(sharing.policy, new Set(holders)) &&
       holders.every((name) => sharing.parties.includes(name) && !lost.includes(name)) &&
       [...holders, ...added].every((name) => parties.includes(name)) &&
       added.join() === newcomers.map(({ party }) => party).join();
-    if (!isSound) throw refused('the parties that the request names do not fit together');
+    if (!isConsistent) throw refused('the parties that the request names do not fit together');
     for (const { party, fingerprint } of newcomers)
       if (fingerprintOf?.(party) !== fingerprint)
         throw refused(`${party} shows ${store.party} a certificate other than the one named`);
@@ -215,7 +215,7 @@ export const reshare: CallableOperation<
   },
 
   run: gated('before this party deals out its share, or takes part in the dealing', (context, asked) =>
-    context.keys.confirming(asked.sharing.keyId, () => change(context, asked)),
+    context.keys.confirming(asked.sharing.keyId, () => reshareKey(context, asked)),
   ),
 };
 
@@ -338,7 +338,7 @@ export function sharingsToReport(
  * its earlier shares for it without a further approval. That is the case if the party holds a share of that
  * sharing, or has approved and noted it as a resharing to other holders.
  */
-export const expectedAs = (
+export const ownRecordOf = (
   { sharings, successors }: StoredKey,
   reported: Sharing,
   self: PartyName,
@@ -348,14 +348,14 @@ export const expectedAs = (
     ...successors.map(sharingOfRecord).filter(({ parties }) => !parties.includes(self)),
   ].find((own) => isSameSharing(own, reported));
 
-async function change(context: KeyContext & BackupInputs, asked: ReshareRequest): Promise<BackupOutcome> {
+async function reshareKey(context: KeyContext & BackupInputs, asked: ReshareRequest): Promise<BackupOutcome> {
   const { keys, session, name, emit, clock } = context;
   const { store, self } = keys;
   const { sharing: old, terms: attributes, policy, holders, lost, parties, newcomers } = asked;
   const { keyId, shid } = old;
   const succession = { old, policy, holders, lost };
   const stored = store.key(keyId);
-  let backup: MadeBackupFile | undefined;
+  let backup: WrittenBackup | undefined;
   const plan = {
     id: name,
     operation: 'reshare',
@@ -391,7 +391,7 @@ async function change(context: KeyContext & BackupInputs, asked: ReshareRequest)
       },
     }),
   );
-  const { epoch, publicKey } = factsOf(sharing);
+  const { epoch, publicKey } = describeSharing(sharing);
   const isHolder = sharing.parties.includes(self);
   emit({
     event: 'reshared',

@@ -2,20 +2,20 @@
  * Building blocks for the results of operations: the JSON fields that callers get for the outcome of a run.
  */
 import { z } from 'zod';
-import { factsOf } from '../sharing-facts.js';
-import type { KeyOutcome, Outcome, Result } from './operation.js';
+import { describeSharing } from '../sharing-facts.js';
+import type { KeyOutcome, OperationOutcome, ResultFormat } from './operation.js';
 
 /**
  * The fields of a result. Every field of the shape must be present. An optional one may be undefined, and is
  * then omitted from the JSON.
  */
-type Fields<Shape extends z.ZodRawShape> = { [K in keyof Shape]: z.output<Shape[K]> };
+type ResultFields<Shape extends z.ZodRawShape> = { [K in keyof Shape]: z.output<Shape[K]> };
 
 /** Declares a result: the schemas of its fields, and the function that computes them from an outcome. */
-export const resultOf = <Shape extends z.ZodRawShape, Made extends Outcome>(
+export const resultOf = <Shape extends z.ZodRawShape, TOutcome extends OperationOutcome>(
   shape: Shape,
-  describe: (outcome: Made) => NoInfer<Fields<Shape>>,
-): Result<Made, Fields<Shape>> => ({ shape, describe });
+  describe: (outcome: TOutcome) => NoInfer<ResultFields<Shape>>,
+): ResultFormat<TOutcome, ResultFields<Shape>> => ({ shape, describe });
 
 /** The fields that describe a sharing of a key. The public key is in uncompressed SEC 1 form, in hex. */
 export const sharingFields = {
@@ -30,7 +30,7 @@ export const sharingFields = {
 export const madeBackupField = z.strictObject({ label: z.string(), file: z.string(), bytes: z.int() });
 
 /** The result of an operation that reports only its key. */
-export const keyResult = resultOf(sharingFields, ({ sharing }: KeyOutcome) => factsOf(sharing));
+export const keyResult = resultOf(sharingFields, ({ sharing }: KeyOutcome) => describeSharing(sharing));
 
 /** The fields that the results of all operations have. */
 export const resultHead = { event: z.literal('result'), party: z.string(), command: z.string() };

@@ -25,13 +25,21 @@ import { checkNoPayment } from '../backups/recovered-attributes.js';
 import { checkComplete, checkEnabled, checkParties, chooseKey } from '../choose-key.js';
 import { checkUnfrozen, frozenLast } from '../freezes/check.js';
 import { chooseQuorum, resolveQuorum } from '../quorum.js';
-import { factsOf } from '../sharing-facts.js';
+import { describeSharing } from '../sharing-facts.js';
 import { inForce, newestOf } from '../sharings.js';
-import { decodeItem, decodeItems, type Item } from '../signing/messages.js';
+import { decodeItem, decodeItems, type RequestItem } from '../signing/messages.js';
 import type { SignOutcome } from '../signing/scheme.js';
 import { schemeFor } from '../signing/schemes.js';
 import { signStored } from '../signing/stored.js';
-import { askedBy, askedFields, keyIdField, kindField, partiesField, partyField, refused } from './fields.js';
+import {
+  commonFieldsFor,
+  commonRequestFields,
+  keyIdField,
+  kindField,
+  partiesField,
+  partyField,
+  refused,
+} from './fields.js';
 import { gated } from './gate.js';
 import type { CallableOperation, DecodedItem, SignInputs } from './operation.js';
 import { signersOf } from './presign.js';
@@ -44,11 +52,11 @@ const itemField = z.strictObject({
   message: z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'not a message'),
 });
 
-export { type Item, itemParams };
+export { itemParams, type RequestItem };
 
 const request = z.strictObject({
   operation: z.literal('sign'),
-  ...askedFields,
+  ...commonRequestFields,
   key: keyIdField,
   /** Exactly the parties that sign, in the order of their names. */
   quorum: partiesField,
@@ -64,7 +72,7 @@ const request = z.strictObject({
 export type SignRequest = z.output<typeof request>;
 
 const result = resultOf(signedFields, ({ sharing, receivers, signatures }: SignOutcome) => ({
-  ...factsOf(sharing),
+  ...describeSharing(sharing),
   receivers: receivers && [...receivers],
   signatures: signatures?.map(describeSignature),
 }));
@@ -102,7 +110,7 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
     const { kinds } = stored.terms;
     return {
       operation: 'sign',
-      ...askedBy({ clock, random, client, note }),
+      ...commonFieldsFor({ clock, random, client, note }),
       key: keyId,
       quorum: [...quorum],
       receivers: [...receivers],
@@ -195,7 +203,10 @@ export function kindOf(
  * Converts an item of an API call to an item of a request. The calls of all endpoints pass through here, so
  * peers, approvers and logs only ever see a message as its plain bytes.
  */
-const requestItemOf = ({ message, path }: z.output<typeof itemParams>, kind: MessageTypeName): Item => ({
+const requestItemOf = (
+  { message, path }: z.output<typeof itemParams>,
+  kind: MessageTypeName,
+): RequestItem => ({
   kind,
   message: plainMessage(kind, message),
   path: path === undefined ? [] : [...parsePath(path)],
@@ -219,7 +230,7 @@ function otherKinds(kind: MessageTypeName, kinds: readonly string[], curve: stri
  * Returns the line that describes an item: its message type, SHA-256 and length, and the path if a derived
  * key signs.
  */
-const describeItem = ({ kind, path, message }: Item): string =>
+const describeItem = ({ kind, path, message }: RequestItem): string =>
   [kind, toHex(messageDigest(message)), message.length, ...(path.length === 0 ? [] : [path.join('/')])].join(
     ' ',
   );

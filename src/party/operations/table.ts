@@ -9,7 +9,7 @@ import { refreshAll, reshareAll } from './batch-operation.js';
 import { deletion } from './delete.js';
 import { importKey } from './import.js';
 import { keygen } from './keygen.js';
-import type { CallableOperation, Outcome, Result, RunContext } from './operation.js';
+import type { CallableOperation, OperationOutcome, ResultFormat, RunContext } from './operation.js';
 import { refresh } from './refresh.js';
 import { reshare } from './reshare.js';
 import { sign } from './sign.js';
@@ -35,15 +35,15 @@ export type { OperationName };
 export type ParamsOf<N extends OperationName> = z.output<(typeof TABLE)[N]['params']>;
 
 /** The result fields that are specific to the operation `N`. */
-export type FieldsOf<N extends OperationName> = ReturnType<(typeof TABLE)[N]['result']['describe']>;
+export type ResultFieldsOf<N extends OperationName> = ReturnType<(typeof TABLE)[N]['result']['describe']>;
 
 type RequestSchema = (typeof TABLE)[OperationName]['request'];
 
 /** A request for any operation, in the form that all participants receive. */
-export type Request = z.output<RequestSchema>;
+export type OperationRequest = z.output<RequestSchema>;
 
 /** The schema of all requests, which are distinguished by their field `operation`. */
-export const requestSchema: z.ZodType<Request> = z.discriminatedUnion(
+export const requestSchema: z.ZodType<OperationRequest> = z.discriminatedUnion(
   'operation',
   Object.values(TABLE).map(({ request }) => request) as [RequestSchema, ...RequestSchema[]],
 );
@@ -60,8 +60,8 @@ export const isOperation = (name: string): name is OperationName => Object.hasOw
 /** The operation `N`, for code that handles the requests and outcomes of all operations alike. */
 type NamedOperation<N extends OperationName> = CallableOperation<
   ParamsOf<N>,
-  Request,
-  Result<Outcome, FieldsOf<N>>,
+  OperationRequest,
+  ResultFormat<OperationOutcome, ResultFieldsOf<N>>,
   RunContext
 >;
 

@@ -14,7 +14,14 @@ import { nameOf } from '../../storage/keystore/attributes.js';
 import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
 import { chooseKey } from '../choose-key.js';
 import { freezesOf } from '../freezes/freezes.js';
-import { askedBy, askedFields, keyField, keyIdField, needsDaemon, partiesField } from './fields.js';
+import {
+  commonFieldsFor,
+  commonRequestFields,
+  keyField,
+  keyIdField,
+  needsDaemon,
+  partiesField,
+} from './fields.js';
 import { gated } from './gate.js';
 import {
   anyMajority,
@@ -37,7 +44,7 @@ const params = z.strictObject({
 
 const request = z.strictObject({
   operation: z.literal('unfreeze'),
-  ...askedFields,
+  ...commonRequestFields,
   /** The participants, which must be more than half of all parties. */
   parties: partiesField,
   key: keyIdField,
@@ -76,7 +83,7 @@ export const unfreeze: CallableOperation<
     const { person, id } = chooseFreeze(store, stored, digits);
     if (policyApprovals === undefined) throw needsDaemon(store.party, "lift an approver's freeze");
     const parties = reachableMajority(party, party.isUp ?? (() => true));
-    return { operation: 'unfreeze', ...askedBy(party), parties, key: stored.keyId, person, id };
+    return { operation: 'unfreeze', ...commonFieldsFor(party), parties, key: stored.keyId, person, id };
   },
 
   participants({ parties }, party) {

@@ -19,15 +19,15 @@ import { presignBatch } from '../operations/presign.js';
 import { listOf, openSession } from '../session.js';
 import { decodeItems } from './messages.js';
 import {
-  type Asked,
   descriptorOf,
   keyAt,
-  type Scheme,
+  type SignatureScheme,
+  type SigningParameters,
   type SignOutcome,
   signingDescriptor,
 } from './scheme.js';
 
-export const ecdsa: Scheme = {
+export const ecdsa: SignatureScheme = {
   hasPresignatures: true,
 
   sign: (context, asked) =>
@@ -35,7 +35,7 @@ export const ecdsa: Scheme = {
       ? signAtOnce(context, asked)
       : signPrepared(context, context.presignatures, asked),
 
-  again(sharing, messages, { partials, presignatures }) {
+  resendSession(sharing, messages, { partials, presignatures }) {
     const items = messages
       .flatMap(({ digests }) => digests)
       .map(({ digest, path }, b) => {
@@ -57,7 +57,7 @@ export const ecdsa: Scheme = {
 };
 
 /** Creates presignatures and signs with them. */
-async function signAtOnce(context: KeyContext & SignInputs, asked: Asked): Promise<SignOutcome> {
+async function signAtOnce(context: KeyContext & SignInputs, asked: SigningParameters): Promise<SignOutcome> {
   const { keys, session, name, shared } = context;
   const { key, quorum, items } = asked;
   const use = { operation: 'sign', parties: quorum, terms: descriptorOf(asked), shared };
@@ -77,7 +77,7 @@ async function signAtOnce(context: KeyContext & SignInputs, asked: Asked): Promi
 async function signPrepared(
   context: KeyContext & SignInputs,
   presignatures: readonly Presignature[],
-  asked: Asked,
+  asked: SigningParameters,
 ): Promise<SignOutcome> {
   const { keyId, shid } = presignatures[0]!.binding;
   const sharings = context.keys.store.key(keyId)?.sharings ?? [];
@@ -103,7 +103,7 @@ export async function signWith(
   }: Pick<KeyContext & SignInputs, 'session' | 'name' | 'gate' | 'keeperOf' | 'messages'>,
   sharing: Sharing,
   presignatures: readonly Presignature[],
-  asked: Asked,
+  asked: SigningParameters,
 ): Promise<SignOutcome> {
   try {
     const { quorum, receivers } = asked;

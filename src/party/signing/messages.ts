@@ -15,7 +15,7 @@ import { rootKeyOf } from '../root-key.js';
 import { countRefusal } from './refusals.js';
 
 /** A message to sign, as it appears in a request. */
-export interface Item {
+export interface RequestItem {
   readonly kind: MessageTypeName;
   readonly path: number[];
   readonly message: Uint8Array;
@@ -33,7 +33,7 @@ const MAX_CALLS = 1000;
  * the messages have too many inner calls or need too many signatures.
  */
 export async function decodeItems(
-  items: readonly Item[],
+  items: readonly RequestItem[],
   sharing: Sharing,
   cluster: ClusterConfig,
 ): Promise<readonly DecodedItem[]> {
@@ -57,7 +57,11 @@ export async function decodeItems(
   });
 }
 
-export async function decodeItem(item: Item, sharing: Sharing, cluster: ClusterConfig): Promise<DecodedItem> {
+export async function decodeItem(
+  item: RequestItem,
+  sharing: Sharing,
+  cluster: ClusterConfig,
+): Promise<DecodedItem> {
   const { kind, path, message } = item;
   const { publicKey, history, curve } = sharing;
   const derived = path.length === 0 ? undefined : deriveKey(rootKeyOf(sharing), path).publicKey;

@@ -24,33 +24,33 @@ import type {
 } from '../operations/operation.js';
 import { rootKeyOf } from '../root-key.js';
 import { listOf } from '../session.js';
-import type { Item } from './messages.js';
+import type { RequestItem } from './messages.js';
 
 /** The fields of a signing request that a scheme needs. */
-export interface Asked {
+export interface SigningParameters {
   readonly key: Uint8Array;
   readonly quorum: readonly PartyName[];
   readonly receivers: readonly PartyName[];
-  readonly items: readonly Item[];
+  readonly items: readonly RequestItem[];
 }
 
 export interface SignOutcome extends KeyOutcome {
   readonly receivers?: readonly PartyName[] | undefined;
 }
 
-export interface Scheme {
+export interface SignatureScheme {
   /**
    * Whether the scheme has presignatures, with which a daemon can do most of the work before the message is
    * known.
    */
   readonly hasPresignatures: boolean;
   /** Signs with new partial signatures. Receivers get the signatures, in the order of the messages. */
-  sign(context: KeyContext & SignInputs, asked: Asked): Promise<SignOutcome>;
+  sign(context: KeyContext & SignInputs, asked: SigningParameters): Promise<SignOutcome>;
   /** Returns the session that resends the `stored` partial signatures of these messages. */
-  again(sharing: Sharing, messages: readonly DecodedItem[], stored: StoredSigning): SessionAgain;
+  resendSession(sharing: Sharing, messages: readonly DecodedItem[], stored: StoredSigning): ResendSession;
 }
 
-export interface SessionAgain {
+export interface ResendSession {
   readonly rounds: readonly AnyRound[];
   /** The parameters on which the signers must agree, so that their partial signatures can be combined. */
   readonly terms: Descriptor;
@@ -64,7 +64,11 @@ export const keyAt = (sharing: Sharing, path: Path): Pick<DerivedKey, 'publicKey
   path.length === 0 ? { publicKey: sharing.publicKey, offset: 0n } : deriveKey(rootKeyOf(sharing), path);
 
 /** Returns the parameters on which the participants must agree in every signing session. */
-export const signingDescriptor = ({ quorum, receivers, items }: Asked): Record<string, string> => ({
+export const signingDescriptor = ({
+  quorum,
+  receivers,
+  items,
+}: SigningParameters): Record<string, string> => ({
   quorum: listOf(quorum),
   receiver: listOf(receivers),
   kind: items.map(({ kind }) => kind).join(','),
@@ -75,7 +79,7 @@ export const signingDescriptor = ({ quorum, receivers, items }: Asked): Record<s
  * Returns the parameters on which the participants must agree before the digests are computed. These include
  * a hash of the messages.
  */
-export const descriptorOf = (asked: Asked): Descriptor => ({
+export const descriptorOf = (asked: SigningParameters): Descriptor => ({
   ...signingDescriptor(asked),
   message: toHex(
     messageDigest(

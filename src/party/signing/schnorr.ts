@@ -18,9 +18,15 @@ import type { DecodedItem, KeyContext } from '../operations/operation.js';
 import { openSession } from '../session.js';
 import { usableOf } from '../sharings.js';
 import { decodeItems } from './messages.js';
-import { type Asked, descriptorOf, keyAt, type Scheme, signingDescriptor } from './scheme.js';
+import {
+  descriptorOf,
+  keyAt,
+  type SignatureScheme,
+  type SigningParameters,
+  signingDescriptor,
+} from './scheme.js';
 
-export const schnorr: Scheme = {
+export const schnorr: SignatureScheme = {
   hasPresignatures: false,
 
   async sign(context, asked) {
@@ -54,7 +60,7 @@ export const schnorr: Scheme = {
     });
   },
 
-  again(sharing, messages, { partials, presignatures: names }) {
+  resendSession(sharing, messages, { partials, presignatures: names }) {
     const items = itemsOf(sharing, messages).map((item, b) => {
       const partial = partials[b]!;
       invariant('z' in partial, 'a stored share is of another scheme');
@@ -74,7 +80,7 @@ export const schnorr: Scheme = {
  * concurrent signing would gain nothing from that session: it must not confirm a sharing, and FROST needs no
  * pairwise setup.
  */
-async function sharingsOffered(context: KeyContext, asked: Asked): Promise<readonly Sharing[]> {
+async function sharingsOffered(context: KeyContext, asked: SigningParameters): Promise<readonly Sharing[]> {
   const { keys, shared } = context;
   if (shared) return usableOf(keys.stored(asked.key)).map(({ sharing }) => sharing);
   const use = { operation: 'sign', parties: asked.quorum, terms: descriptorOf(asked) };

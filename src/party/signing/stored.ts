@@ -4,7 +4,12 @@ import { refused } from '../operations/fields.js';
 import type { KeyContext, SignInputs, StoredSigning } from '../operations/operation.js';
 import { listOf, openSession } from '../session.js';
 import { inForce } from '../sharings.js';
-import { type Asked, type Scheme, type SignOutcome, signingDescriptor } from './scheme.js';
+import {
+  type SignatureScheme,
+  type SigningParameters,
+  type SignOutcome,
+  signingDescriptor,
+} from './scheme.js';
 
 /**
  * Finishes an earlier attempt with the partial signatures that this party stored during it. Throws
@@ -13,9 +18,9 @@ import { type Asked, type Scheme, type SignOutcome, signingDescriptor } from './
  */
 export async function signStored(
   { keys, session, name, gate, keeperOf, messages = [] }: KeyContext & SignInputs,
-  scheme: Scheme,
+  scheme: SignatureScheme,
   stored: StoredSigning,
-  asked: Asked,
+  asked: SigningParameters,
 ): Promise<SignOutcome> {
   const { key: keyId, quorum, receivers } = asked;
   if (listOf(stored.quorum) !== listOf(quorum) || listOf(stored.receivers) !== listOf(receivers))
@@ -24,7 +29,7 @@ export async function signStored(
   if (digests.map(({ digest }) => toHex(digest)).join() !== stored.digests.map(toHex).join())
     throw refused('the stored partial signature is for other digests');
   const { sharing } = inForce(keys.store.key(keyId)!);
-  const again = scheme.again(sharing, messages, stored);
+  const again = scheme.resendSession(sharing, messages, stored);
   const terms = { ...signingDescriptor(asked), ...again.terms };
   const plan = { id: name, operation: 'sign again', parties: quorum, keyId, rounds: again.rounds, terms };
   const delivery = { receivers, gate: () => gate(stored), keeper: keeperOf?.(stored) };

@@ -12,8 +12,8 @@ import { MpcError } from '#src/core/errors.js';
 import { encodeControl, encodeRequest } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import { approvals } from '#src/party/operations/approvals.js';
-import type { Outcome } from '#src/party/operations/operation.js';
-import type { Request } from '#src/party/operations/table.js';
+import type { OperationOutcome } from '#src/party/operations/operation.js';
+import type { OperationRequest } from '#src/party/operations/table.js';
 import { requestSchema } from '#src/party/operations/table.js';
 import { Authenticator, policyFile } from '../../support/approvals/approvals.js';
 import {
@@ -57,7 +57,7 @@ const nextAt = (daemon: TestDaemon, fields: Partial<ReturnType<typeof policyFile
   });
 
 /** Proposes the approval policy `text` as the operator of `daemon`. */
-async function propose({ daemon, context }: TestDaemon, text: string): Promise<Outcome> {
+async function propose({ daemon, context }: TestDaemon, text: string): Promise<OperationOutcome> {
   return await daemon.ask(approvals.requestOf({ text }, context), nobody());
 }
 
@@ -340,7 +340,10 @@ test('drops changes without a valid proof, and logs a warning', async () => {
   const { daemons } = await shared.make();
   const warnings: string[] = [];
   const bob = await daemons.start('bob', { policy: FIRST, warned: (reason) => warnings.push(reason) });
-  const send = async (content: Request, approvals: readonly PasskeyApproval[] = []): Promise<string> => {
+  const send = async (
+    content: OperationRequest,
+    approvals: readonly PasskeyApproval[] = [],
+  ): Promise<string> => {
     const request = encodeRequest(content);
     const change = { from: 'alice', request, approvals: [...approvals], gateRecords: [] };
     await bob.daemon.receive('alice', 'policy-change', encodeControl('policy-change', change));

@@ -12,7 +12,7 @@ import { MAX_RELAYED } from '#src/daemon/statements/decisions.js';
 import type { StatementOf } from '#src/daemon/statements/statement.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { newNonce } from '#src/party/operations/fields.js';
-import type { Request } from '#src/party/operations/table.js';
+import type { OperationRequest } from '#src/party/operations/table.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import { relay } from '../../support/approvals/statements.js';
 import { TestClock } from '../../support/daemons/clock.js';
@@ -43,7 +43,7 @@ const rejectionAt = (daemon: TestDaemon, id: string, more: Partial<PasskeyApprov
   decisionAt(daemon, 'cleo', id, { decision: 'rejected', ...more });
 
 /** Creates the statement that cleo has rejected a request of alice, for delivery to the daemon `to`. */
-function messageOf(to: TestDaemon, content: Request): Required<StatementOf<'rejection'>> {
+function messageOf(to: TestDaemon, content: OperationRequest): Required<StatementOf<'rejection'>> {
   const asked = describeRequest('alice', content);
   const request = JSON.parse(JSON.stringify(identityOf(asked)));
   return { type: 'rejection', id: asked.id, request, approval: rejectionAt(to, asked.id) };
@@ -156,14 +156,18 @@ test('a peer with a passkey cannot fill the log with rejections of invented requ
 });
 
 /** Submits the request `first` at alice and cancels it. Returns a successor of that request. */
-async function moved(daemons: Daemons, first: Request): Promise<Request> {
+async function moved(daemons: Daemons, first: OperationRequest): Promise<OperationRequest> {
   const alice = daemons.at('alice').daemon;
   const cancelled = failure(alice.ask(first, nobody()));
   const id = await waitingAt(daemons.at('bob'));
   await alice.durable.cancel(id);
   await cancelled;
   await hasRequests(daemons.at('bob'), 0);
-  return { ...first, nonce: first.nonce.with(15, first.nonce[15]! ^ 1), predecessors: [id] } as Request;
+  return {
+    ...first,
+    nonce: first.nonce.with(15, first.nonce[15]! ^ 1),
+    predecessors: [id],
+  } as OperationRequest;
 }
 
 test('a late rejection of a predecessor ends its successor, and a peer refuses any further successor', async () => {
@@ -193,7 +197,7 @@ test("stores the rejection of a client's cancelled transaction for a successor t
   const { daemons, sharing } = await shared.make();
   const bob = await daemons.start('bob', { policy });
   const items = [{ kind: 'ethereum', path: [], message: Uint8Array.of(1) }];
-  const first = { ...signContent(sharing, ANY), client: 'tools', items } as Request;
+  const first = { ...signContent(sharing, ANY), client: 'tools', items } as OperationRequest;
   const { id, made } = describeRequest('alice', first);
   bob.context.record({
     event: 'begun',

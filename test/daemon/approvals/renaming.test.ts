@@ -8,7 +8,12 @@ import { after, test } from 'node:test';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import { Secret } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
-import { type OperationName, operationOf, type ParamsOf, type Request } from '#src/party/operations/table.js';
+import {
+  type OperationName,
+  type OperationRequest,
+  operationOf,
+  type ParamsOf,
+} from '#src/party/operations/table.js';
 import { explain } from '#src/service/approvals.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { isKeyName } from '#src/storage/keystore/attributes.js';
@@ -34,7 +39,11 @@ async function start(...rules: Rule[]) {
   return { daemons, sharing, call, nameAt };
 }
 
-const contentOf = <N extends OperationName>(daemons: Daemons, name: N, params: ParamsOf<N>): Request =>
+const contentOf = <N extends OperationName>(
+  daemons: Daemons,
+  name: N,
+  params: ParamsOf<N>,
+): OperationRequest =>
   operationOf(name).requestOf(params, { ...daemons.at('alice').context, client: undefined });
 const askFor = <N extends OperationName>(daemons: Daemons, name: N, params: ParamsOf<N>) =>
   daemons.at('alice').daemon.ask(contentOf(daemons, name, params), nobody());

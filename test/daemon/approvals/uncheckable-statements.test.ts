@@ -7,7 +7,7 @@ import { MAX_LIFTINGS } from '#src/approvals/assertion.js';
 import { idOf, type Lifting, type Unsigned } from '#src/daemon/statements/prohibition-entry.js';
 import { MAX_RELAYED, MAX_UNKNOWN } from '#src/daemon/statements/prohibitions.js';
 import type { Statement } from '#src/daemon/statements/statement.js';
-import { lossesOf } from '#src/party/backups/losses.js';
+import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { freezesOf } from '#src/party/freezes/freezes.js';
 import { keygen } from '#src/party/operations/keygen.js';
 import { reshare } from '#src/party/operations/reshare.js';
@@ -269,7 +269,10 @@ test('an unverifiable freeze is accepted only by its author, during a recovery, 
   const { daemons, key } = await started(['alice', 'bob']);
   const bob = await newMachine(daemons, 'bob');
   assert.deepEqual(
-    [lossesOf(bob.keystore).awaitsAnswerFrom('alice'), lossesOf(bob.keystore).awaitsAnswerFrom('charlie')],
+    [
+      recoveryStateOf(bob.keystore).awaitsAnswerFrom('alice'),
+      recoveryStateOf(bob.keystore).awaitsAnswerFrom('charlie'),
+    ],
     [false, true],
   );
   relay('alice', bob, freezeOf(key, 1));
@@ -308,7 +311,7 @@ test('a peer that never answered a new state folder cannot freeze the keys that 
     policy: policyWith({ name: 'keys', operation: 'keygen', approvals: 0 }),
   });
   const bob = daemons.at('bob');
-  lossesOf(bob.keystore).awaitsAnswerFrom = () => true;
+  recoveryStateOf(bob.keystore).awaitsAnswerFrom = () => true;
   relay('charlie', bob, freezeOf(key, 1));
   // charlie knows the id of a new key just before bob stores it.
   const addSharing = bob.keystore.addSharing.bind(bob.keystore);

@@ -15,7 +15,7 @@ import { AttemptGate } from '#src/daemon/requests/gate.js';
 import { MAX_BATCH_OPERATION_KEYS } from '#src/party/batch-operations/entry.js';
 import type { PartyEvent } from '#src/party/events.js';
 import { treeOf } from '#src/party/operations/batch-operation.js';
-import { askedBy } from '#src/party/operations/fields.js';
+import { commonFieldsFor } from '#src/party/operations/fields.js';
 import { refresh } from '#src/party/operations/refresh.js';
 import { printId } from '#src/protocol/key-share.js';
 import { encodeFrame } from '#src/protocol/session/frames.js';
@@ -233,7 +233,7 @@ test('a batch operation from a party without a share does not postpone the sched
     bob.keystore,
   );
   const entries = [{ ...entry, parties: ALL }];
-  const content = { operation: 'refresh-all' as const, ...askedBy(dave.context), entries };
+  const content = { operation: 'refresh-all' as const, ...commonFieldsFor(dave.context), entries };
   const batchOperation = dave.daemon.open(await dave.daemon.validate(content), {
     ...nobody(),
     runBatchOperation: () => new Promise(() => {}),

@@ -7,7 +7,7 @@ import { MpcError, type PartyName } from '#src/core/errors.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import type { BatchOperationParams } from '#src/party/operations/batch-operation.js';
 import { possibleHolders } from '#src/party/operations/reshare.js';
-import type { Request } from '#src/party/operations/table.js';
+import type { OperationRequest } from '#src/party/operations/table.js';
 import { printId } from '#src/protocol/key-share.js';
 import { openBatchOperation, submitBatchOperation } from '../../support/daemons/batch-operations.js';
 import { TestClock } from '../../support/daemons/clock.js';
@@ -50,7 +50,7 @@ async function resume({ daemons }: Holders, self: PartyName, settings?: DaemonSe
  * Runs a request in which dave withholds his share proof. As a result only dave has the confirmation. He then
  * goes offline.
  */
-async function withhold(holders: Holders, from: PartyName, content: Request): Promise<void> {
+async function withhold(holders: Holders, from: PartyName, content: OperationRequest): Promise<void> {
   holders.rule = (sender, _to, frame) =>
     sender === 'dave' &&
     (frame.kind === 'round'

@@ -14,8 +14,8 @@ import {
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import { randomBytes, toHex } from '#src/core/bytes.js';
 import { hasTakenEffect } from '#src/daemon/approvals/majority-inputs.js';
-import { lossesOf } from '#src/party/backups/losses.js';
-import { freezesOf, latestOf, MAX_KEPT_APPROVALS, MOST } from '#src/party/freezes/freezes.js';
+import { recoveryStateOf } from '#src/party/backups/losses.js';
+import { FREEZE_LIMITS, freezesOf, latestOf, MAX_KEPT_APPROVALS } from '#src/party/freezes/freezes.js';
 import { unfreeze } from '#src/party/operations/unfreeze.js';
 import { printId } from '#src/protocol/key-share.js';
 import { type AuditEvent, recordLine, startOf } from '#src/storage/audit/record.js';
@@ -191,23 +191,23 @@ test("a freeze survives its approver's removal, and a party then accepts it from
 
 test('limits the number of freezes per approver, and a lifting frees quota', async () => {
   const { key, first: bob, freeze } = await start('bob');
-  const more = Array.from({ length: MOST.onKey }, () => freezeAt(bob, 'ann', key));
+  const more = Array.from({ length: FREEZE_LIMITS.onKey }, () => freezeAt(bob, 'ann', key));
   const freezes = freezesOf(bob.keystore);
   tellFrozen(bob, 'alice', freeze, ...more);
-  assert.equal(freezes.size, MOST.onKey);
+  assert.equal(freezes.size, FREEZE_LIMITS.onKey);
   assert.throws(() => giveFreeze(bob, more.at(-1)!), /ann has frozen this key 4 times/);
   relay('alice', bob, { type: 'unfreeze', lifting: liftingOf(bob, freeze) });
-  assert.ok(more.every((each) => freezes.stands(each)));
+  assert.ok(more.every((each) => freezes.isActive(each)));
 
   const elsewhere = (person: string) => ({ ...freeze, person, key: toHex(randomBytes(16)) });
   const fill = (person: string, size: number): void => {
     while (freezes.size < size) freezes.add({ freeze: elsewhere(person), since: new Date().toISOString() });
   };
-  fill('ann', MOST.ofPerson);
-  assert.match(freezes.whyFull(elsewhere('ann'))!, /^256 freezes by ann/);
-  assert.equal(freezes.whyFull(elsewhere('bea')), undefined);
-  fill('cleo', MOST.inAll);
-  assert.match(freezes.whyFull(elsewhere('bea'))!, /^2048 freezes by approvers are/);
+  fill('ann', FREEZE_LIMITS.ofPerson);
+  assert.match(freezes.limitReachedBy(elsewhere('ann'))!, /^256 freezes by ann/);
+  assert.equal(freezes.limitReachedBy(elsewhere('bea')), undefined);
+  fill('cleo', FREEZE_LIMITS.inAll);
+  assert.match(freezes.limitReachedBy(elsewhere('bea'))!, /^2048 freezes by approvers are/);
   const liftings = Array<FreezeLifting>(MAX_KEPT_APPROVALS).fill(freezes.proofs[0]!);
   assert.equal(latestOf(liftings).length, MAX_KEPT_APPROVALS / 2);
 });
@@ -281,7 +281,7 @@ test('accepts the freeze of a removed approver from one trusted peer, but only d
 }) => {
   const { daemons, key, freeze } = await start('alice');
   const alice = await daemons.restart('alice', { policy: WITHOUT_ANN });
-  const losses = lossesOf(alice.keystore);
+  const losses = recoveryStateOf(alice.keystore);
   for (const [trusted, stage, expected] of [
     ['bob', undefined, false],
     ['charlie', 'unverified', false],

@@ -1,7 +1,7 @@
 // Tests an operator's freeze, which stops one party from using its share at any stage of a request.
 
 import { systemClock } from '#src/core/clock.js';
-import { lossesOf } from '#src/party/backups/losses.js';
+import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import type { ServiceParts } from '#src/service/parts.js';
@@ -201,7 +201,7 @@ test('a damaged freezes file causes an error instead of being treated as empty',
 
 test("the thief of a party's replaced TLS key cannot freeze that party", async () => {
   const { daemons, key, alice } = await start();
-  await until(() => !lossesOf(alice.keystore).awaitsAnswerFrom('bob'), 'the word of bob');
+  await until(() => !recoveryStateOf(alice.keystore).awaitsAnswerFrom('bob'), 'the word of bob');
   const stolen = signedBy(alice.context.identity, {
     type: 'operator-freeze',
     author: 'alice',

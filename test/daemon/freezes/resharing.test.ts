@@ -33,13 +33,13 @@ test("a new holder stores the approvers' freezes before its share, and knows whi
   const { keystore } = holders.at('dave');
   const addSharing = keystore.addSharing.bind(keystore);
   keystore.addSharing = (...share) => {
-    assert.ok(freezesOf(keystore).stands(standing));
+    assert.ok(freezesOf(keystore).isActive(standing));
     addSharing(...share);
   };
   await holders.order('alice', 'reshare', { policy: { and: ['charlie', 'dave'] } });
   const freezes = freezesOf((await holders.daemons.restart('dave')).keystore);
   assert.deepEqual(
-    [standing, lifted, disputed].map((each) => [freezes.stands(each), freezes.isLifted(each)]),
+    [standing, lifted, disputed].map((each) => [freezes.isActive(each), freezes.isLifted(each)]),
     [
       [true, false],
       [false, true],

@@ -9,7 +9,7 @@ import { encodeControl } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import { newNonce } from '#src/party/operations/fields.js';
 import { keygen } from '#src/party/operations/keygen.js';
-import type { Request } from '#src/party/operations/table.js';
+import type { OperationRequest } from '#src/party/operations/table.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
@@ -31,7 +31,11 @@ import { until } from '../../support/until.js';
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
 
-const attributesContent = ({ keyId }: Sharing, number: number, ...kinds: ('bytes' | 'text')[]): Request => ({
+const attributesContent = (
+  { keyId }: Sharing,
+  number: number,
+  ...kinds: ('bytes' | 'text')[]
+): OperationRequest => ({
   operation: 'terms',
   nonce: newNonce({ clock: systemClock, random: randomBytes }),
   client: null,
@@ -46,7 +50,7 @@ const attributesContent = ({ keyId }: Sharing, number: number, ...kinds: ('bytes
  * Sends `daemon` a request from alice, and waits for its approval. Returns a function that begins the
  * request.
  */
-async function approvedAt({ daemon }: TestDaemon, content: Request): Promise<() => void> {
+async function approvedAt({ daemon }: TestDaemon, content: OperationRequest): Promise<() => void> {
   daemon.receive('alice', 'request', encodeControl('request', { content }));
   await until(() => daemon.participant.list()[0]?.isApproved === true, 'the approval');
   const id = fromHex(describeRequest('alice', content).id)!;

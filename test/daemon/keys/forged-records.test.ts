@@ -11,7 +11,7 @@ import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import { proofContext } from '#src/crypto/zk/context.js';
 import * as dlog from '#src/crypto/zk/dlog.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
-import { operationOf, type Request } from '#src/party/operations/table.js';
+import { type OperationRequest, operationOf } from '#src/party/operations/table.js';
 import { makeSharing, type Sharing } from '#src/protocol/key-share.js';
 import { verifyConfirmation } from '#src/protocol/share-proof.js';
 import type { ConfirmedSharing } from '#src/storage/keystore/keystore.js';
@@ -202,7 +202,7 @@ test("a peer's question about a damaged key does not stop the daemon", async (co
   assert.deepEqual(faults, []);
 });
 
-type Reshare = Extract<Request, { operation: 'reshare' }>;
+type Reshare = Extract<OperationRequest, { operation: 'reshare' }>;
 
 /**
  * Applies `change` to an honest resharing request from bob, and returns alice's reason for refusing the
@@ -289,7 +289,7 @@ test('refuses an attribute change that is outdated, or that combines confusable 
   const { keystore, context } = holders.at('alice');
   const honest = holders.request('bob', 'terms', { state: 'disabled' });
   assert.ok(honest.operation === 'terms');
-  const check = (content: Request) => () => operationOf('terms').participants(content, context);
+  const check = (content: OperationRequest) => () => operationOf('terms').participants(content, context);
   assert.throws(check({ ...honest, kinds: ['bytes', 'text'] }), /must not sign/);
   for (const number of [1, 2]) {
     keystore.changeAttributes(honest.key, { ...holders.key('alice')!.terms, number });

@@ -9,7 +9,7 @@ import { systemClock } from '#src/core/clock.js';
 import type { MpcError, PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { operationOf, type Request } from '#src/party/operations/table.js';
+import { type OperationRequest, operationOf } from '#src/party/operations/table.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { describeKey } from '#src/service/describe.js';
 import type { Status } from '#src/service/schemas.js';
@@ -117,7 +117,9 @@ test('shows approvers in plain words what an import means', async () => {
 
   // bob submits a request that names alice as the importer, but alice's operator has not supplied a private
   // key.
-  const { message: refusal } = await failure(daemons.at('bob').daemon.ask(content as Request, nobody()));
+  const { message: refusal } = await failure(
+    daemons.at('bob').daemon.ask(content as OperationRequest, nobody()),
+  );
   assert.match(refusal, /alice was not given the private key/);
 });
 
@@ -140,11 +142,17 @@ test('a failed import leaves no copy of the private key in memory, whatever the 
 });
 
 describe('an interrupted import can be repeated', () => {
-  type ImportRequest = Extract<Request, { readonly operation: 'import' }>;
+  type ImportRequest = Extract<OperationRequest, { readonly operation: 'import' }>;
   const importKey = operationOf('import');
 
   /** Runs one attempt at the request, with all parties. */
-  const attempt = (homes: Homes, number: number, content: Request, x: bigint, options: CommandOptions = {}) =>
+  const attempt = (
+    homes: Homes,
+    number: number,
+    content: OperationRequest,
+    x: bigint,
+    options: CommandOptions = {},
+  ) =>
     homes.command(async ({ self, keys, work }: Home) => {
       using privateKey = self === 'alice' ? Secret.fromBigint(x, 32) : undefined;
       const context = { ...work, keys: keys.ring, clock: systemClock, name: `attempt ${number}`, privateKey };

@@ -9,7 +9,7 @@ import type { PartyName } from '#src/core/errors.js';
 import { attributes } from '#src/party/operations/attributes.js';
 import { deletion } from '#src/party/operations/delete.js';
 import { newNonce } from '#src/party/operations/fields.js';
-import { operationOf, type Request } from '#src/party/operations/table.js';
+import { type OperationRequest, operationOf } from '#src/party/operations/table.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { printId } from '#src/protocol/key-share.js';
 import type { KeyAttributes } from '#src/storage/keystore/attributes.js';
@@ -43,7 +43,7 @@ const attributesAt = (daemons: Daemons, self: PartyName, { keyId }: Sharing): Ke
   daemons.at(self).keystore.key(keyId)?.terms;
 
 /** Submits the request that `requestOf` creates at alice, and waits until all parties have completed it. */
-async function change(daemons: Daemons, requestOf: (party: object) => Request): Promise<void> {
+async function change(daemons: Daemons, requestOf: (party: object) => OperationRequest): Promise<void> {
   const { daemon, context } = daemons.at('alice');
   await daemon.ask(requestOf(context), nobody());
   await settled();
@@ -160,7 +160,7 @@ test('a resharing request cannot mark the key for deletion', () => {
   const { request } = operationOf('reshare');
   const { reshare } = REQUESTS;
   const isSound = (change: Partial<KeyAttributes>): boolean =>
-    safeEncode(request, { ...reshare, terms: { ...reshare.terms, ...change } } as Request).success;
+    safeEncode(request, { ...reshare, terms: { ...reshare.terms, ...change } } as OperationRequest).success;
   assert.ok(isSound({}));
   assert.ok(!isSound({ deletedAt: new Date().toISOString() }));
   assert.ok(!isSound({ state: 'pending-deletion' }));

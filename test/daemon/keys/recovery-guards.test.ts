@@ -12,7 +12,7 @@ import { lostSpendTotalsOf, SPEND_TOTALS_MILLIS } from '#src/daemon/keys/lost-sp
 import { Recovery } from '#src/daemon/keys/recovery.js';
 import { reportFor } from '#src/daemon/keys/recovery-report.js';
 import type { Report } from '#src/daemon/keys/recovery-step.js';
-import { Losses, lossesOf } from '#src/party/backups/losses.js';
+import { RecoveryState, recoveryStateOf } from '#src/party/backups/losses.js';
 import { checkNoPayment } from '#src/party/backups/recovered-attributes.js';
 import { NO_LOG } from '#src/party/key-log.js';
 import { KeyRing } from '#src/party/key-ring.js';
@@ -39,8 +39,8 @@ function recovered(curve: CurveName = 'P-256', millis = 0, bounds?: Clock['bound
   using share = testKey(curve, POLICY).share(1);
   const { sharing } = share;
   const { keyId } = sharing;
-  lossesOf(store).noteIfEmpty(LOST_AT);
-  lossesOf(store).setStage(printId(keyId), 'unknown');
+  recoveryStateOf(store).noteIfEmpty(LOST_AT);
+  recoveryStateOf(store).setStage(printId(keyId), 'unknown');
   store.addSharing(share, 'backup');
   const posted: unknown[] = [];
   const keys = new KeyRing(store, NO_LOG, (changed) => recovery.changed(changed));
@@ -90,7 +90,7 @@ test("accepts a peer's spend totals once, only on request, and for at most a day
   recovery.linkUp('bob');
   tell(entry, { ...entry, until: entry.until + SPEND_TOTALS_MILLIS + 1 });
   tell();
-  assert.deepEqual(lossesOf(store).folder?.sums, {
+  assert.deepEqual(recoveryStateOf(store).folder?.sums, {
     bob: [entry, { ...entry, until: entry.until + 600_000 }],
   });
 });
@@ -126,16 +126,16 @@ test('treats only a `bytes` message that contains the Ed25519 public key as a po
 
 test('does not ask again a peer that has sent its spend totals', () => {
   const { store, recovery, posted } = recovered();
-  lossesOf(store).recordPeerSpendTotals('dave', []);
+  recoveryStateOf(store).recordPeerSpendTotals('dave', []);
   recovery.linkUp('dave');
   assert.deepEqual(posted, []);
 });
 
 test('trusting a peer unblocks the daily limits only after that peer has sent its spend totals', () => {
   const { store } = recovered();
-  lossesOf(store).trust(['bob']);
+  recoveryStateOf(store).trust(['bob']);
   assert.deepEqual(lostSpendTotalsOf(store, store.keys()).awaited, ['bob', 'charlie']);
-  lossesOf(store).recordPeerSpendTotals('bob', []);
+  recoveryStateOf(store).recordPeerSpendTotals('bob', []);
   assert.deepEqual(lostSpendTotalsOf(store, store.keys()).awaited, []);
 });
 
@@ -153,14 +153,14 @@ test('a report counts only after its sender has sent all statements, and only un
   assert.equal(store.key(keyId)!.terms.name, null);
   recovery.reconciled('charlie');
   bothTell(heldWith({ name: 'other', number: 9 }));
-  assert.deepEqual([store.key(keyId)!.terms.name, lossesOf(store).keys], ['treasury', []]);
+  assert.deepEqual([store.key(keyId)!.terms.name, recoveryStateOf(store).keys], ['treasury', []]);
 });
 
 test('a key stays blocked while a peer reports a freeze that cannot be verified', () => {
   const { store, keyId, bothTell, unchecked } = recovered();
   unchecked.add('bob');
   bothTell(heldWith({ name: 'treasury' }));
-  assert.deepEqual(lossesOf(store).keys, [printId(keyId)]);
+  assert.deepEqual(recoveryStateOf(store).keys, [printId(keyId)]);
 });
 
 test('a key waits for a name that another key has, and two keys can swap their names from old manifests', () => {
@@ -176,7 +176,7 @@ test('a key waits for a name that another key has, and two keys can swap their n
     [keyId, other.sharing.keyId].map((id) => store.key(id)!.terms.name),
     ['two', 'one'],
   );
-  assert.deepEqual(lossesOf(store).keys, []);
+  assert.deepEqual(recoveryStateOf(store).keys, []);
 });
 
 test('reveals nothing about a key to a peer that does not hold it', () => {
@@ -196,18 +196,18 @@ test('the share of an unfinished operation is offered only to a trusted peer, an
   store.addSharing(share, 'keygen');
   const offered = () =>
     ['bob', 'charlie'].map((peer) => reportFor(peer, store, store.key(keyId)).sharings!.length);
-  lossesOf(store).trust(['bob']);
+  recoveryStateOf(store).trust(['bob']);
   assert.deepEqual(offered(), [0, 0]);
-  lossesOf(store).setStage(printId(keyId), 'unverified');
+  recoveryStateOf(store).setStage(printId(keyId), 'unverified');
   assert.deepEqual(offered(), [1, 0]);
   assert.equal(reportFor('bob', store, store.key(keyId)).unverified, true);
 });
 
 test('reads `losses` files of versions 1 and 2, refuses later versions, and never writes an unreadable file', () => {
   const store = Keystore.inMemory('alice');
-  const open = (file: object): Losses => {
+  const open = (file: object): RecoveryState => {
     store.writeOwn('losses', Secret.own(new TextEncoder().encode(JSON.stringify(file))));
-    return new Losses(store);
+    return new RecoveryState(store);
   };
   assert.throws(() => open({ version: 4 }), /of a newer version/);
   const spendTotals = { bob: [{ rule: 'pay', amount: '1', until: 5 }] };
@@ -226,7 +226,7 @@ test('reads `losses` files of versions 1 and 2, refuses later versions, and neve
     losses.recordPeerSpendTotals('charlie', [{ rule: 'pay', amount: '1', until: Number.NaN }]),
   );
   losses.recordPeerSpendTotals('charlie', [{ rule: 'x'.repeat(2 ** 24), amount: '1', until: 5 }]);
-  const again = new Losses(store);
+  const again = new RecoveryState(store);
   assert.deepEqual([again.trusted, again.folder], [['bob'], { at: 7, isHeld: true, sums: spendTotals }]);
   const second = open({ version: 2, keys: { a: 'unverified' }, trusted: ['bob'], folder: again.folder });
   assert.deepEqual(

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { systemClock as clock } from '#src/core/clock.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { nextStep, type Report, type Step } from '#src/daemon/keys/recovery-step.js';
-import type { Stage } from '#src/party/backups/losses.js';
+import type { RecoveryStage } from '#src/party/backups/losses.js';
 import { DEFAULT_ATTRIBUTES, highestNumber, type KeyAttributes } from '#src/storage/keystore/attributes.js';
 import type { SharingInfo } from '#src/storage/keystore/keystore.js';
 import { testKey } from '../../support/storage/stored-keys.js';
@@ -31,7 +31,7 @@ const holding = (...all: SharingInfo[]): Says => ({ sharings: all.map(({ sharing
 function stepOf(
   all: SharingInfo | SharingInfo[],
   said: Record<string, Says>,
-  { stage = 'unverified' as Stage, trusted = [] as string[], terms: attributes = OWN } = {},
+  { stage = 'unverified' as RecoveryStage, trusted = [] as string[], terms: attributes = OWN } = {},
 ): Step {
   const sharings = [all].flat();
   const { keyId, curve, shid } = sharings.at(-1)!.sharing;
@@ -135,7 +135,7 @@ for (const [what, dave, reason] of [
   });
 
 test('without attributes, only a key from a single backup file can sign, and only if its holders allow that', () => {
-  const after = (stage: Stage, says: Says): Step =>
+  const after = (stage: RecoveryStage, says: Says): Step =>
     stepOf(allThree, { bob: says, charlie: says }, { stage, terms: DEFAULT_ATTRIBUTES });
   for (const stage of ['unknown', 'usable'] as const)
     waits(after(stage, { held: 'lost' }), /keys terms KEY --name/);
@@ -165,7 +165,7 @@ test('a quorum with mutual trust uses its newest common sharing if it cannot use
 });
 
 test('distrusts the number of attributes signed with an old share, and needs a holder to confirm them', () => {
-  const forged = { stage: 'outdated' as Stage, terms: { ...OWN, name: 'petty-cash', number: 99 } };
+  const forged = { stage: 'outdated' as RecoveryStage, terms: { ...OWN, name: 'petty-cash', number: 99 } };
   takes(stepOf(twoOfThree, { bob: {}, charlie: {} }, forged), {}, 'bob', 'charlie');
   waits(stepOf(allThree, { bob: {}, charlie: {} }, forged), /bob reports other attributes/);
   const lost: Says = { held: 'lost' };

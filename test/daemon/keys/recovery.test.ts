@@ -7,7 +7,7 @@ import { hexToBytes, parseEther, serializeTransaction } from 'viem';
 import type { PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { lossesOf } from '#src/party/backups/losses.js';
+import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { storeRecovered } from '#src/party/backups/stored-backup.js';
 import { type OperationName, operationOf, type ParamsOf } from '#src/party/operations/table.js';
 import { sharesSince } from '#src/party/share-age.js';
@@ -56,7 +56,7 @@ async function start(attributes: KeyAttributes = TREASURY, settings: DaemonSetti
   };
   const attributesAt = (self: PartyName): KeyAttributes => daemons.at(self).keystore.key(keyId)!.terms;
   const key = printId(keyId);
-  const isBack = (self: PartyName): boolean => !lossesOf(daemons.at(self).keystore).isRecovering(key);
+  const isBack = (self: PartyName): boolean => !recoveryStateOf(daemons.at(self).keystore).isRecovering(key);
   return { daemons, sharing, key, replace, termsAt: attributesAt, isBack, order: params };
 }
 
@@ -120,7 +120,10 @@ test('an Ed25519 key that all holders recovered from single backups signs bytes,
   const { daemons, sharing, key, replace } = await start({ ...TREASURY, kinds: ['solana'] }, {}, edwards);
   for (const self of PARTIES) await replace(self, { from: 'single file' });
   await daemons.startAll();
-  await until(() => PARTIES.every((self) => !lossesOf(daemons.at(self).keystore).isHeld(key)), 'the release');
+  await until(
+    () => PARTIES.every((self) => !recoveryStateOf(daemons.at(self).keystore).isHeld(key)),
+    'the release',
+  );
   const { daemon, context } = daemons.at('alice');
   assert.match(daemon.recovery.problems()[0]!, /too few holders know the attributes/);
   const sign = (message: Uint8Array, path?: string) =>
@@ -208,7 +211,7 @@ test("a party that waits for a key's attributes never sends its defaults to the 
   assert.throws(() => change({ state: 'enabled' }), /does not know its name and message types yet/);
   await daemon.ask(change({ name: 'treasury', kinds: ['ethereum'], state: 'enabled' }), nobody());
   assert.deepEqual(
-    [attributesAt('alice'), lossesOf(context.store).stageOf(key)],
+    [attributesAt('alice'), recoveryStateOf(context.store).stageOf(key)],
     [{ ...TREASURY, number: 2 }, 'agreed'],
   );
 });
@@ -348,7 +351,7 @@ test('a new machine without backups gets its suspensions, freezes and spend tota
   await until(() => bob.context.statements.suspended.has('ann'), 'the suspension');
   await replace('alice', { from: 'nothing' });
   const { keystore } = await daemons.start('alice', { policy: rules });
-  await until(() => !lossesOf(keystore).awaitsAnswerFrom('bob'), 'the answer');
+  await until(() => !recoveryStateOf(keystore).awaitsAnswerFrom('bob'), 'the answer');
   const alice = await daemons.restart('alice');
   await settled();
   await params('bob', 'reshare', { lost: ['alice'] });
@@ -369,7 +372,10 @@ test('peers without shares do not cause a recovered key to be deleted, but its o
   await until(() => /keys erase/.test(alice.daemon.recovery.problems().join()), 'the advice');
   assert.deepEqual(attributesAt('alice'), TREASURY);
   await erase();
-  assert.deepEqual([alice.keystore.key(sharing.keyId), lossesOf(alice.keystore).keys], [undefined, []]);
+  assert.deepEqual(
+    [alice.keystore.key(sharing.keyId), recoveryStateOf(alice.keystore).keys],
+    [undefined, []],
+  );
 });
 
 test('a recovered deletion erases the share only if the holders that agree satisfy the signing policy', async () => {

@@ -5,8 +5,8 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
-import { MAX_CUT_OFF } from '#src/party/operations/refresh.js';
-import { operationOf, type Request } from '#src/party/operations/table.js';
+import { MAX_INTERRUPTED_REFRESHES } from '#src/party/operations/refresh.js';
+import { type OperationRequest, operationOf } from '#src/party/operations/table.js';
 import { makeSharing } from '#src/protocol/key-share.js';
 import { highestNumber } from '#src/storage/keystore/attributes.js';
 import { TestClock } from '../../support/daemons/clock.js';
@@ -30,7 +30,7 @@ async function removeBob(holders: Holders, self = 'alice'): Promise<number> {
 const stateAt = (holders: Holders, self: string): string => holders.key(self)!.terms.state;
 
 /** Runs an attribute change from bob, and interrupts it so that alice stores it and charlie does not. */
-const changeHalf = (holders: Holders, content: Request): Promise<void> =>
+const changeHalf = (holders: Holders, content: OperationRequest): Promise<void> =>
   holders.cutOff(
     content,
     { round: 'terms/number echo', from: ['charlie'] },
@@ -148,7 +148,10 @@ test('the parties keep track of a new holder that may have a share from a reshar
     /dave may have a share from an interrupted resharing/,
   );
   const honest = holders.request('alice', 'reshare', WITHOUT_BOB);
-  const [read] = await operationOf('reshare').decode!({ ...honest, parties: HONEST } as Request, context);
+  const [read] = await operationOf('reshare').decode!(
+    { ...honest, parties: HONEST } as OperationRequest,
+    context,
+  );
   assert.match(read!.fields.find(({ value }) => value === 'dave')!.name, /may have a share of an attempt/);
   await removeBob(holders);
   assert.equal(holders.epochs('dave'), '');
@@ -232,7 +235,7 @@ test('a party also checks the interrupted attempts that do not fit into its mess
 
 test('interrupted refreshes cannot fill the disk, and a resharing removes their shares', async () => {
   const holders = await key.start();
-  for (let epoch = 1; epoch <= MAX_CUT_OFF; epoch += 1) holders.attempt(epoch, ['alice']);
+  for (let epoch = 1; epoch <= MAX_INTERRUPTED_REFRESHES; epoch += 1) holders.attempt(epoch, ['alice']);
   const { message } = await failure(holders.order('bob', 'refresh', {}));
   assert.match(message, /alice keeps the shares of 200 interrupted refreshes: run reshare/);
   await removeBob(holders);

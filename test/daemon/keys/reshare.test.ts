@@ -7,7 +7,7 @@ import { after, describe, test } from 'node:test';
 import type { MpcError, PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { operationOf, type ParamsOf, type Request } from '#src/party/operations/table.js';
+import { type OperationRequest, operationOf, type ParamsOf } from '#src/party/operations/table.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import type { SharingInfo } from '#src/storage/keystore/keystore.js';
@@ -60,7 +60,7 @@ async function start(
   return { daemons, sharing };
 }
 
-const contentOf = (daemons: Daemons, self: PartyName, params: ParamsOf<'reshare'>): Request =>
+const contentOf = (daemons: Daemons, self: PartyName, params: ParamsOf<'reshare'>): OperationRequest =>
   operationOf('reshare').requestOf(params, { ...daemons.at(self).context, client: undefined });
 
 async function reshare(daemons: Daemons, self: PartyName, params: ParamsOf<'reshare'>): Promise<Sharing> {

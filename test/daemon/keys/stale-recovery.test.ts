@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
-import { lossesOf } from '#src/party/backups/losses.js';
+import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { manifestName, readManifest } from '#src/party/backups/manifest-file.js';
 import type { PartyEvent } from '#src/party/events.js';
 import { inForce } from '#src/party/sharings.js';
@@ -65,7 +65,7 @@ async function replaceAlice(holders: Holders, folder: string, to: string, config
     await recoverFolder(store, cluster, folder, B.privateKey);
   }
   const alice = await daemons.start('alice', { backup: { to: join(keys, to), folder: configured } });
-  await until(() => !lossesOf(alice.keystore).isRecovering(printId(sharing.keyId)), 'the release');
+  await until(() => !recoveryStateOf(alice.keystore).isRecovering(printId(sharing.keyId)), 'the release');
   const recipients = (): string[] =>
     readdirSync(configured)
       .filter((name) => name.endsWith('.backup'))
@@ -119,7 +119,7 @@ test('an imported key that is recovered from an old and then a new copy gets its
     assert.equal(store.key(keyId)!.sharings.length, 2);
   }
   const { keystore } = await daemons.start('alice');
-  await until(() => !lossesOf(keystore).isRecovering(printId(keyId)), 'the release');
+  await until(() => !recoveryStateOf(keystore).isRecovering(printId(keyId)), 'the release');
   const { sharings } = keystore.key(keyId)!;
   assert.deepEqual(
     sharings.map(({ sharing, confirmed }) => [sharing.epoch, confirmed]),

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import type { WorkAhead } from '#src/party/key-ring.js';
+import type { PrecomputingSetup } from '#src/party/key-ring.js';
 import { Daemons, nobody, signContent } from '../../support/daemons/daemons.js';
 import { valuesOf } from '../../support/protocol/memory-network.js';
 import { Homes } from '../../support/storage/stores.js';
@@ -22,11 +22,11 @@ test('precomputed values are wiped with their pairwise setup, before the pool is
   const [sharing] = valuesOf(await homes.command(({ keys, work }) => keys.generate(work, 'keygen')));
   const { keyId, shid } = sharing!;
   const events: string[] = [];
-  const kept: WorkAhead[] = [];
+  const kept: PrecomputingSetup[] = [];
   const alice = await daemons.start('alice', { presignatures: 1 });
   const { keys } = alice.context;
-  const ahead = keys.ahead.bind(keys);
-  context.mock.method(keys, 'ahead', (...given: Parameters<typeof ahead>) => {
+  const ahead = keys.loadForPrecomputation.bind(keys);
+  context.mock.method(keys, 'loadForPrecomputation', (...given: Parameters<typeof ahead>) => {
     const made = ahead(...given)!;
     const wipe = (): void => {
       events.push('wiped');

@@ -8,7 +8,7 @@ import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import { newNonce } from '#src/party/operations/fields.js';
-import type { Request } from '#src/party/operations/table.js';
+import type { OperationRequest } from '#src/party/operations/table.js';
 import { freezeByOperator } from '#src/service/freezes.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import { TestClock } from '../../support/daemons/clock.js';
@@ -44,14 +44,14 @@ const lastOf = (daemons: Daemons, self: PartyName, event: string): Record<string
     .map((line) => JSON.parse(line))
     .at(-1);
 
-const durable = ({ daemon }: TestDaemon, content: Request) =>
+const durable = ({ daemon }: TestDaemon, content: OperationRequest) =>
   daemon.ask(content, { ...nobody(), isDurable: true });
 
 /**
  * Resumes a request that the daemon's state folder does not contain, as happens after an old copy was
  * restored.
  */
-const resumed = ({ daemon }: TestDaemon, content: Request) =>
+const resumed = ({ daemon }: TestDaemon, content: OperationRequest) =>
   daemon.ask(content, { ...nobody(), isResumed: true });
 
 test('passkey approvals survive a restart of the participant that received them', async () => {

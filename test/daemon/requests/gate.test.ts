@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { cutOff } from '#src/daemon/assemble.js';
 import { gated } from '#src/party/operations/gate.js';
-import { operationOf, type Request } from '#src/party/operations/table.js';
+import { type OperationRequest, operationOf } from '#src/party/operations/table.js';
 import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import {
   ask,
@@ -40,7 +40,7 @@ async function start() {
   return { daemons, sharing, alice: daemons.at('alice'), bob: daemons.at('bob') };
 }
 
-function contentOf(name: keyof typeof PARAMS, { context }: TestDaemon): Request {
+function contentOf(name: keyof typeof PARAMS, { context }: TestDaemon): OperationRequest {
   const operation = operationOf(name);
   return operation.requestOf(operation.params.parse(PARAMS[name]), context);
 }

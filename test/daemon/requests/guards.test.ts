@@ -15,7 +15,7 @@ import {
 } from '#src/daemon/control-messages.js';
 import { PeerRequests } from '#src/daemon/requests/peer-requests.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
-import type { Request } from '#src/party/operations/table.js';
+import type { OperationRequest } from '#src/party/operations/table.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import { relayDecisions } from '../../support/approvals/statements.js';
 import { TestClock } from '../../support/daemons/clock.js';
@@ -46,8 +46,8 @@ const byOperator: Approval = async () => ({ decision: 'approved', by: 'user' });
 const send = <S extends Subject>(from: PartyName, { daemon }: TestDaemon, subject: S, body: ControlBody<S>) =>
   daemon.receive(from, subject, encodeControl(subject, body));
 
-const idOf = (content: Request): string => describeRequest('alice', content).id;
-const bytesOf = (content: Request): Uint8Array => fromHex(idOf(content))!;
+const idOf = (content: OperationRequest): string => describeRequest('alice', content).id;
+const bytesOf = (content: OperationRequest): Uint8Array => fromHex(idOf(content))!;
 
 const isApprovedAt = ({ self, daemon }: TestDaemon): Promise<boolean> =>
   until(() => daemon.participant.list()[0]?.isApproved, `the approval of ${self}`);

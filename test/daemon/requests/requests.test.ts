@@ -13,7 +13,7 @@ import { type ControlBody, encodeControl, type Subject } from '#src/daemon/contr
 import type { PeerRequest } from '#src/daemon/requests/peer-request.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { DecodedItem } from '#src/party/operations/operation.js';
-import type { Request } from '#src/party/operations/table.js';
+import type { OperationRequest } from '#src/party/operations/table.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
   always,
@@ -355,7 +355,7 @@ describe('a misbehaving peer', () => {
   test('cannot have a request signed twice, not even by a daemon that has restarted', async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.startAll();
-    const asked: Request[] = [];
+    const asked: OperationRequest[] = [];
     await daemons.restart('bob', {
       approval: async () => {
         asked.push(daemons.at('bob').daemon.participant.list()[0]!.request.content);

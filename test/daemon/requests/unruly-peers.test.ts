@@ -17,10 +17,10 @@ import {
 import type { PeerRequest } from '#src/daemon/requests/peer-request.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import { newNonce } from '#src/party/operations/fields.js';
-import type { PresignatureKind, RunContext } from '#src/party/operations/operation.js';
+import type { PresignatureTarget, RunContext } from '#src/party/operations/operation.js';
 import { makePresignatures } from '#src/party/operations/presign.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';
-import type { Request } from '#src/party/operations/table.js';
+import type { OperationRequest } from '#src/party/operations/table.js';
 import { printId, type Sharing } from '#src/protocol/key-share.js';
 import { Presignature } from '#src/protocol/presign.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
@@ -57,7 +57,8 @@ async function ticks(): Promise<void> {
   for (let i = 0; i < 20; i += 1) await new Promise(setImmediate);
 }
 
-const idOf = (from: PartyName, content: Request): Uint8Array => fromHex(describeRequest(from, content).id)!;
+const idOf = (from: PartyName, content: OperationRequest): Uint8Array =>
+  fromHex(describeRequest(from, content).id)!;
 
 /** Delivers a control message from `from` to the daemon. */
 function receive<S extends Subject>(
@@ -71,7 +72,7 @@ function receive<S extends Subject>(
 
 /** Starts all daemons, with a request from alice that bob has approved. */
 async function approved(
-  contentOf: (sharing: Sharing) => Request = signContent,
+  contentOf: (sharing: Sharing) => OperationRequest = signContent,
   clock?: Clock,
   requestTimeoutMillis = 60_000,
 ) {
@@ -363,7 +364,7 @@ test('presignatures that are created under the id of a request do not block that
 });
 
 /** Creates bob's part of a presignature that alice owns. */
-function partOf({ curve, keyId, shid }: Sharing, of: Partial<PresignatureKind> = {}): Presignature {
+function partOf({ curve, keyId, shid }: Sharing, of: Partial<PresignatureTarget> = {}): Presignature {
   const binding = { keyId, quorum: ['alice', 'bob'], shid, sid: randomBytes(32), ...of };
   return new Presignature(curve, binding, curve.G, { phi: 1n, u: 2n, v: 3n });
 }

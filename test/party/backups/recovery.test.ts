@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { randomBytes, Secret } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
-import { BackupMaker } from '#src/party/backups/recovery.js';
+import { BackupMaker } from '#src/party/backups/backup-maker.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import { newRecoveryKey, sharedKey } from '../../support/protocol/backups.js';
 

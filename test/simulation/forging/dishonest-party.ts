@@ -14,7 +14,7 @@ import { CONTROL_SCHEMAS, encodeRequest, type Subject } from '#src/daemon/contro
 import { AttemptGate } from '#src/daemon/requests/gate.js';
 import { runOperation } from '#src/daemon/requests/run-operation.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
-import { operationOf, type Request, requestSchema } from '#src/party/operations/table.js';
+import { type OperationRequest, operationOf, requestSchema } from '#src/party/operations/table.js';
 import { agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
 import { decodeFrame, encodeFrame, header } from '#src/protocol/session/frames.js';
 import { echoRound, placeOf } from '#src/protocol/session/round-messages.js';
@@ -217,7 +217,7 @@ export class DishonestParty implements Distortion {
   }
 
   /** Asks for `honest`, or for a forgery of it, and begins it whatever the answers are. */
-  async ask(honest: Request, isForged: boolean): Promise<void> {
+  async ask(honest: OperationRequest, isForged: boolean): Promise<void> {
     const { context } = this.#around.machine.life!;
     const { self, clock, signal } = context;
     const tellAll = (subject: Subject, body: PlainData): void => {
@@ -225,7 +225,7 @@ export class DishonestParty implements Distortion {
     };
     const operation = operationOf(honest.operation);
     let plain = plainOf(encodeRequest(honest));
-    const participantsOf = (content: Request) =>
+    const participantsOf = (content: OperationRequest) =>
       unlessRefused(() => operation.participants(content, context));
     const isAccepted = this.#mostly((forged) => participantsOf(requestSchema.parse(forged)) !== undefined);
     if (isForged)

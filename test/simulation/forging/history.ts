@@ -7,8 +7,8 @@ import { share } from '#src/crypto/access/sharing.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import type { Outcome } from '#src/party/operations/operation.js';
-import { operationOf, type ParamsOf, type Request } from '#src/party/operations/table.js';
+import type { OperationOutcome } from '#src/party/operations/operation.js';
+import { type OperationRequest, operationOf, type ParamsOf } from '#src/party/operations/table.js';
 import { makeKeyShare, makeSharing, printId, type Sharing } from '#src/protocol/key-share.js';
 import type { StoredKey } from '#src/storage/keystore/keystore.js';
 import { shareFile } from '#src/storage/keystore/manifest.js';
@@ -29,7 +29,7 @@ const NEW_KEY: ParamsOf<'keygen'> = { kinds: ['bytes'] };
 
 /** What became of a user's request. */
 export interface Asked {
-  outcome?: Outcome;
+  outcome?: OperationOutcome;
   error?: MpcError;
 }
 
@@ -48,7 +48,7 @@ export class Cluster {
   /** What must not happen at an honest party. */
   readonly faults: string[] = [];
   /** What each party has approved or asked for. */
-  readonly approved = new Map<PartyName, Request[]>();
+  readonly approved = new Map<PartyName, OperationRequest[]>();
 
   constructor(plan: Plan, disks: ReadonlyMap<PartyName, Disk>, told: boolean) {
     const { parties, policy, liar, seed } = plan;
@@ -92,7 +92,7 @@ export class Cluster {
     if (life === undefined) return asked;
     const user = new AbortController();
     this.world.after(PATIENCE_MILLIS, () => user.abort(new MpcError('INTERRUPTED', 'the user has gone')));
-    const carryOut = async (): Promise<Outcome> => {
+    const carryOut = async (): Promise<OperationOutcome> => {
       const content = operationOf(operation).requestOf(order as never, life.context);
       this.approved.get(party)!.push(content);
       return await life.daemon.ask(content, { emit: () => {}, signal: user.signal });
@@ -144,7 +144,7 @@ export class Cluster {
   }
 
   /** People read who holds the key afterwards, and who is said to be lost. They compare no epoch and no hash. */
-  #looksHarmless(self: PartyName, from: PartyName, content: Request): boolean {
+  #looksHarmless(self: PartyName, from: PartyName, content: OperationRequest): boolean {
     const { liar, careless, policy, parties } = this.plan;
     if (self === liar) return true;
     if (content.operation === 'delete') return careless.includes(self);

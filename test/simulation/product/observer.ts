@@ -1,5 +1,5 @@
 /** Turns what one party records and stores into observations for the model. It judges nothing. */
-import { lossesOf } from '#src/party/backups/losses.js';
+import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { freezesOf } from '#src/party/freezes/freezes.js';
 import { describeKeys } from '#src/service/describe.js';
 import { type AuditEvent, type AuditEventOf, recordLine, startOf } from '#src/storage/audit/record.js';
@@ -100,7 +100,7 @@ export class Observer {
     const { life, self: party, diskFault } = machine;
     if (life === undefined) return;
     // The release of a recovered key has no record.
-    if (!this.#isNew('recovering', lossesOf(life.context.store).keys) && !this.#isOutdated) return;
+    if (!this.#isNew('recovering', recoveryStateOf(life.context.store).keys) && !this.#isOutdated) return;
     this.#isOutdated = false;
     const cluster = this.#cluster;
     const { policy } = life.context.policyApprovals.file;
@@ -128,7 +128,7 @@ export class Observer {
         ? this.#causes.get(keyId)
         : undefined;
       // A request can change the attributes of a manifest before they are verified.
-      const isRequested = id !== undefined && !lossesOf(life.context.store).lacksAttributes(keyId);
+      const isRequested = id !== undefined && !recoveryStateOf(life.context.store).lacksAttributes(keyId);
       const attributes = awaitsAttributes && !isRequested ? undefined : { name, kinds, state };
       this.#causes.delete(keyId);
       this.#effect(id);

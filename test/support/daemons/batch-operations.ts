@@ -6,8 +6,8 @@ import type { OwnRequest } from '#src/daemon/requests/own-request.js';
 import type { BatchEntry } from '#src/party/batch-operations/entry.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { BatchOperationName, BatchOperationParams } from '#src/party/operations/batch-operation.js';
-import { askedBy } from '#src/party/operations/fields.js';
-import type { Request } from '#src/party/operations/table.js';
+import { commonFieldsFor } from '#src/party/operations/fields.js';
+import type { OperationRequest } from '#src/party/operations/table.js';
 import { handleBatchOperation } from '#src/service/handle-batch-operation.js';
 import type { ServiceParts } from '#src/service/parts.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
@@ -34,7 +34,7 @@ export function submitBatchOperation(
 export async function openBatchOperation(
   { context, daemon }: TestDaemon,
   operation: BatchOperationName,
-  requests: readonly Request[],
+  requests: readonly OperationRequest[],
   forge: (entry: BatchEntry) => BatchEntry = (entry) => entry,
 ): Promise<{ readonly own: OwnRequest; readonly end: () => Promise<unknown> }> {
   const entries: BatchEntry[] = [];
@@ -43,7 +43,7 @@ export async function openBatchOperation(
   const finished = new Promise<void>((resolve) => {
     finish = resolve;
   });
-  const request = await daemon.validate({ operation, ...askedBy(context), entries });
+  const request = await daemon.validate({ operation, ...commonFieldsFor(context), entries });
   const own = daemon.open(request, { ...nobody(), runBatchOperation: () => finished });
   const ran = daemon.run(own).catch((error: unknown) => error);
   const end = (): Promise<unknown> => {

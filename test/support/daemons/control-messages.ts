@@ -6,7 +6,7 @@ import { randomBytes } from '#src/core/bytes.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
 import type { Statement, StatementOf } from '#src/daemon/statements/statement.js';
-import type { OperationName, Request } from '#src/party/operations/table.js';
+import type { OperationName, OperationRequest } from '#src/party/operations/table.js';
 import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
 import { testKey } from '../storage/stored-keys.js';
 import { gateRecordsOf } from './identity.js';
@@ -21,7 +21,9 @@ const entry = {
   before: parsePolicy({ and: PARTIES }, PARTIES),
 };
 
-export const REQUESTS: { readonly [N in OperationName]: Extract<Request, { readonly operation: N }> } = {
+export const REQUESTS: {
+  readonly [N in OperationName]: Extract<OperationRequest, { readonly operation: N }>;
+} = {
   approvals: { operation: 'approvals', nonce: common.nonce, client: null, parties: PARTIES, text: '{}' },
   sign: {
     operation: 'sign',

@@ -22,9 +22,9 @@ import type { Caller } from '#src/daemon/requests/own-request.js';
 import type { TransportLogger } from '#src/network/log.js';
 import type { PartyEvent } from '#src/party/events.js';
 import { newNonce } from '#src/party/operations/fields.js';
-import type { Outcome, PresignatureKind } from '#src/party/operations/operation.js';
+import type { OperationOutcome, PresignatureTarget } from '#src/party/operations/operation.js';
 import type { SignRequest } from '#src/party/operations/sign.js';
-import type { Request } from '#src/party/operations/table.js';
+import type { OperationRequest } from '#src/party/operations/table.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { noMultiplication } from '#src/protocol/multiplication/none.js';
 import { Clients } from '#src/service/clients/clients.js';
@@ -35,7 +35,7 @@ import { folderOnDisk } from '#src/storage/files/folder.js';
 import { growingFolderOnDisk } from '#src/storage/files/growing-folder.js';
 import { Journal } from '#src/storage/journal/journal.js';
 import type { Keystore } from '#src/storage/keystore/keystore.js';
-import type { SigningFacts } from '../../../src/party/operations/gate.js';
+import type { SigningDetails } from '../../../src/party/operations/gate.js';
 import { type Intercept, MemoryCluster, testParty, valuesOf } from '../protocol/memory-network.js';
 import { assertSignature } from '../protocol/signatures.js';
 import { settled } from '../settled.js';
@@ -318,7 +318,7 @@ export const nobody = (signal: AbortSignal = new AbortController().signal): Call
 });
 
 /** What a signing tells before it gives out this party's shares, for tests that put something else in its place. */
-export const shareFacts = ({ keyId }: Sharing, { quorum, receivers }: SignRequest): SigningFacts => ({
+export const shareFacts = ({ keyId }: Sharing, { quorum, receivers }: SignRequest): SigningDetails => ({
   ...{ keyId, epoch: 0, quorum, receivers },
   ...{ digests: [], presignatures: [] },
 });
@@ -335,7 +335,7 @@ export const signContent = ({ keyId }: Sharing, more: Partial<SignRequest> = {})
   ...more,
 });
 
-export const refreshContent = ({ keyId, epoch }: Sharing): Request => ({
+export const refreshContent = ({ keyId, epoch }: Sharing): OperationRequest => ({
   operation: 'refresh',
   nonce: newNonce({ clock: systemClock, random: randomBytes }),
   client: null,
@@ -351,7 +351,7 @@ export interface AskOptions {
 
 export interface Signed {
   readonly message: Uint8Array;
-  readonly signatures?: Outcome['signatures'];
+  readonly signatures?: OperationOutcome['signatures'];
 }
 
 /** `initiator` asks for a signature by alice and bob, unless `options` say otherwise, and receives it. */
@@ -400,7 +400,7 @@ export const hasRequests = ({ self, daemon }: TestDaemon, count: number): Promis
 /** Waits until this daemon has so many presignatures of a kind. */
 export const hasPresignatures = (
   { self, context }: TestDaemon,
-  kind: PresignatureKind,
+  kind: PresignatureTarget,
   count: number,
 ): Promise<boolean> =>
   until(() => context.pool.level(kind) === count, `${count} presignatures in the pool of ${self}`);

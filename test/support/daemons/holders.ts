@@ -3,8 +3,13 @@ import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import type { Outcome } from '#src/party/operations/operation.js';
-import { type OperationName, operationOf, type ParamsOf, type Request } from '#src/party/operations/table.js';
+import type { OperationOutcome } from '#src/party/operations/operation.js';
+import {
+  type OperationName,
+  type OperationRequest,
+  operationOf,
+  type ParamsOf,
+} from '#src/party/operations/table.js';
 import { makeSharing, type Sharing } from '#src/protocol/key-share.js';
 import { decodeFrame, type Frame } from '#src/protocol/session/frames.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
@@ -52,12 +57,12 @@ export class Holders {
     return records.filter((record) => record.event === 'erased' || record.event === 'share-erased');
   }
 
-  request<N extends OperationName>(self: PartyName, name: N, params: ParamsOf<N>): Request {
+  request<N extends OperationName>(self: PartyName, name: N, params: ParamsOf<N>): OperationRequest {
     return operationOf(name).requestOf(params, { ...this.at(self).context, client: undefined });
   }
 
   /** Carries out a request, and waits until it is over at all who run. */
-  async run(self: PartyName, content: Request, signal?: AbortSignal): Promise<Outcome> {
+  async run(self: PartyName, content: OperationRequest, signal?: AbortSignal): Promise<OperationOutcome> {
     try {
       return await this.at(self).daemon.ask(content, nobody(signal));
     } finally {
@@ -74,13 +79,17 @@ export class Holders {
     await settled();
   }
 
-  async order<N extends OperationName>(self: PartyName, name: N, params: ParamsOf<N>): Promise<Outcome> {
+  async order<N extends OperationName>(
+    self: PartyName,
+    name: N,
+    params: ParamsOf<N>,
+  ): Promise<OperationOutcome> {
     return await this.run(self, this.request(self, name, params));
   }
 
   /** Bob keeps his message of a round from some parties, and goes away when his request has got far enough. */
   async cutOff(
-    content: Request,
+    content: OperationRequest,
     { round, from = HONEST }: { readonly round: string; readonly from?: readonly PartyName[] },
     isFarEnough: () => boolean,
   ): Promise<void> {

@@ -1,7 +1,7 @@
 /** Replaces the machine of an in-memory daemon. The shares and the manifest come straight from its key store, without backup files. */
 import { rmSync } from 'node:fs';
 import type { PartyName } from '#src/core/errors.js';
-import { lossesOf } from '#src/party/backups/losses.js';
+import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { restoreManifest } from '#src/party/backups/restore.js';
 import { storeRecovered } from '#src/party/backups/stored-backup.js';
 import { NO_LOG } from '#src/party/key-log.js';
@@ -37,5 +37,5 @@ export async function replaceMachine(
     const manifest = { party, written: '', sharing, confirmation, attributes, pending: null, siblings: [] };
     restoreManifest(new KeyRing(store, NO_LOG), manifest);
   }
-  lossesOf(store).trust(trust);
+  recoveryStateOf(store).trust(trust);
 }

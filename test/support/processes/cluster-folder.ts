@@ -7,7 +7,7 @@ import { makeCertificates } from '#src/certificates/trial-ca.js';
 import type { DoneEvent } from '#src/cli/ui.js';
 import { loadCluster } from '#src/config/cluster.js';
 import type { PartyEvent } from '#src/party/events.js';
-import type { factsOf } from '#src/party/sharing-facts.js';
+import type { describeSharing } from '#src/party/sharing-facts.js';
 import type { OperationResult } from '#src/service/schemas.js';
 import { freePort, HOST } from '../../network/node.js';
 
@@ -60,7 +60,7 @@ export interface PrintedSignature {
   readonly out?: string;
 }
 
-type KeyFacts = ReturnType<typeof factsOf>;
+type KeyFacts = ReturnType<typeof describeSharing>;
 
 /** The last line of a command on stored keys with `--json`. A single signature stands in it twice. */
 export interface PrintedResult

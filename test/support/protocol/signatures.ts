@@ -5,7 +5,7 @@ import { p256 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { toHex } from '#src/core/bytes.js';
 import type { Curve, Point } from '#src/crypto/curve/curve.js';
-import { factsOf } from '#src/party/sharing-facts.js';
+import { describeSharing } from '#src/party/sharing-facts.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 
 export const NOBLE = { 'P-256': p256, secp256k1 } as const;
@@ -32,7 +32,7 @@ export function isSigned(
 
 /** Fails unless OpenSSL accepts the signature (DER) of `message` under the key of `sharing`. */
 export function assertSignature(sharing: Sharing, message: Uint8Array, der: Uint8Array | undefined): void {
-  assert.ok(der && isSigned(factsOf(sharing), message, toHex(der)), 'not signed under the key');
+  assert.ok(der && isSigned(describeSharing(sharing), message, toHex(der)), 'not signed under the key');
 }
 
 /** The public key that made the signature r ‖ s (hex) of `message`, found by the recovery id. */

@@ -12,7 +12,7 @@ import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { SETTINGS_FILE } from '#src/config/settings.js';
 import { systemClock } from '#src/core/clock.js';
-import { lossesOf } from '#src/party/backups/losses.js';
+import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { UnfinishedBatchOperation } from '#src/party/batch-operations/unfinished.js';
 import { growingFolderOnDisk } from '#src/storage/files/growing-folder.js';
 import { Journal } from '#src/storage/journal/journal.js';
@@ -93,7 +93,7 @@ export async function insideOf(state: string, party: string): Promise<object> {
     return [name, table.keys().filter((key) => table.get(key) !== undefined)];
   });
   const batchOperation = new UnfinishedBatchOperation(store, new Date(), false);
-  const { keys, trusted, folder } = lossesOf(store);
+  const { keys, trusted, folder } = recoveryStateOf(store);
   return {
     journal: Object.fromEntries(tables),
     renewedInLot: store.list().flatMap((key) => (batchOperation.whyDone(key) ? [key.terms.name] : [])),

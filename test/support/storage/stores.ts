@@ -10,13 +10,13 @@ import type { Policy } from '#src/crypto/access/policy.js';
 import type { Curve } from '#src/crypto/curve/curve.js';
 import { isEcdsa } from '#src/crypto/curve/names.js';
 import { type KeyLog, NO_LOG } from '#src/party/key-log.js';
-import { KeyRing, type KeyUse, type WorkAhead } from '#src/party/key-ring.js';
+import { KeyRing, type KeyUse, type PrecomputingSetup } from '#src/party/key-ring.js';
 import { newNonce } from '#src/party/operations/fields.js';
 import { type KeygenRequest, keygen } from '#src/party/operations/keygen.js';
 import type { RunContext } from '#src/party/operations/operation.js';
 import { makePresignatures } from '#src/party/operations/presign.js';
 import { refresh } from '#src/party/operations/refresh.js';
-import { type Item, type SignRequest, sign } from '#src/party/operations/sign.js';
+import { type RequestItem, type SignRequest, sign } from '#src/party/operations/sign.js';
 import type { SessionContext } from '#src/party/session.js';
 import { newestOf } from '#src/party/sharings.js';
 import type { Sharing } from '#src/protocol/key-share.js';
@@ -109,8 +109,8 @@ export class TestKeys {
     return (await makePresignatures(context, { keyId, quorum }, count)).presignatures;
   }
 
-  ahead({ session }: Work, keyId: Uint8Array, parties: readonly PartyName[]): WorkAhead | undefined {
-    return this.ring.ahead(session, keyId, parties);
+  ahead({ session }: Work, keyId: Uint8Array, parties: readonly PartyName[]): PrecomputingSetup | undefined {
+    return this.ring.loadForPrecomputation(session, keyId, parties);
   }
 
   #context(work: Work, name: string): RunContext {
@@ -119,7 +119,7 @@ export class TestKeys {
 }
 
 /** A message that the key itself signs as it is. */
-export const itemOf = (message: Uint8Array): Item => ({ kind: 'bytes', path: [], message });
+export const itemOf = (message: Uint8Array): RequestItem => ({ kind: 'bytes', path: [], message });
 
 /** A request for a key of the kind that the cluster file names. */
 export const keygenContent = ({ curve, policy }: ClusterConfig): KeygenRequest => ({

@@ -13,7 +13,7 @@ import { boundsOf } from '../../../core/clock.js';
 import { Semaphore } from '../../../core/condition.js';
 import { asMpcError, invariant, MpcError } from '../../../core/errors.js';
 import type { ResourceUsage } from '../../../core/usage.js';
-import type { KeyMaker } from '../../../party/operations/operation.js';
+import type { NewKeyListener } from '../../../party/operations/operation.js';
 import { type OperationName, operationOf } from '../../../party/operations/table.js';
 import { riskFlagsIn } from '../../approvals/approval-request.js';
 import type { DaemonContext } from '../../context.js';
@@ -48,7 +48,7 @@ export interface DurableOptions extends Pick<StoredOpen, 'timeout' | 'backup'> {
 /** Access to the clients of a daemon, by their access key ids. */
 export interface Owners<Client> {
   withId(accessKeyId: string): Client | undefined;
-  makerFor(client: Client): KeyMaker;
+  makerFor(client: Client): NewKeyListener;
   onRemoved: (accessKeyId: string) => void;
 }
 

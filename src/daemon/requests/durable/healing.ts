@@ -5,7 +5,7 @@
 import { MpcError } from '../../../core/errors.js';
 import { jsonOf } from '../../../core/json.js';
 import { usualHex } from '../../../crypto/signatures/described.js';
-import type { FieldsOf } from '../../../party/operations/table.js';
+import type { ResultFieldsOf } from '../../../party/operations/table.js';
 import type { FinalEnd } from '../../../storage/audit/begun-requests.js';
 import type { AuditEvent } from '../../../storage/audit/record.js';
 import type { UnfinishedRequest } from '../../../storage/audit/request-tracker.js';
@@ -56,7 +56,7 @@ export function missingRecord(
   const result = stored?.end?.result;
   if (result !== undefined && logged.isApproved && logged.hasBegun === isSigning) {
     const { keyId, epoch, signatures } = jsonOf(result, 'a stored result', 'FILE') as Partial<
-      FieldsOf<'sign'>
+      ResultFieldsOf<'sign'>
     >;
     return { event: 'done', id, key: keyId, epoch, signatures: signatures?.map(usualHex) };
   }

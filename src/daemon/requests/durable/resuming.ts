@@ -10,8 +10,8 @@ import { formatDuration, MAX_DURATION_MILLIS } from '../../../core/duration.js';
 import { asMpcError, invariant, MpcError } from '../../../core/errors.js';
 import { newTarget } from '../../../party/backups/stored-backup.js';
 import { timeOf } from '../../../party/operations/fields.js';
-import type { KeyMaker, Outcome } from '../../../party/operations/operation.js';
-import type { Request } from '../../../party/operations/table.js';
+import type { NewKeyListener, OperationOutcome } from '../../../party/operations/operation.js';
+import type { OperationRequest } from '../../../party/operations/table.js';
 import { isTransient } from '../../../storage/files/files.js';
 import type { DaemonContext } from '../../context.js';
 import type { Initiator } from '../initiator.js';
@@ -26,9 +26,9 @@ import { contentOf, type DurableStore } from './store.js';
 /** The part of the daemon that opens and runs this party's requests. */
 export interface Asking {
   readonly initiator: Initiator;
-  validate(content: Request): Promise<ValidRequest>;
+  validate(content: OperationRequest): Promise<ValidRequest>;
   open(request: ValidRequest, caller: Caller): OwnRequest;
-  run(own: OwnRequest): Promise<Outcome>;
+  run(own: OwnRequest): Promise<OperationOutcome>;
 }
 
 /**
@@ -49,7 +49,7 @@ export interface ResumingOptions {
   /** Ends a durable request, whether it has been resumed or not. */
   readonly end: (id: string, failure: Failure) => void;
   /** Returns the callbacks that give a client access to a key which it has asked to create. */
-  readonly makerOf: (owner: string) => KeyMaker | undefined;
+  readonly makerOf: (owner: string) => NewKeyListener | undefined;
 }
 
 export class Resuming {
@@ -133,7 +133,7 @@ export class Resuming {
     }
   }
 
-  #read(entry: Entry): { content: Request; caller: Caller; deadline: Deadline; limit?: number } {
+  #read(entry: Entry): { content: OperationRequest; caller: Caller; deadline: Deadline; limit?: number } {
     const { context, daemon, store, makerOf } = this.#options;
     const { id, owner } = entry;
     const stored = store.read(entry);
@@ -160,7 +160,7 @@ export class Resuming {
    * For a resharing, waits until all new holders are connected. The request names their certificates, so it
    * can be validated only while they are connected.
    */
-  async #linked(id: string, content: Request, next: () => void, deadline: Deadline): Promise<void> {
+  async #linked(id: string, content: OperationRequest, next: () => void, deadline: Deadline): Promise<void> {
     if (content.operation !== 'reshare') return;
     const { context } = this.#options;
     const missing = (): string[] =>

@@ -6,7 +6,7 @@ import { decodeAs } from '../../../core/codec.js';
 import { ERROR_CODES, type ErrorCode, MpcError } from '../../../core/errors.js';
 import { hash } from '../../../core/transcript.js';
 import { backupField } from '../../../party/backups/backup-field.js';
-import { type Request, requestSchema } from '../../../party/operations/table.js';
+import { type OperationRequest, requestSchema } from '../../../party/operations/table.js';
 import type { JournalTable } from '../../../storage/journal/journal.js';
 import type { DaemonContext } from '../../context.js';
 import type { RequestState } from '../states.js';
@@ -92,7 +92,8 @@ export const nameOf = (owner: string | undefined, repetition: Repetition): strin
   return toHex(hash('lasting', [owner ?? '', ...by]).subarray(0, 16));
 };
 
-export const contentOf = (encoded: Uint8Array): Request => decodeAs(requestSchema, encoded, encoded.length);
+export const contentOf = (encoded: Uint8Array): OperationRequest =>
+  decodeAs(requestSchema, encoded, encoded.length);
 
 export const errorOf = ({ error }: StoredEnd): MpcError | undefined =>
   error && new MpcError(error.code, error.message, error);

@@ -9,7 +9,7 @@ import type { Compute } from '../../protocol/session/run.js';
 import { makeKeyPair } from './recovery-key.js';
 
 /** A backup that this party made. */
-export interface MadeBackup {
+export interface CreatedBackup {
   readonly label: string;
   readonly scheme: string;
   /** The binary form of the backup file. */
@@ -62,7 +62,7 @@ export class BackupMaker {
   }
 
   /** Creates a backup of the party's share x_i. */
-  async create({ sharing, self, x }: KeyShare): Promise<MadeBackup> {
+  async create({ sharing, self, x }: KeyShare): Promise<CreatedBackup> {
     const label = this.#label();
     const { recipient, privatePem } = await this.#key;
     const subject = { ...sharing, label, party: self };
@@ -71,7 +71,7 @@ export class BackupMaker {
   }
 
   /** Throws `BACKUP` unless the backup holds the share of `self` in `sharing`. This check needs no secret. */
-  async verify({ bytes }: MadeBackup, self: string, sharing: Sharing): Promise<void> {
+  async verify({ bytes }: CreatedBackup, self: string, sharing: Sharing): Promise<void> {
     const expected = {
       publicKey: sharing.publicKey,
       shareOf: self,
@@ -85,7 +85,7 @@ export class BackupMaker {
    * Decrypts the backup with the private recovery key, and throws `BACKUP` unless the result equals the
    * original share. Returns false if this party does not have the private key.
    */
-  async recoverAndCompare({ bytes }: MadeBackup, { x }: KeyShare): Promise<boolean> {
+  async recoverAndCompare({ bytes }: CreatedBackup, { x }: KeyShare): Promise<boolean> {
     const { privatePem } = await this.#key;
     if (privatePem === undefined) return false;
     using recovered = recoverShare(parseBackup(bytes), privateKeyFromPem(privatePem.bytes));
@@ -97,4 +97,4 @@ export class BackupMaker {
 }
 
 /** Returns the text that is stored in a backup file. */
-export const backupText = ({ bytes }: MadeBackup): string => backupToText(bytes);
+export const backupText = ({ bytes }: CreatedBackup): string => backupToText(bytes);
