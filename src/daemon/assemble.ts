@@ -14,14 +14,14 @@ import type { Approval } from './approvals/approval-request.js';
 import type { ManualApprovals } from './approvals/manual-approvals.js';
 import { PolicyApprovals, type StateFolder } from './approvals/policy-approvals.js';
 import type { DaemonContext } from './context.js';
-import { encodeControl, type Subject } from './control-messages.js';
+import { type ControlSubject, encodeControl } from './control-messages.js';
 import { Daemon, type DaemonOptions } from './daemon.js';
 import { DiskWatch } from './disk-watch.js';
 import { EarlierRejections } from './history/earlier-rejections.js';
 import { KeptRequests } from './history/kept-requests.js';
 import { rememberDecision } from './history/remember.js';
 import { Backups } from './keys/backups.js';
-import { type Distances, PipelineDepth } from './presignatures/pipeline-depth.js';
+import { type PeerLatencies, PipelineDepth } from './presignatures/pipeline-depth.js';
 import { PresignaturePool } from './presignatures/pool.js';
 import type { Recorder } from './recorder.js';
 import { KeyLocks } from './requests/key-lock.js';
@@ -31,18 +31,18 @@ import { decidedRequests } from './statements/requests.js';
 import { Statements } from './statements/statements.js';
 
 /** A party's connections to its peers, and the protocol sessions that run over them. */
-export interface Peers
+export interface PeerNetwork
   extends Pick<DaemonContext, 'cluster' | 'compute' | 'isUp' | 'fingerprintOf' | 'identity' | 'during'>,
-    Pick<Distances, 'roundTripTo'> {
+    Pick<PeerLatencies, 'roundTripTo'> {
   /** Sends a control message immediately, without waiting for a disk sync. */
-  readonly send: (to: PartyName, subject: Subject, body: Uint8Array) => Promise<void>;
+  readonly send: (to: PartyName, subject: ControlSubject, body: Uint8Array) => Promise<void>;
 }
 
 export interface DaemonParts
   extends Pick<DaemonContext, 'self' | 'store' | 'journal' | 'emit' | 'signal' | 'clock' | 'random'>,
     Omit<DaemonOptions, 'context' | 'approval'> {
   readonly settings: DaemonContext['settings'] & Pick<Settings, 'backup'>;
-  readonly peers: Peers;
+  readonly peers: PeerNetwork;
   readonly folder: StateFolder;
   readonly audit: DaemonContext['audit'] & Pick<AuditLog, 'isVoid'>;
   /** Writes records to `audit`, and syncs both `audit` and `journal` to disk. */
@@ -61,7 +61,7 @@ export interface DaemonParts
   readonly took?: ConstructorParameters<typeof RunningOperations>[1];
 }
 
-export interface Assembled {
+export interface AssembledDaemon {
   readonly daemon: Daemon;
   /** A reload replaces `settings` and `backups`. */
   readonly context: DaemonContext & { settings: DaemonContext['settings']; backups: Backups };
@@ -71,9 +71,9 @@ export interface Assembled {
  * Creates a daemon and its context. Throws `CONFIG` or `FILE` if one of the approval files in the state
  * folder cannot be used.
  */
-export function assemble(parts: DaemonParts): Assembled {
+export function assemble(parts: DaemonParts): AssembledDaemon {
   const { self, store, settings, peers, audit, recorder, signal, clock, random } = parts;
-  let assembled: Assembled | undefined;
+  let assembled: AssembledDaemon | undefined;
   store.clock = clock;
   // The daemon's output is also a log. It therefore includes a requester's note only if the settings let the
   // audit log record notes.
@@ -115,7 +115,7 @@ export function assemble(parts: DaemonParts): Assembled {
     parts.folder,
     parts.waiting,
   );
-  const base: Omit<Assembled['context'], 'statements'> = {
+  const base: Omit<AssembledDaemon['context'], 'statements'> = {
     ...log,
     ...{ self, store, settings, policyApprovals, signal, clock, random },
     get cluster(): ClusterConfig {
@@ -164,7 +164,7 @@ export function assemble(parts: DaemonParts): Assembled {
     logger,
     fatal,
   });
-  const context: Assembled['context'] = Object.assign(base, { statements });
+  const context: AssembledDaemon['context'] = Object.assign(base, { statements });
   const byMode = parts.approval(policyApprovals);
   const approval: Approval = (request, ending) =>
     policyApprovals.decides(request.operation)
@@ -182,7 +182,10 @@ export function assemble(parts: DaemonParts): Assembled {
  * Returns the audit records that end the requests which were still open when this party's previous daemon
  * exited. Durable requests get no such record, because they continue after the restart.
  */
-export const cutOff = (self: PartyName, unfinished: ReadonlyMap<string, UnfinishedRequest>): AuditEvent[] =>
+export const recordsForInterruptedRequests = (
+  self: PartyName,
+  unfinished: ReadonlyMap<string, UnfinishedRequest>,
+): AuditEvent[] =>
   [...unfinished].flatMap(([id, { hasBegun, isCommitted, isDurable, request }]): AuditEvent[] => {
     if (isDurable) return [];
     const others = hasBegun ? (request.receivers ?? []).filter((name) => name !== self) : [];

@@ -17,7 +17,7 @@ import type { Compute } from '../protocol/session/run.js';
 import type { Journal, JournalTable } from '../storage/journal/journal.js';
 import type { Keystore, PublicStore } from '../storage/keystore/keystore.js';
 import type { PolicyApprovals } from './approvals/policy-approvals.js';
-import type { ControlBody, Subject } from './control-messages.js';
+import type { ControlBody, ControlSubject } from './control-messages.js';
 import type { DiskWatch } from './disk-watch.js';
 import type { EarlierRejections } from './history/earlier-rejections.js';
 import type { KeptRequests } from './history/kept-requests.js';
@@ -63,7 +63,7 @@ export interface DaemonContext extends Recording {
   /**
    * Sends a control message. A failure to send is not thrown: the daemon is notified that the peer is lost.
    */
-  readonly post: <S extends Subject>(to: PartyName, subject: S, body: ControlBody<S>) => void;
+  readonly post: <S extends ControlSubject>(to: PartyName, subject: S, body: ControlBody<S>) => void;
   /**
    * Runs the protocol sessions of one operation for this type of key. They are aborted when the operation
    * times out or `signal` is aborted.

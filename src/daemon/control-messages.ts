@@ -24,7 +24,7 @@ import { MAX_ITEMS } from '../protocol/sign.js';
 import { epochField, recordField } from '../protocol/stored-sharing.js';
 import { FINAL_ENDS } from '../storage/audit/begun-requests.js';
 import { attributesSchema } from '../storage/keystore/attributes.js';
-import { refusalSchema } from './approvals/why-not.js';
+import { refusalSchema } from './approvals/refusal.js';
 import { SURVEY_SCHEMAS } from './batch-operations/survey-messages.js';
 import { RECOVERY_SCHEMAS } from './keys/recovery-messages.js';
 import { BusyError } from './requests/key-lock.js';
@@ -46,7 +46,7 @@ export const MAX_OPEN = 24_000;
 export const MAX_OPEN_BYTES = 16 * 1024 * 1024;
 
 /** The number and total size of a set of open requests. */
-export interface Load {
+export interface RequestLoad {
   count: number;
   bytes: number;
 }
@@ -55,7 +55,7 @@ export interface Load {
  * Whether another request of `bytes` bytes fits within the limits, given the requests that are already
  * `open`.
  */
-export const fitsQuota = (open: Load, bytes: number): boolean =>
+export const fitsQuota = (open: RequestLoad, bytes: number): boolean =>
   open.count < MAX_OPEN && open.bytes + bytes <= MAX_OPEN_BYTES;
 
 /**
@@ -63,7 +63,7 @@ export const fitsQuota = (open: Load, bytes: number): boolean =>
  * including the client's. A client may use at most as much capacity as remains free afterwards, so that no
  * client can exhaust the capacity for the others.
  */
-export const fitsClientQuota = (own: Load, open: Load, bytes: number): boolean =>
+export const fitsClientQuota = (own: RequestLoad, open: RequestLoad, bytes: number): boolean =>
   own.count + 1 < MAX_OPEN - open.count && own.bytes + bytes <= MAX_OPEN_BYTES - open.bytes - bytes;
 
 /** The maximum number of request ids in one `pending` message. */
@@ -330,11 +330,11 @@ export const CONTROL_SCHEMAS = {
   discard: z.strictObject({ presignatures: z.array(bytesField(32)).max(MAX_DISCARDED) }),
 } as const;
 
-export type Subject = keyof typeof CONTROL_SCHEMAS;
-export type ControlBody<S extends Subject> = z.output<(typeof CONTROL_SCHEMAS)[S]>;
+export type ControlSubject = keyof typeof CONTROL_SCHEMAS;
+export type ControlBody<S extends ControlSubject> = z.output<(typeof CONTROL_SCHEMAS)[S]>;
 export type ControlMessage = {
-  [S in Subject]: { readonly subject: S; readonly body: ControlBody<S> };
-}[Subject];
+  [S in ControlSubject]: { readonly subject: S; readonly body: ControlBody<S> };
+}[ControlSubject];
 
 /**
  * Returns the schema of a `request` body for one operation. Encoding with the union of all operations would
@@ -343,7 +343,7 @@ export type ControlMessage = {
 const requestBody = memoized((content: z.ZodType) => z.strictObject({ content, ...requestFlags }));
 const signBody = z.strictObject({ content: sign.request, ...requestFlags });
 
-export function encodeControl<S extends Subject>(subject: S, body: ControlBody<S>): Uint8Array {
+export function encodeControl<S extends ControlSubject>(subject: S, body: ControlBody<S>): Uint8Array {
   const message = { subject, body } as ControlMessage;
   switch (message.subject) {
     // Every request causes these four messages, so they use the faster encoder.
@@ -370,7 +370,11 @@ export function encodeControl<S extends Subject>(subject: S, body: ControlBody<S
 export function decodeControl(subject: string, bytes: Uint8Array): ControlMessage {
   if (!Object.hasOwn(CONTROL_SCHEMAS, subject))
     throw new UndecodableError('a control message of an unknown subject');
-  const body = decodeAs<z.ZodType>(compiled(CONTROL_SCHEMAS[subject as Subject]), bytes, MAX_CONTROL_BYTES);
+  const body = decodeAs<z.ZodType>(
+    compiled(CONTROL_SCHEMAS[subject as ControlSubject]),
+    bytes,
+    MAX_CONTROL_BYTES,
+  );
   return { subject, body } as ControlMessage;
 }
 
@@ -386,7 +390,7 @@ export function failureForPeer(cause: unknown): Pick<ControlBody<'failed'>, 'cod
 }
 
 /** Converts a failure that `peer` has reported into a local error. */
-export function failureAt(
+export function errorFromPeer(
   peer: PartyName,
   { code, reason }: Pick<ControlBody<'failed'>, 'code' | 'reason'>,
 ): MpcError {

@@ -32,10 +32,15 @@ import { Holdings } from './batch-operations/holdings.js';
 import { RefreshPreviews } from './batch-operations/refresh-previews.js';
 import { ClockReports } from './clock-reports.js';
 import type { DaemonContext } from './context.js';
-import { type ControlBody, type ControlMessage, decodeControl, type Subject } from './control-messages.js';
+import {
+  type ControlBody,
+  type ControlMessage,
+  type ControlSubject,
+  decodeControl,
+} from './control-messages.js';
 import { AttributeDifferences } from './keys/attribute-differences.js';
 import { BackupCoverage } from './keys/backup-coverage.js';
-import { BackupKeeper, type KeeperOptions } from './keys/backup-keeper.js';
+import { BackupKeeper, type BackupKeeperOptions } from './keys/backup-keeper.js';
 import { Confirmations } from './keys/confirmations.js';
 import { Deletions } from './keys/deletions.js';
 import { Epochs } from './keys/epochs.js';
@@ -43,7 +48,7 @@ import { Recovery } from './keys/recovery.js';
 import { PoolRefiller } from './presignatures/refiller.js';
 import { DurableRequests } from './requests/durable/durable-requests.js';
 import { Initiator } from './requests/initiator.js';
-import type { Caller, OwnRequest } from './requests/own-request.js';
+import type { OwnRequest, RequestCaller } from './requests/own-request.js';
 import { type FailureListener, Participant } from './requests/participant.js';
 import { Reviews } from './requests/reviews.js';
 import type { ValidRequest } from './requests/validate-request.js';
@@ -54,7 +59,7 @@ export interface DaemonOptions {
   readonly version: string;
   readonly console?: ExchangeOptions['console'];
   readonly logger: TransportLogger;
-  readonly reachFolder?: KeeperOptions['reach'];
+  readonly reachFolder?: BackupKeeperOptions['reach'];
   /**
    * Called with an error that must shut the daemon down, for example because an action cannot be recorded and
    * therefore must not be performed.
@@ -146,8 +151,8 @@ export class Daemon implements Disposable {
   }
 
   /** Records the request and asks the participants for approval. See {@link Initiator.open}. */
-  open(request: ValidRequest, caller: Caller): OwnRequest {
-    const ends: Caller['ends'] = (end) => {
+  open(request: ValidRequest, caller: RequestCaller): OwnRequest {
+    const ends: RequestCaller['ends'] = (end) => {
       this.durable.ended(request, end);
       caller.ends?.(end);
     };
@@ -175,7 +180,7 @@ export class Daemon implements Disposable {
    * Calls {@link validate}, {@link open} and {@link run} in turn, for a request whose content is already
    * complete.
    */
-  async ask(content: OperationRequest, caller: Caller): Promise<OperationOutcome> {
+  async ask(content: OperationRequest, caller: RequestCaller): Promise<OperationOutcome> {
     return await this.run(this.open(await this.validate(content), caller));
   }
 
@@ -204,7 +209,7 @@ export class Daemon implements Disposable {
     const { self, cluster, post } = this.#options.context;
     if (stalled)
       this.#options.logger.warn({ reason: `the disk of ${party} does not confirm writes` }, 'disk stalled');
-    if (party !== self) void this.#guard(() => this.initiator.answers.diskChanged(party));
+    if (party !== self) void this.#runOrShutDown(() => this.initiator.answers.diskChanged(party));
     else for (const peer of partiesOf(cluster)) if (peer !== self) post(peer, 'disk', { stalled });
   }
 
@@ -244,7 +249,7 @@ export class Daemon implements Disposable {
    * it held in memory.
    */
   lost(peer: PartyName, error: MpcError): void {
-    this.#guard(() => {
+    this.#runOrShutDown(() => {
       this.#options.context.disks.receiveReport(peer, false);
       this.clocks.lost(peer);
       this.exchange.lost(peer);
@@ -270,7 +275,7 @@ export class Daemon implements Disposable {
       this.#options.logger.warn({ peer: from, reason: error.message }, 'dropped a control message');
       return;
     }
-    await this.#guard(() => this.#handle(from, message.subject, message.body));
+    await this.#runOrShutDown(() => this.#handle(from, message.subject, message.body));
   }
 
   /**
@@ -317,7 +322,7 @@ export class Daemon implements Disposable {
 
   /** The handler for each control message. The type makes a missing handler a compile error. */
   readonly #handlers: {
-    readonly [S in Subject]: (from: PartyName, body: ControlBody<S>) => void | Promise<void>;
+    readonly [S in ControlSubject]: (from: PartyName, body: ControlBody<S>) => void | Promise<void>;
   } = {
     statements: (from, body) => {
       if (this.#options.context.statements.received(from, body)) this.recovery.reconciled(from);
@@ -347,12 +352,12 @@ export class Daemon implements Disposable {
     epochs: (from, body) => this.epochs.received(from, body),
     recovering: (from, body) => this.recovery.asked(from, body),
     'terms-held': (from, body) => this.recovery.reportsReceived(from, body),
-    remembered: (from, body) => this.recovery.remembered(from, body),
+    remembered: (from, body) => this.recovery.spendTotalsReceived(from, body),
     begin: async (from, body) => {
       // This party may still be computing its parts of the presignatures that the message names, so wait for
       // them.
       if (!this.#options.context.pool.holds(from, body.presignatures))
-        await this.#refiller.made(from, body.presignatures);
+        await this.#refiller.waitUntilHeld(from, body.presignatures);
       await this.#takePart(from, body);
     },
     end: (from, body) => this.confirmations.ended(this.participant.end(from, toHex(body.id), body)),
@@ -381,7 +386,7 @@ export class Daemon implements Disposable {
     discard: (from, body) => this.#refiller.discard(from, body.presignatures),
   };
 
-  #handle<S extends Subject>(from: PartyName, subject: S, body: ControlBody<S>): void | Promise<void> {
+  #handle<S extends ControlSubject>(from: PartyName, subject: S, body: ControlBody<S>): void | Promise<void> {
     return this.#handlers[subject](from, body);
   }
 
@@ -424,7 +429,7 @@ export class Daemon implements Disposable {
    * Runs work that a peer has triggered. Handlers do not throw because of a peer's behaviour, so an error
    * means a local problem, and shuts the daemon down.
    */
-  async #guard(act: () => void | Promise<void>): Promise<void> {
+  async #runOrShutDown(act: () => void | Promise<void>): Promise<void> {
     try {
       await act();
     } catch (cause) {

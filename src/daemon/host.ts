@@ -26,13 +26,13 @@ import { approvalOf } from './approvals/approval.js';
 import type { Approval } from './approvals/approval-request.js';
 import { ManualApprovals, type WaitListener } from './approvals/manual-approvals.js';
 import type { PolicyApprovals } from './approvals/policy-approvals.js';
-import { type Assembled, assemble, type DaemonParts, type Peers } from './assemble.js';
+import { type AssembledDaemon, assemble, type DaemonParts, type PeerNetwork } from './assemble.js';
 import type { Daemon } from './daemon.js';
 import { STALL_MILLIS } from './disk-watch.js';
 import { HistoryWriter } from './history/history-writer.js';
 import { Backups } from './keys/backups.js';
 import { Recorder } from './recorder.js';
-import { Renewal } from './renewal.js';
+import { CertificateRenewal } from './renewal.js';
 
 /** How often the daemon checks whether the system clock has jumped. */
 const CLOCK_MILLIS = 500;
@@ -56,10 +56,10 @@ export interface HostOptions
 
 export class Host implements Disposable {
   readonly daemon: Daemon;
-  readonly context: Assembled['context'];
+  readonly context: AssembledDaemon['context'];
   /** The requests that wait for a manual decision. */
   readonly waiting: ManualApprovals;
-  readonly renewal: Renewal;
+  readonly renewal: CertificateRenewal;
   readonly history: HistoryWriter;
   readonly #options: HostOptions;
   readonly #clockTimer: NodeJS.Timeout;
@@ -107,7 +107,7 @@ export class Host implements Disposable {
       signal: end.signal,
       random: randomBytes,
     }));
-    this.renewal = new Renewal({
+    this.renewal = new CertificateRenewal({
       party,
       renewed: () => this.#reportRenewal(),
       unfit: ({ message }) => logger.warn({ reason: message }, 'the certificate on disk is not used'),
@@ -190,7 +190,7 @@ export class Host implements Disposable {
     party.setPeerHandler({
       control: (from, subject, body) => this.daemon.receive(from, subject, body),
       lost: (peer, error) => this.daemon.lost(peer, error),
-      refuse: (operation) => (operation.startsWith(ONE_SHOT) ? isDaemon(self) : undefined),
+      refuse: (operation) => (operation.startsWith(ONE_SHOT) ? runsAsDaemonError(self) : undefined),
       link: (peer, up) => {
         links.push(peer, { event: 'link', party: self, peer, up });
         if (up) this.daemon.linkUp(peer);
@@ -214,7 +214,7 @@ export const recordedSettings = ({ approval, audit }: Settings): Omit<AuditEvent
   facts: audit.facts,
 });
 
-const peersOf = (party: Party): Peers => ({
+const peersOf = (party: Party): PeerNetwork => ({
   get cluster(): ClusterConfig {
     return party.cluster;
   },
@@ -241,7 +241,7 @@ function checkChange(present: ClusterConfig, next: ClusterConfig, self: PartyNam
     throw needsRestart(`the address of ${self} itself has changed in ${file}`);
 }
 
-const isDaemon = (self: PartyName): MpcError =>
+const runsAsDaemonError = (self: PartyName): MpcError =>
   // The advice is part of the message, because peers receive only the message of an error and not its hint.
   new MpcError(
     'DISAGREEMENT',

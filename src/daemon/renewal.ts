@@ -15,7 +15,7 @@ export interface RenewalOptions {
   readonly unfit: (error: MpcError) => void;
 }
 
-export class Renewal implements Disposable {
+export class CertificateRenewal implements Disposable {
   readonly #options: RenewalOptions;
   readonly #timer: NodeJS.Timeout;
   #complaint = '';

@@ -16,7 +16,7 @@ import { asMpcError, MpcError } from '../core/errors.js';
 import { preload } from '../core/on-demand.js';
 import { legible } from '../core/untrusted.js';
 import { withHint } from '../core/with-hint.js';
-import { cutOff } from '../daemon/assemble.js';
+import { recordsForInterruptedRequests } from '../daemon/assemble.js';
 import { Host, type HostOptions, recordedSettings } from '../daemon/host.js';
 import { checkKeys } from '../daemon/keys/check-keys.js';
 import type { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
@@ -111,7 +111,7 @@ export async function serve(options: ServeOptions): Promise<void> {
     format: FORMAT_VERSION,
     ...recordedSettings(options.settings),
   });
-  for (const ended of cutOff(self, audit.unfinished())) audit.append(ended);
+  for (const ended of recordsForInterruptedRequests(self, audit.unfinished())) audit.append(ended);
   audit.sync();
   // This controller aborts all remaining work. That happens when a graceful stop takes too long, or when a
   // record cannot be written.

@@ -111,7 +111,7 @@ export function explain(
         until: clampedDate(approval.until),
       }),
     ),
-    otherAt: [...daemon.exchange.otherAt()],
+    otherAt: [...daemon.exchange.peersWithOtherPolicy()],
     suspensions: unlessEmpty(suspensions),
     unreached: unlessEmpty(statements.reports.unreached),
     earlierRejections: earlierRejections.of(id, findRequest(daemon, self, id)!.request.facts),

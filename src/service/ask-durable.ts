@@ -6,7 +6,7 @@
 import { isBatchOperation } from '../config/operations.js';
 import { formatDuration } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
-import { mayLast } from '../daemon/requests/durable/durable-requests.js';
+import { mayBeDurable } from '../daemon/requests/durable/durable-requests.js';
 import type { EventSink } from '../party/events.js';
 import type { OperationName } from '../party/operations/table.js';
 import { splitParams } from './asking.js';
@@ -37,7 +37,7 @@ export async function askDurable<N extends OperationName>(
   const { context, daemon } = parts;
   const { owner, signal } = requester;
   const { asking, fields } = splitParams(sent);
-  if (!mayLast(name)) throw neverDurableError();
+  if (!mayBeDurable(name)) throw neverDurableError();
   if (isBatchOperation(name)) throw durableBatchOperationError();
   const key = asking.idempotencyKey;
   const repetition = key === undefined ? requester.repetition : { idempotencyKey: key };

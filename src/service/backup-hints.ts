@@ -3,7 +3,7 @@
  * in warnings.
  */
 import { MpcError, type PartyName } from '../core/errors.js';
-import type { FolderState } from '../daemon/keys/backup-coverage.js';
+import type { BackupFolderState } from '../daemon/keys/backup-coverage.js';
 import { inForce } from '../party/sharings.js';
 import { nameOf } from '../storage/keystore/attributes.js';
 import type { ListedKey, PublicStore } from '../storage/keystore/keystore.js';
@@ -15,13 +15,13 @@ const HINTS = {
   failing: (at, there) =>
     `restore the backup folder at ${at}, or run \`ecdsa-mpc backup setup PUBLIC-KEY --folder DIR\`${there}`,
   unknown: (at, there) => `no report on backups has come from ${at}: run \`ecdsa-mpc status\`${there}`,
-} satisfies Record<FolderState | 'unknown', (at: string, there: string) => string>;
+} satisfies Record<BackupFolderState | 'unknown', (at: string, there: string) => string>;
 
 /** Groups `parties` by the state of their backup folder, and returns one hint for each group. */
 export function backupHints(
   self: PartyName,
   parties: readonly PartyName[],
-  folderOf: (party: PartyName) => FolderState | undefined,
+  folderOf: (party: PartyName) => BackupFolderState | undefined,
 ): string[] {
   const distinct = [...new Set(parties)].toSorted();
   return Object.entries(HINTS).flatMap(([state, hint]) => {

@@ -343,8 +343,8 @@ export function describeStatus({
     approval,
     approvalPolicy: {
       hash: context.policyApprovals.file.policy?.hash,
-      otherAt: [...daemon.exchange.otherAt()],
-      consolesElsewhere: [...daemon.exchange.consolesElsewhere()],
+      otherAt: [...daemon.exchange.peersWithOtherPolicy()],
+      consolesElsewhere: [...daemon.exchange.partiesWithWrongConsole()],
     },
     links: partiesOf(cluster)
       .filter((name) => name !== self)

@@ -9,7 +9,7 @@ import {
   contentOf,
   type DurableRequest,
   errorOf,
-  type Repetition,
+  type RepetitionKey,
 } from '../daemon/requests/durable/store.js';
 import { afterStorageFailure } from '../daemon/requests/request-errors.js';
 import type { RequestState } from '../daemon/requests/states.js';
@@ -163,7 +163,7 @@ export async function resultOfDurable(
 export function recentDurable(
   { context, daemon }: Parts,
   owner: string | undefined,
-  repetition: Repetition | undefined,
+  repetition: RepetitionKey | undefined,
 ): { readonly id: string } | undefined {
   const request = repetition && daemon.durable.repeated(owner, repetition);
   if (request?.end === undefined) return request;

@@ -3,9 +3,12 @@
  * operation, and then each key gets a request of its own.
  */
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
-import { leaveStillHeld, leaveUnheld } from '../daemon/batch-operations/leftovers.js';
-import { type Planning, planBatchOperation } from '../daemon/batch-operations/plan.js';
+import { type PlanningContext, planBatchOperation } from '../daemon/batch-operations/plan.js';
 import { runBatchOperation } from '../daemon/batch-operations/run.js';
+import {
+  reportKeysStillHeld,
+  reportKeysWithoutLocalShare,
+} from '../daemon/batch-operations/unprocessed-keys.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import { backupsOf } from '../party/batch-operations/choose-keys.js';
 import { KeyTally } from '../party/batch-operations/tally.js';
@@ -40,7 +43,7 @@ export async function handleBatchOperation(
   const backups = backupsOf(params, context.self);
   if (backups !== undefined) context.backups.check(backups);
   const tally = new KeyTally(context.self, emit);
-  const planning: Planning = {
+  const planning: PlanningContext = {
     ...{ context, daemon, name, params, tally, signal },
     requester: requesterContextOf(parts, requester.client, asking.note),
     connectMillis: asking.connectTimeout,
@@ -49,7 +52,7 @@ export async function handleBatchOperation(
   // requests for single keys, and so expires before them.
   const head = commonFieldsFor(planning.requester);
   const { planned, unfinished, removal, omitted } = await planBatchOperation(planning);
-  if (params.keys === undefined) leaveUnheld(planning, removal);
+  if (params.keys === undefined) reportKeysWithoutLocalShare(planning, removal);
   if (planned.length > 0)
     try {
       const request = await daemon.validate({
@@ -78,7 +81,7 @@ export async function handleBatchOperation(
   if (params.keys === undefined) {
     // Fetch the holders again, because the batch operation may have waited hours for approvers.
     const latest = planned.length === 0 ? removal : await daemon.holdings.removalOf(removal.parties, signal);
-    leaveStillHeld(planning, latest, omitted);
+    reportKeysStillHeld(planning, latest, omitted);
   }
   const outcome = tally.outcome();
   unfinished?.finish();

@@ -6,12 +6,12 @@ import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import type { PeerRequest } from '../daemon/requests/peer-request.js';
-import type { AnyRequest, ValidRequest } from '../daemon/requests/validate-request.js';
+import type { ReceivedRequest, ValidRequest } from '../daemon/requests/validate-request.js';
 import type { RequestDescription } from './schemas.js';
 
 /** An open request. Nothing in it is formatted yet, so a list of thousands is cheap. */
 export interface ListedRequest extends Pick<RequestDescription, 'state' | 'keyTakenBy'> {
-  readonly request: AnyRequest;
+  readonly request: ReceivedRequest;
   /** The request with its decoded messages. Undefined until this party has decoded it. */
   readonly valid: ValidRequest | undefined;
   readonly since: Date;

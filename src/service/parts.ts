@@ -4,8 +4,8 @@
 import type { ManualApprovals } from '../daemon/approvals/manual-approvals.js';
 import type { DaemonContext, PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
-import type { Repetition } from '../daemon/requests/durable/store.js';
-import type { Caller, OwnRequest } from '../daemon/requests/own-request.js';
+import type { RepetitionKey } from '../daemon/requests/durable/store.js';
+import type { OwnRequest, RequestCaller } from '../daemon/requests/own-request.js';
 import type { DecodedItem } from '../party/operations/operation.js';
 import type { OperationName } from '../party/operations/table.js';
 import type { CallParams, Clients } from './clients/clients.js';
@@ -37,13 +37,13 @@ export type PublicParts = Omit<ServiceParts, 'context'> & { readonly context: Pu
  * The caller of a command, which is the operator or a client. The caller receives progress events through
  * `emit`.
  */
-export interface User extends Pick<Caller, 'emit' | 'signal'> {
+export interface User extends Pick<RequestCaller, 'emit' | 'signal'> {
   /** The name of the client. Missing for the operator. */
   readonly client?: string | undefined;
 }
 
 /** A caller who requests an operation on keys. */
-export interface Requester extends User, Pick<Caller, 'maker'> {
+export interface Requester extends User, Pick<RequestCaller, 'maker'> {
   /**
    * Checks the caller's permissions, and returns the call as it will be executed. Throws `FORBIDDEN` if a
    * permission is missing.
@@ -64,7 +64,7 @@ export interface Requester extends User, Pick<Caller, 'maker'> {
   /**
    * The idempotency key or call hash by which a repeated call finds the request, once the request is durable.
    */
-  readonly repetition?: Repetition | undefined;
+  readonly repetition?: RepetitionKey | undefined;
   /** Set if the request is durable from the start. `orders` holds the hashes of the call. */
   readonly durable?: { readonly orders: readonly string[] } | undefined;
 }

@@ -5,7 +5,7 @@
 
 import { fromHex, toHex } from '../core/bytes.js';
 import { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
-import { type AnyRequest, entriesOf } from '../daemon/requests/validate-request.js';
+import { entriesOf, type ReceivedRequest } from '../daemon/requests/validate-request.js';
 import type { EventSink } from '../party/events.js';
 import { inForce } from '../party/sharings.js';
 import { listRequests } from './open-requests.js';
@@ -14,7 +14,7 @@ import type { Service } from './service.js';
 const NOTE = 'by schedule: the shares are older than refreshEvery allows';
 
 /** The keys for which the request would create new shares. */
-const keysOf = ({ operation, facts, content }: AnyRequest): readonly Uint8Array[] =>
+const keysOf = ({ operation, facts, content }: ReceivedRequest): readonly Uint8Array[] =>
   entriesOf(content)?.map(({ key }) => key) ??
   (operation.makesShares && facts.key !== undefined ? [fromHex(facts.key)!] : []);
 

@@ -9,7 +9,7 @@ import { evaluatePolicy, type PolicyEvaluation, type VerifiedApproval } from '#s
 import { warningsOf } from '#src/approvals/warnings.js';
 import type { DecodedFields, InnerCall } from '#src/content/message-type.js';
 import { RISK_FLAG_NAMES } from '#src/content/risk-flags.js';
-import { whyNot } from '#src/daemon/approvals/why-not.js';
+import { whyNot } from '#src/daemon/approvals/refusal.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
 
 const [KEY, SAFE, VAULT, STRANGER] = ['21', '53', '77', '66'].map((byte) => `0x${byte.repeat(20)}`) as [

@@ -16,7 +16,7 @@ import {
   type Refusal,
   refusalError,
   refusalSchema,
-} from '#src/daemon/approvals/why-not.js';
+} from '#src/daemon/approvals/refusal.js';
 import type { PartyEvent } from '#src/party/events.js';
 import { withoutOtherKeys } from '#src/service/stored-texts.js';
 import { policyFile } from '../support/approvals/approvals.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MpcError } from '#src/core/errors.js';
-import { Renewal } from '#src/daemon/renewal.js';
+import { CertificateRenewal } from '#src/daemon/renewal.js';
 
 /** The certificate on disk: a new one, the one in use, or an error if it cannot be used. */
 type OnDisk = 'other' | 'same' | MpcError;
@@ -11,7 +11,7 @@ function renewalOf(first: OnDisk) {
   const disk = { holds: first, looks: 0 };
   const told: (Date | string)[] = [];
   const expires = new Date(86_400_000);
-  const renewal = new Renewal({
+  const renewal = new CertificateRenewal({
     party: {
       certificateExpires: expires,
       renew: async () => {

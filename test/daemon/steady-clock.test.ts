@@ -3,7 +3,7 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { type Clock, systemClock } from '#src/core/clock.js';
-import { at } from '#src/daemon/requests/open-request.js';
+import { callAtTime } from '#src/daemon/requests/open-request.js';
 import { SteadyClock } from '#src/daemon/steady-clock.js';
 import { Service } from '#src/service/service.js';
 import type { Journal } from '#src/storage/journal/journal.js';
@@ -79,7 +79,7 @@ test('a time that most parties contradict is never used', () => {
 test('a timer that was set while the clock was wrong fires at the right time', () => {
   const own = machine(0.5);
   let hasEnded = false;
-  at(own.clock, own.real.now().getTime() + DAY, 2 * DAY, () => {
+  callAtTime(own.clock, own.real.now().getTime() + DAY, 2 * DAY, () => {
     hasEnded = true;
   });
   own.set(0);

@@ -7,9 +7,9 @@ import { fromHex, randomBytes } from '#src/core/bytes.js';
 import { decode, encode, type PlainData, UndecodableError } from '#src/core/codec.js';
 import {
   type ControlBody,
+  type ControlSubject,
   decodeControl,
   encodeControl,
-  type Subject,
 } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import { newNonce } from '#src/party/operations/fields.js';
@@ -114,7 +114,7 @@ test('whatever a party sends, and in whatever order, the daemon lives, and forge
           return [name, typeof change === typeof value ? change : value];
         }),
       );
-      void bob.daemon.receive('alice', subject, encodeControl(subject, body as ControlBody<Subject>));
+      void bob.daemon.receive('alice', subject, encodeControl(subject, body as ControlBody<ControlSubject>));
       clock.pass(millis);
       await new Promise(setImmediate);
     }

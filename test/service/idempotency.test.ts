@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { fromHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
-import { Catalogue } from '#src/daemon/requests/durable/catalogue.js';
+import { DurableCatalogue } from '#src/daemon/requests/durable/catalogue.js';
 import { policyWith } from '../support/approvals/people.js';
 import { DaemonsWithKey, failure, hasRequests, nobody } from '../support/daemons/daemons.js';
 import { APPROVED, DurablePair, paramsOf } from '../support/daemons/durable.js';
@@ -148,7 +148,7 @@ test('a client over its quota gets an error instead of an id, and its request en
   const pair = await DurablePair.of(shared);
   const session = pair.sessionOf(pair.addClient('shop'));
   const full = new MpcError('UNREACHABLE', 'no room');
-  context.mock.method(Catalogue.prototype, 'checkQuota', () => {
+  context.mock.method(DurableCatalogue.prototype, 'checkQuota', () => {
     throw full;
   });
   await assert.rejects(session.ask('sign', paramsOf('1', { detach: true })), full);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
 import { pause } from '#src/core/clock.js';
 import type { PartyName } from '#src/core/errors.js';
-import { type ControlBody, decodeControl, type Subject } from '#src/daemon/control-messages.js';
+import { type ControlBody, type ControlSubject, decodeControl } from '#src/daemon/control-messages.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { faultsOf } from './checks.js';
 import type { Life } from './machine.js';
@@ -115,7 +115,7 @@ export class Distant implements AsyncDisposable {
   }
 
   /** The control messages of a subject that `from` has sent. */
-  said<S extends Subject>(from: PartyName, subject: S): ControlBody<S>[] {
+  said<S extends ControlSubject>(from: PartyName, subject: S): ControlBody<S>[] {
     return this.#said
       .filter((each) => each.from === from && each.subject === subject)
       .map(({ body }) => body as ControlBody<S>);

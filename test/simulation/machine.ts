@@ -14,7 +14,12 @@ import { isEcdsa } from '#src/crypto/curve/names.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import { type Assembled, assemble, cutOff, type DaemonParts } from '#src/daemon/assemble.js';
+import {
+  type AssembledDaemon,
+  assemble,
+  type DaemonParts,
+  recordsForInterruptedRequests,
+} from '#src/daemon/assemble.js';
 import { Backups } from '#src/daemon/keys/backups.js';
 import { Recorder } from '#src/daemon/recorder.js';
 import { SteadyClock } from '#src/daemon/steady-clock.js';
@@ -125,7 +130,7 @@ export interface MachineOptions {
 export type WithSession = SessionContext['withSession'];
 
 /** A daemon, from its start to its end. */
-export interface Life extends Assembled {
+export interface Life extends AssembledDaemon {
   /** The requests that wait for people. */
   readonly waiting: ManualApprovals;
   readonly clock: Clock;
@@ -260,7 +265,7 @@ export class Machine {
       pause: later,
     });
     recorder.record({ event: 'opened', party: self, version: '0.0.0' });
-    for (const ended of cutOff(self, requests.unfinished)) recorder.record(ended);
+    for (const ended of recordsForInterruptedRequests(self, requests.unfinished)) recorder.record(ended);
 
     const warn = ({ reason }: { readonly reason?: string }) => world.tell(self, `warns: ${reason}`);
     const sessions = new Sessions(self, (to, message) => wires.send(self, to, message, listener));
@@ -304,7 +309,7 @@ export class Machine {
       isVoid: (setup: string) => requests.isVoid(setup),
     };
     let configured: Approval | undefined;
-    const configure = (policyApprovals: Assembled['context']['policyApprovals']): void => {
+    const configure = (policyApprovals: AssembledDaemon['context']['policyApprovals']): void => {
       const { approval, approveAlso } = deployment!.settings;
       policyApprovals.isInForce = approval.by === 'policy';
       configured = approvalOf(approval, { manualApprovals: waiting, policyApprovals, also: approveAlso });

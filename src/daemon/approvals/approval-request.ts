@@ -7,7 +7,7 @@ import { type RiskFlag, riskFlagsOf } from '../../content/risk-flags.js';
 import type { PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import type { DecodedItem } from '../../party/operations/operation.js';
-import { type Refusal, reasonOf } from './why-not.js';
+import { type Refusal, reasonOf } from './refusal.js';
 
 /** A request in the form in which the operator, the approval hook or the approval policy decides on it. */
 export interface ApprovalRequest {
@@ -67,7 +67,7 @@ export interface Decision {
   readonly refusal?: Refusal | undefined;
 }
 
-export const rejecting = (by: Decision['by'], refusal: Refusal): Decision => ({
+export const rejectionDecision = (by: Decision['by'], refusal: Refusal): Decision => ({
   decision: 'rejected',
   by,
   reason: reasonOf(refusal),
@@ -84,7 +84,7 @@ export const refusalOf = ({ refusal, by, reason = '' }: Decision): Refusal =>
   refusal ?? { type: REFUSERS[by], reason: legible(reason) };
 
 /** Returns a decision in the form that the audit log and events use, which omits `refusal`. */
-export const recorded = ({ refusal: _, ...fields }: Decision): Omit<Decision, 'refusal'> => fields;
+export const decisionForRecord = ({ refusal: _, ...fields }: Decision): Omit<Decision, 'refusal'> => fields;
 
 /**
  * A function that decides on a request. Once the decision is not needed, the caller aborts `signal`, and the

@@ -10,7 +10,7 @@
  * - `approval-request.ts` defines requests and decisions, and `manual-approvals.ts` holds the requests that
  *   are waiting.
  * - `program.ts` runs the approval hook, and the script for notifications (`notify.ts`).
- * - `policy-approvals.ts` decides by the approval policy. `verdict.ts` computes the verdict, and `why-not.ts`
+ * - `policy-approvals.ts` decides by the approval policy. `verdict.ts` computes the verdict, and `refusal.ts`
  *   explains a refusal.
  * - `policy-file.ts`, `policy-changes.ts` and `stored-changes.ts` store the approval policy and check changes
  *   to it.
@@ -28,7 +28,7 @@ import { operationOf } from '../../party/operations/table.js';
 import type { Approval, ApprovalRequest, Decision } from './approval-request.js';
 import type { ManualApprovals } from './manual-approvals.js';
 import type { PolicyApprovals } from './policy-approvals.js';
-import { type Environment, inputOf, runProgram, type Surroundings } from './program.js';
+import { type Environment, inputOf, type ProgramOptions, runProgram } from './program.js';
 
 /**
  * The maximum number of hook processes that run at once for one peer. Further requests of that peer wait,
@@ -148,17 +148,17 @@ function deciderOf(
 async function decideByCommand(
   command: ApprovalCommand,
   request: ApprovalRequest,
-  surroundings: Surroundings,
+  runOptions: ProgramOptions,
 ): Promise<Decision> {
   const decided = (decision: Decision['decision'], reason: string): Decision => ({
     decision,
     by: 'command',
     reason: reason === '' ? undefined : legible(reason, MAX_REASON),
   });
-  throwIfAborted(surroundings.signal);
+  throwIfAborted(runOptions.signal);
   try {
-    const { status, killedBy, late, line } = await runProgram(command, inputOf(request), surroundings);
-    throwIfAborted(surroundings.signal);
+    const { status, killedBy, late, line } = await runProgram(command, inputOf(request), runOptions);
+    throwIfAborted(runOptions.signal);
     if (late)
       return decided(
         'rejected',
@@ -167,7 +167,7 @@ async function decideByCommand(
     if (status === 0) return decided('approved', line);
     return decided('rejected', line || `the command ended with ${killedBy ?? `status ${status}`}`);
   } catch (error) {
-    throwIfAborted(surroundings.signal);
+    throwIfAborted(runOptions.signal);
     if (!(error instanceof MpcError)) throw error;
     return decided('rejected', `the command cannot be run: ${error.message}`);
   }

@@ -67,7 +67,7 @@ export class ApprovalExchange {
    */
   readonly #exhausted = new Map<PartyName, string | undefined>();
   /** The connected peers. A peer's greeting arrives shortly after it is added here. */
-  readonly #linked = new Set<PartyName>();
+  readonly #connected = new Set<PartyName>();
   /** True shortly after startup, while running peers may not have connected yet. */
   #isStarting = true;
 
@@ -75,7 +75,7 @@ export class ApprovalExchange {
     this.#options = options;
     this.offers = new PolicyOffers(options.context, this.#greetings);
     options.context.clock.after(DIFFERENCE_MILLIS, () =>
-      this.#catchingUp(() => {
+      this.#updateAndReportCaughtUp(() => {
         this.#isStarting = false;
       }),
     );
@@ -104,7 +104,7 @@ export class ApprovalExchange {
    * Returns the peers whose announced approval policy differs from this party's. Having no policy also counts
    * as a difference.
    */
-  otherAt(): readonly PartyName[] {
+  peersWithOtherPolicy(): readonly PartyName[] {
     const { policy } = this.#options.context.policyApprovals.file;
     return [...this.#greetings]
       .filter(([, greeting]) => greeting.policy !== policy?.hash)
@@ -122,7 +122,7 @@ export class ApprovalExchange {
     const { self, cluster } = this.#options.context;
     if (this.#ownHash === undefined) return false;
     if ([initiator, ...this.#differing].some((peer) => this.#mayHaveSuccessor(peer))) return true;
-    if (this.#isStarting && [...this.#linked].some((peer) => !this.#greetings.has(peer))) return true;
+    if (this.#isStarting && [...this.#connected].some((peer) => !this.#greetings.has(peer))) return true;
     const parties = partiesOf(cluster);
     const peers = parties.filter((peer) => peer !== self);
     const unconfirmed = peers.filter((peer) => !this.#greetings.has(peer) || this.#mayHaveSuccessor(peer));
@@ -145,13 +145,13 @@ export class ApprovalExchange {
   /** Notes that `peer` cannot supply a change that follows the approval policy with this hash. */
   noChangeAfter(peer: PartyName, hash: string | undefined): void {
     if (hash === this.#ownHash && this.#mayHaveSuccessor(peer))
-      this.#catchingUp(() => this.#exhausted.set(peer, hash));
+      this.#updateAndReportCaughtUp(() => this.#exhausted.set(peer, hash));
   }
 
   /**
    * Runs `change`, and then calls `caughtUp` for each initiator for which `isBehind` has changed to false.
    */
-  #catchingUp(change: () => void): void {
+  #updateAndReportCaughtUp(change: () => void): void {
     const { context, caughtUp } = this.#options;
     const behind = partiesOf(context.cluster).filter((party) => this.isBehind(party));
     change();
@@ -166,7 +166,7 @@ export class ApprovalExchange {
    * Returns the parties whose console has a different origin from the one in the approval policy. Approvals
    * that are given at such a console do not count.
    */
-  consolesElsewhere(): readonly PartyName[] {
+  partiesWithWrongConsole(): readonly PartyName[] {
     const { self, policyApprovals } = this.#options.context;
     const { policy } = policyApprovals.file;
     return [self, ...this.#greetings.keys()].filter((party) => {
@@ -176,14 +176,14 @@ export class ApprovalExchange {
   }
 
   linkUp(peer: PartyName): void {
-    this.#linked.add(peer);
+    this.#connected.add(peer);
     this.#greet(peer);
     this.#sendEnrolments(peer);
   }
 
   lost(peer: PartyName): void {
-    this.#catchingUp(() => {
-      this.#linked.delete(peer);
+    this.#updateAndReportCaughtUp(() => {
+      this.#connected.delete(peer);
       this.#greetings.delete(peer);
     });
     this.offers.lost(peer);
@@ -224,7 +224,7 @@ export class ApprovalExchange {
     const isNews = before?.policy !== policy;
     const { version } = greeting;
     this.rulesNumber += 1;
-    this.#catchingUp(() => {
+    this.#updateAndReportCaughtUp(() => {
       if (isNews) this.#exhausted.delete(peer);
       this.#greetings.set(peer, { version, policy, console: greeting.console ?? undefined });
       if (policy === this.#ownHash || this.#differing.has(peer)) return;
@@ -237,7 +237,7 @@ export class ApprovalExchange {
       // on.
       if (isNews && before !== undefined) this.#sendEnrolments(peer, policy);
       this.offers.send(peer);
-      if (policy !== policyApprovals.file.policy?.hash) this.#bringTogether(peer, policy, isNews);
+      if (policy !== policyApprovals.file.policy?.hash) this.#reconcilePolicy(peer, policy, isNews);
     });
   }
 
@@ -286,7 +286,7 @@ export class ApprovalExchange {
    * sends that change. Otherwise sends this party's greeting again, because the peer may have a change that
    * this party missed.
    */
-  #bringTogether(peer: PartyName, policy: string | undefined, isNews: boolean): void {
+  #reconcilePolicy(peer: PartyName, policy: string | undefined, isNews: boolean): void {
     const { post } = this.#options.context;
     const missed = policy && this.#changeFor(peer, policy);
     if (missed) post(peer, 'policy-change', missed);
@@ -315,8 +315,8 @@ export class ApprovalExchange {
   /** Emits an event for the operator if `peer` still has a different approval policy. */
   #reportDifference(peer: PartyName): void {
     const { self, emit } = this.#options.context;
-    this.#catchingUp(() => this.#differing.delete(peer));
-    if (!this.otherAt().includes(peer)) return;
+    this.#updateAndReportCaughtUp(() => this.#differing.delete(peer));
+    if (!this.peersWithOtherPolicy().includes(peer)) return;
     emit({ event: 'approval-policy-differs', party: self, peer, hash: this.#greetings.get(peer)?.policy });
   }
 
@@ -332,11 +332,11 @@ export class ApprovalExchange {
     // The daemon has stopped.
     if (turn === undefined) return;
     clock.after(PAUSE_MILLIS, () => turn[Symbol.dispose]());
-    this.#takeIf(peer, take);
+    this.#handleOrDrop(peer, take);
   }
 
   /** Runs `take`, the handler of a peer's message. If the message is invalid, logs a warning and drops it. */
-  #takeIf(peer: PartyName, take: () => void): void {
+  #handleOrDrop(peer: PartyName, take: () => void): void {
     try {
       take();
     } catch (error) {

@@ -11,15 +11,15 @@ import type { ApprovalRequest, Decision } from './approval-request.js';
 
 const MAX_REASON = 200;
 
-const OVER = new MpcError('INTERRUPTED', 'the request does not wait any more');
+const STOPPED_WAITING = new MpcError('INTERRUPTED', 'the request does not wait any more');
 
 /**
  * The error that ends a wait when the approval mode changes. The caller must then request a decision under
  * the new mode.
  */
-export const OTHER_DECIDER = new MpcError('INTERRUPTED', 'the approval mode has changed');
+export const APPROVAL_MODE_CHANGED = new MpcError('INTERRUPTED', 'the approval mode has changed');
 
-interface Waiting {
+interface WaitingRequest {
   readonly by: 'user' | 'policy';
   readonly decide: (decision: Decision) => void;
   readonly end: (reason: MpcError) => void;
@@ -34,11 +34,11 @@ interface Waiting {
 export type WaitListener = (request: ApprovalRequest, over: Pick<AbortController, 'signal'>) => void;
 
 export class ManualApprovals {
-  readonly #begins: WaitListener;
-  readonly #waiting = new Map<string, Waiting>();
+  readonly #onWait: WaitListener;
+  readonly #waiting = new Map<string, WaitingRequest>();
 
   constructor(begins: WaitListener = () => {}) {
-    this.#begins = begins;
+    this.#onWait = begins;
   }
 
   /** The ids of the waiting requests, oldest first. */
@@ -61,7 +61,7 @@ export class ManualApprovals {
   wait(
     request: ApprovalRequest,
     signal: AbortSignal,
-    by: Waiting['by'] = 'user',
+    by: WaitingRequest['by'] = 'user',
     isQuiet = false,
   ): Promise<Decision> {
     const { id } = request;
@@ -72,7 +72,7 @@ export class ManualApprovals {
       const leave = (): void => {
         stopListening();
         this.#waiting.delete(id);
-        over.abort(OVER);
+        over.abort(STOPPED_WAITING);
       };
       const end = (reason: MpcError): void => {
         leave();
@@ -83,7 +83,7 @@ export class ManualApprovals {
         leave();
         resolve(decision);
       };
-      this.#waiting.set(id, { by, decide, end, announce: () => this.#begins(request, over) });
+      this.#waiting.set(id, { by, decide, end, announce: () => this.#onWait(request, over) });
       if (!isQuiet) this.announce(id);
     });
   }
@@ -100,9 +100,9 @@ export class ManualApprovals {
     announce?.();
   }
 
-  /** Ends the wait with {@link OTHER_DECIDER}, so that the request is decided under the new approval mode. */
+  /** Ends the wait with {@link APPROVAL_MODE_CHANGED}, so that the request is decided under the new approval mode. */
   handOver(id: string): void {
-    this.#waiting.get(id)?.end(OTHER_DECIDER);
+    this.#waiting.get(id)?.end(APPROVAL_MODE_CHANGED);
   }
 
   /**

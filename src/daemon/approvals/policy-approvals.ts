@@ -21,7 +21,7 @@ import { memoized } from '../../core/memoized.js';
 import { refused } from '../../party/operations/fields.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import { BusyError } from '../requests/key-lock.js';
-import { type ApprovalRequest, type Decision, rejecting } from './approval-request.js';
+import { type ApprovalRequest, type Decision, rejectionDecision } from './approval-request.js';
 import type { ManualApprovals } from './manual-approvals.js';
 import { PolicyChanges } from './policy-changes.js';
 import { INSTALL, PolicyFile } from './policy-file.js';
@@ -123,13 +123,13 @@ export class PolicyApprovals {
    * policy stays in force.
    */
   read(): void {
-    if (this.file.read()) this.#begin();
+    if (this.file.read()) this.#policyChanged();
   }
 
   /** Installs a policy that this party's operator has chosen. Throws `CONFIG` if the policy is invalid. */
   install(text: string): ApprovalPolicy {
     const policy = this.file.install(text);
-    this.#begin();
+    this.#policyChanged();
     return policy;
   }
 
@@ -217,12 +217,12 @@ export class PolicyApprovals {
   change(id: string, text: string, change: PolicyChange): void {
     if (text === this.file.policy?.text || this.file.hasApplied(id, text)) return;
     this.file.change(this.file.next(text), id, change);
-    this.#begin();
+    this.#policyChanged();
   }
 
   /** See {@link PolicyChanges.takeMissed}. */
   takeMissed(sender: PartyName, change: PolicyChange): void {
-    if (this.#changes.takeMissed(sender, change)) this.#begin();
+    if (this.#changes.takeMissed(sender, change)) this.#policyChanged();
   }
 
   /**
@@ -273,7 +273,7 @@ export class PolicyApprovals {
     if (this.file.policy === undefined)
       return { decision: 'rejected', by, reason: `${this.#context.self} has no approval policy` };
     const verdict = this.verdictOn(request);
-    if (verdict.is === 'deny') return rejecting(by, verdict.refusal);
+    if (verdict.is === 'deny') return rejectionDecision(by, verdict.refusal);
     if (verdict.is === 'wait' && verdict.until !== 'reservation ended') return undefined;
     const decision = 'approved';
     const { rule, rules } = verdict.judgement;
@@ -328,7 +328,7 @@ export class PolicyApprovals {
   }
 
   /** Updates all state that depends on the approval policy, after a different policy has come into force. */
-  #begin(): void {
+  #policyChanged(): void {
     this.people.applyPolicy(this.#policy());
     this.#changes.forget();
     this.#context.statements().policyChanged();

@@ -13,8 +13,8 @@ import { refused, timeOf } from '../../party/operations/fields.js';
 import { describeRequest } from '../requests/validate-request.js';
 import { idOfChange } from './change-id.js';
 import type { PolicyContext, PolicyState } from './policy-state.js';
+import { whyNot } from './refusal.js';
 import { contentOf, type PolicyChange, previousOf } from './stored-changes.js';
-import { whyNot } from './why-not.js';
 
 export class PolicyChanges {
   readonly #context: PolicyContext;

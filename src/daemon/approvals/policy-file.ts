@@ -124,11 +124,11 @@ export class PolicyFile {
    */
   next(text: string): ApprovalPolicy {
     if (text === this.#policy?.text) return this.#policy;
-    if (text === this.#proposed?.text) return this.#following(this.#proposed);
+    if (text === this.#proposed?.text) return this.#checkFollows(this.#proposed);
     const policy = this.#parsed(text);
     checkFlawless(policy, NEW);
     this.#proposed = policy;
-    return this.#following(policy);
+    return this.#checkFollows(policy);
   }
 
   /**
@@ -136,7 +136,7 @@ export class PolicyFile {
    * a policy with flaws.
    */
   missed(text: string): ApprovalPolicy {
-    return this.#following(this.#parsed(text));
+    return this.#checkFollows(this.#parsed(text));
   }
 
   #parsed(text: string): ApprovalPolicy {
@@ -146,7 +146,7 @@ export class PolicyFile {
     });
   }
 
-  #following(policy: ApprovalPolicy): ApprovalPolicy {
+  #checkFollows(policy: ApprovalPolicy): ApprovalPolicy {
     const hash = this.#policy?.hash;
     if (policy.previous === hash) return policy;
     throw new MpcError(
@@ -166,7 +166,7 @@ export class PolicyFile {
   change(policy: ApprovalPolicy, id: string, change: PolicyChange, parties?: PartyName[]): void {
     const { hash, text, previous } = policy;
     const { from, approvals, gateRecords } = change;
-    this.#store(previous!, change, this.#readable(previous)?.applied ?? []);
+    this.#store(previous!, change, this.#changeIfReadable(previous)?.applied ?? []);
     this.#context.record({
       event: 'approval-policy',
       policy: hash,
@@ -189,7 +189,7 @@ export class PolicyFile {
    * operator has since reinstalled the earlier policy.
    */
   hasApplied(id: string, text: string): boolean {
-    const stored = this.#readable(previousOf(text));
+    const stored = this.#changeIfReadable(previousOf(text));
     return (
       stored !== undefined &&
       (stored.applied.includes(id) || (stored.id === id && text === this.#policy?.text))
@@ -208,7 +208,7 @@ export class PolicyFile {
    * Returns the stored change that replaced the policy `previous`, and treats a damaged file as missing. A
    * damaged proof must not stop the daemon. The damage is reported when a peer needs that change.
    */
-  #readable(previous: string | null | undefined): StoredChange | undefined {
+  #changeIfReadable(previous: string | null | undefined): StoredChange | undefined {
     try {
       return previous ? readChange(this.#folder, previous) : undefined;
     } catch (error) {
@@ -228,7 +228,7 @@ export class PolicyFile {
    * be written, the next start tries again.
    */
   #markApplied({ previous, text }: ApprovalPolicy): void {
-    const stored = unlessFileFails(() => this.#readable(previous));
+    const stored = unlessFileFails(() => this.#changeIfReadable(previous));
     if (stored?.text !== text || stored.applied.includes(stored.id)) return;
     unlessFileFails(() => this.#store(previous!, stored.change, [...stored.applied, stored.id]));
   }
@@ -238,7 +238,7 @@ export class PolicyFile {
    * force.
    */
   #finishChange(onDisk: ApprovalPolicy): ApprovalPolicy {
-    const next = this.#readable(onDisk.hash);
+    const next = this.#changeIfReadable(onDisk.hash);
     const isCutOff =
       next !== undefined && next.id === this.#context.audit.policyRequest && !next.applied.includes(next.id);
     const policy = isCutOff ? parseAcceptedPolicy(next.text, NEW) : onDisk;

@@ -34,7 +34,7 @@ function withoutSecrets(environment: Environment): Record<string, string> {
 
 const HIDDEN: readonly string[] = [CREDENTIALS_FOLDER, 'NOTIFY_SOCKET'];
 
-export interface Surroundings {
+export interface ProgramOptions {
   /**
    * The program's environment. Defaults to that of this process. Variables that give access to a passphrase
    * are removed.
@@ -44,7 +44,7 @@ export interface Surroundings {
 }
 
 /** The result of running a program. */
-export interface Ended {
+export interface ProgramResult {
   readonly status: number | null;
   readonly killedBy: string | null;
   /** Whether it was killed because it took too long. */
@@ -60,13 +60,13 @@ export interface Ended {
 export async function runProgram(
   user: UserProgram,
   input: object,
-  { environment = process.env, signal }: Surroundings,
-): Promise<Ended> {
+  { environment = process.env, signal }: ProgramOptions,
+): Promise<ProgramResult> {
   // Check the file permissions again, because they may have changed since the settings were read.
   checkUserProgram(user);
   const { program, args, folder, timeoutMillis } = user;
   const env = withoutSecrets(environment);
-  const child = started(() => spawn(program, args, { cwd: folder, env, detached: true, shell: false }));
+  const child = spawnOrThrow(() => spawn(program, args, { cwd: folder, env, detached: true, shell: false }));
   const [output, errors] = [new FirstLine(), new FirstLine()];
   child.stdout?.on('data', (chunk: Uint8Array) => output.push(chunk)).on('error', () => {});
   child.stderr?.on('data', (chunk: Uint8Array) => errors.push(chunk)).on('error', () => {});
@@ -77,22 +77,22 @@ export async function runProgram(
     late = true;
     killGroup(child);
   }, timeoutMillis);
-  const deaf = whenAborted(signal, () => killGroup(child));
+  const stopListening = whenAborted(signal, () => killGroup(child));
   try {
-    const { status, killedBy } = await endOf(child);
+    const { status, killedBy } = await waitForExit(child);
     return { status, killedBy, late, line: output.text || errors.text };
   } finally {
     clearTimeout(timer);
-    deaf();
+    stopListening();
     for (const stream of [child.stdin, child.stdout, child.stderr]) stream?.destroy();
   }
 }
 
 /**
  * Spawns the child process, and converts a synchronous failure to a `FILE` error. Other spawn failures arrive
- * as `error` events, which `endOf` handles.
+ * as `error` events, which `waitForExit` handles.
  */
-function started(spawnChild: () => ChildProcess): ChildProcess {
+function spawnOrThrow(spawnChild: () => ChildProcess): ChildProcess {
   try {
     return spawnChild();
   } catch (error) {
@@ -110,7 +110,7 @@ export function inputOf(request: ApprovalRequest): object {
  * Waits until the program has exited and its output is closed. Kills any processes that remain in its process
  * group.
  */
-function endOf(child: ChildProcess): Promise<Pick<Ended, 'status' | 'killedBy'>> {
+function waitForExit(child: ChildProcess): Promise<Pick<ProgramResult, 'status' | 'killedBy'>> {
   return new Promise((resolve, reject) => {
     child.on('error', (error: NodeJS.ErrnoException) => reject(notStarted(error)));
     child.once('exit', (status, killedBy) => {

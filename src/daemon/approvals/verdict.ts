@@ -14,7 +14,7 @@ import {
 } from '../../approvals/rules.js';
 import { judgeBatchOperation } from '../batch-operations/judge.js';
 import type { ApprovalRequest } from './approval-request.js';
-import { approverRefusal, policyRefusal, type Refusal } from './why-not.js';
+import { approverRefusal, policyRefusal, type Refusal } from './refusal.js';
 
 export interface VerdictInputs {
   readonly request: ApprovalRequest;

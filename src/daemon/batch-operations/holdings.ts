@@ -21,7 +21,7 @@ import { entriesOf } from '../requests/validate-request.js';
 import { Survey } from './survey.js';
 import { MAX_HOLDINGS, PREFIX_BYTES, prefixOf } from './survey-messages.js';
 
-export interface Removal {
+export interface PartyRemoval {
   /** The parties to remove. */
   readonly parties: readonly PartyName[];
   /** For each peer: the id prefixes of the keys that it reports, and that this party does not hold. */
@@ -33,7 +33,7 @@ export interface Removal {
   readonly concerns: (key: ListedKey) => boolean;
 }
 
-interface DaemonParts {
+interface HoldingsDependencies {
   readonly epochs: Epochs;
   readonly initiator: Initiator;
   readonly participant: Participant;
@@ -42,16 +42,16 @@ interface DaemonParts {
 export class Holdings {
   readonly survey: Survey<ControlBody<'holdings-answer'>>;
   readonly #context: DaemonContext;
-  readonly #daemon: DaemonParts;
+  readonly #daemon: HoldingsDependencies;
 
-  constructor(context: DaemonContext, daemon: DaemonParts) {
+  constructor(context: DaemonContext, daemon: HoldingsDependencies) {
     this.survey = new Survey(context);
     this.#context = context;
     this.#daemon = daemon;
   }
 
   /** Finds the keys that `parties` may hold, by asking all connected peers other than `parties`. */
-  async removalOf(parties: readonly PartyName[], signal: AbortSignal): Promise<Removal> {
+  async removalOf(parties: readonly PartyName[], signal: AbortSignal): Promise<PartyRemoval> {
     if (parties.length === 0) return { parties, foreign: new Map(), concerns: () => false };
     const { self, cluster, store, post } = this.#context;
     const answers = await this.survey.ask(
@@ -85,7 +85,7 @@ export class Holdings {
 
   #heldBy(parties: readonly PartyName[]): string[] {
     const hasOne = (holders: readonly PartyName[]): boolean => holders.some((name) => parties.includes(name));
-    const promised = new Set(this.#promised((policy) => hasOne(leaves(policy))));
+    const promised = new Set(this.#keysWithApprovedResharing((policy) => hasOne(leaves(policy))));
     return this.#context.store
       .list()
       .filter((key) => hasOne(possibleHolders(key)) || promised.has(toHex(key.keyId)))
@@ -96,7 +96,7 @@ export class Holdings {
    * Yields the ids of the keys with an open resharing that this party has approved, and whose new signing
    * policy matches `isWanted`.
    */
-  *#promised(isWanted: (policy: Policy) => boolean): Generator<string> {
+  *#keysWithApprovedResharing(isWanted: (policy: Policy) => boolean): Generator<string> {
     const { initiator, participant } = this.#daemon;
     for (const [id, { request, isApproved, by }] of this.#context.audit.unfinished()) {
       const { operation, key } = request;

@@ -10,14 +10,14 @@ import type { BatchMerkleTree } from '../../storage/audit/batch-merkle-tree.js';
 import type { Decision } from '../approvals/approval-request.js';
 import type { ParticipantContext } from '../requests/peer-request.js';
 import {
-  type AnyRequest,
   entriesOf,
   inBatchOperation,
+  type ReceivedRequest,
   type ValidRequest,
 } from '../requests/validate-request.js';
-import { entryOf } from './entry-of.js';
+import { entryOf } from './expected-entry.js';
 
-interface Covered {
+interface CoveredRequest {
   readonly batchOperation: string;
   readonly entry: BatchEntry;
   readonly tree: BatchMerkleTree;
@@ -29,11 +29,11 @@ interface Covered {
  * The map key includes the initiator, so that one peer's batch operation cannot interfere with the requests
  * of other peers.
  */
-const nameOf = (from: string, id: string): string => `${from} ${id}`;
+const mapKeyOf = (from: string, id: string): string => `${from} ${id}`;
 
 export class PeerBatchOperations {
   readonly #context: Pick<ParticipantContext, 'audit' | 'store' | 'policyApprovals'>;
-  readonly #covered = new Map<string, Covered>();
+  readonly #covered = new Map<string, CoveredRequest>();
 
   constructor(context: Pick<ParticipantContext, 'audit' | 'store' | 'policyApprovals'>) {
     this.#context = context;
@@ -43,12 +43,12 @@ export class PeerBatchOperations {
    * Called when this party has approved a request. If it is a batch operation, registers the requests that it
    * lists.
    */
-  approved({ id: batchOperation, from, content }: AnyRequest): void {
+  approved({ id: batchOperation, from, content }: ReceivedRequest): void {
     const entries = entriesOf(content);
     if (entries === undefined) return;
     const tree = treeOf(entries);
     for (const [place, entry] of entries.entries()) {
-      const name = nameOf(from, toHex(entry.id));
+      const name = mapKeyOf(from, toHex(entry.id));
       if (!this.#covered.has(name))
         this.#covered.set(name, { batchOperation, entry, tree, place, isUsed: false });
     }
@@ -58,8 +58,8 @@ export class PeerBatchOperations {
    * If an approved batch operation lists this new request, returns the request marked as part of that batch.
    * Otherwise returns the request unchanged.
    */
-  adopt(asked: AnyRequest): AnyRequest {
-    const covered = this.#covered.size === 0 ? undefined : this.#covered.get(nameOf(asked.from, asked.id));
+  adopt(asked: ReceivedRequest): ReceivedRequest {
+    const covered = this.#covered.size === 0 ? undefined : this.#covered.get(mapKeyOf(asked.from, asked.id));
     if (covered === undefined || covered.isUsed || this.#context.audit.unfinished().has(asked.id))
       return asked;
     // Check that the operation matches the entry. An entry can list any request id, and a request in a batch
@@ -78,7 +78,7 @@ export class PeerBatchOperations {
     const { audit, store, policyApprovals } = this.#context;
     const { lot: batchOperation } = request.facts;
     if (batchOperation === undefined) return undefined;
-    const entry = this.#covered.get(nameOf(request.from, request.id))?.entry;
+    const entry = this.#covered.get(mapKeyOf(request.from, request.id))?.entry;
     if (entry === undefined || !isSameEntry(entry, entryOf(request, store, entry.name)))
       throw refused(
         `the batch showed a different name or different holders for the key than ${store.party} has`,
@@ -89,20 +89,22 @@ export class PeerBatchOperations {
   }
 
   /** Whether the request is a batch operation of which at least one listed request has arrived. */
-  hasStarted({ from, content }: AnyRequest): boolean {
-    return entriesOf(content)?.some(({ id }) => this.#covered.get(nameOf(from, toHex(id)))?.isUsed) ?? false;
+  hasStarted({ from, content }: ReceivedRequest): boolean {
+    return (
+      entriesOf(content)?.some(({ id }) => this.#covered.get(mapKeyOf(from, toHex(id)))?.isUsed) ?? false
+    );
   }
 
   /**
    * Called when a request has ended. If it is a batch operation, unregisters its entries, and returns the ids
    * of the listed requests that had arrived.
    */
-  ended({ id: batchOperation, from, content }: AnyRequest): readonly string[] {
+  ended({ id: batchOperation, from, content }: ReceivedRequest): readonly string[] {
     return (entriesOf(content) ?? []).flatMap((entry) => {
       const id = toHex(entry.id);
-      const covered = this.#covered.get(nameOf(from, id));
+      const covered = this.#covered.get(mapKeyOf(from, id));
       if (covered?.batchOperation !== batchOperation) return [];
-      this.#covered.delete(nameOf(from, id));
+      this.#covered.delete(mapKeyOf(from, id));
       return covered.isUsed ? [id] : [];
     });
   }

@@ -3,7 +3,7 @@
  * for which no request can be created does not block the other keys.
  *
  * This folder contains the daemon's side of batch operations. At the initiator, this file plans a batch,
- * `run.ts` runs it, and `leftovers.ts` reports the keys that it cannot process. At a participant,
+ * `run.ts` runs it, and `unprocessed-keys.ts` reports the keys that it cannot process. At a participant,
  * `peer-batch-operations.ts` tracks the approved batches. `judge.ts` applies the approval policy to a batch.
  * `holdings.ts` and `refresh-previews.ts` query the peers before a batch starts.
  */
@@ -36,8 +36,8 @@ import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import type { Daemon } from '../daemon.js';
-import { entryOf } from './entry-of.js';
-import type { Removal } from './holdings.js';
+import { entryOf } from './expected-entry.js';
+import type { PartyRemoval } from './holdings.js';
 
 export interface PlannedKey {
   readonly key: BatchKey;
@@ -45,7 +45,7 @@ export interface PlannedKey {
   readonly entry: BatchEntry;
 }
 
-export interface Planning {
+export interface PlanningContext {
   readonly context: DaemonContext;
   readonly daemon: Daemon;
   readonly name: BatchOperationName;
@@ -57,10 +57,10 @@ export interface Planning {
   readonly connectMillis?: number | undefined;
 }
 
-export interface Plan {
+export interface BatchOperationPlan {
   readonly planned: readonly PlannedKey[];
   readonly unfinished: UnfinishedBatchOperation | undefined;
-  readonly removal: Removal;
+  readonly removal: PartyRemoval;
   /**
    * The keys that the command excludes with `--except`: their ids, or id prefixes for keys that only peers
    * hold.
@@ -76,11 +76,11 @@ const POLL_MILLIS = 100;
  * Selects the keys of the batch operation, and creates their requests. Keys that are skipped or cannot be
  * processed are reported to the tally.
  */
-export async function planBatchOperation(planning: Planning): Promise<Plan> {
+export async function planBatchOperation(planning: PlanningContext): Promise<BatchOperationPlan> {
   const { context, daemon, params, tally, signal } = planning;
   const removed = removedBy(params, context.cluster);
   // Wait for the peers first, because their reports determine which keys a removal covers.
-  if (removed.length > 0) await linked(planning, context.store.list());
+  if (removed.length > 0) await waitForPeers(planning, context.store.list());
   const removal = await daemon.holdings.removalOf(removed, signal);
   const foreign = new Set([...removal.foreign.values()].flat());
   const { except = [] } = params;
@@ -93,7 +93,7 @@ export async function planBatchOperation(planning: Planning): Promise<Plan> {
     tally,
     removal.concerns,
   );
-  if (removed.length === 0) await linked(planning, keys);
+  if (removed.length === 0) await waitForPeers(planning, keys);
   const planned: PlannedKey[] = [];
   let remainingBytes = MAX_BATCH_OPERATION_BYTES;
   // Sort the keys by name, because approvers see them in this order.
@@ -115,7 +115,7 @@ export async function planBatchOperation(planning: Planning): Promise<Plan> {
       const entry = entryOf(await daemon.initiator.validate(content), context.store);
       checkReady(planning, entry);
       remainingBytes -= entryBytes(entry).length + 4;
-      if (planned.length === MAX_BATCH_OPERATION_KEYS || remainingBytes < 0) throw full();
+      if (planned.length === MAX_BATCH_OPERATION_KEYS || remainingBytes < 0) throw batchFullError();
       planned.push({ key, content, entry });
       tally.markWaiting(key);
     } catch (cause) {
@@ -126,7 +126,7 @@ export async function planBatchOperation(planning: Planning): Promise<Plan> {
 }
 
 /** Waits briefly until the parties that will hold shares are connected. */
-async function linked(planning: Planning, keys: readonly ListedKey[]): Promise<void> {
+async function waitForPeers(planning: PlanningContext, keys: readonly ListedKey[]): Promise<void> {
   const { context, params, signal, connectMillis = CONNECT_MILLIS } = planning;
   const { self, isUp, clock } = context;
   const { replace = [], add = [], remove = [] } = params;
@@ -141,16 +141,16 @@ async function linked(planning: Planning, keys: readonly ListedKey[]): Promise<v
   await pause(clock, 5 * POLL_MILLIS, signal);
 }
 
-function whyNeedless({ context, daemon, params }: Planning, key: StoredKey): string | undefined {
+function whyNeedless({ context, daemon, params }: PlanningContext, key: StoredKey): string | undefined {
   const hasShare = (party: PartyName): boolean =>
     context.isUp(party) && !daemon.epochs.differs(party, printId(key.keyId));
   return changesHolders(params) ? whyUnchanged(params, key, context, hasShare) : undefined;
 }
 
 function requestFor(
-  { name, params, requester }: Planning,
+  { name, params, requester }: PlanningContext,
   stored: StoredKey,
-  removal: Removal,
+  removal: PartyRemoval,
 ): OperationRequest {
   const key = printId(stored.keyId);
   if (name === 'refresh-all') return refresh.requestOf({ key }, requester);
@@ -163,7 +163,7 @@ function requestFor(
  * Throws `UNREACHABLE` if a party of this key is not connected. The batch needs the approval of all its
  * parties, so one unreachable party would block all keys.
  */
-function checkReady({ context: { self, isUp } }: Planning, { parties }: BatchEntry): void {
+function checkReady({ context: { self, isUp } }: PlanningContext, { parties }: BatchEntry): void {
   const culprits = parties.filter((name) => name !== self && !isUp(name));
   if (culprits.length > 0)
     throw new MpcError('UNREACHABLE', `${culprits.join(', ')} cannot be reached`, {
@@ -172,7 +172,7 @@ function checkReady({ context: { self, isUp } }: Planning, { parties }: BatchEnt
     });
 }
 
-const full = (): MpcError =>
+const batchFullError = (): MpcError =>
   new MpcError(
     'USAGE',
     `the batch is full: it can hold ${MAX_BATCH_OPERATION_KEYS} keys, or fewer with very many holders`,

@@ -9,7 +9,7 @@ import { inForce } from '../../party/sharings.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
 import { Survey } from './survey.js';
-import type { Verdict } from './survey-messages.js';
+import type { PreviewVerdict } from './survey-messages.js';
 
 export interface RefreshPreview {
   /** The prediction for each key, in the order in which the keys were given. */
@@ -60,7 +60,7 @@ export class RefreshPreviews {
     });
   }
 
-  #verdict(from: PartyName, keyId: Uint8Array): Verdict {
+  #verdict(from: PartyName, keyId: Uint8Array): PreviewVerdict {
     const { self, store, settings, policyApprovals } = this.#context;
     const [key] = store.list([keyId]);
     const parties = key && inForce(key).sharing.parties;

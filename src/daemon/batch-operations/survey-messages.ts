@@ -16,7 +16,7 @@ export const MAX_HOLDINGS = 100_000;
 
 const id = bytesField(32);
 const verdict = z.enum(['allow', 'wait', 'deny']);
-export type Verdict = z.output<typeof verdict>;
+export type PreviewVerdict = z.output<typeof verdict>;
 
 export const SURVEY_SCHEMAS = {
   /**

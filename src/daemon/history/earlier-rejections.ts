@@ -25,7 +25,7 @@ export type EarlierRejection = z.output<typeof earlierRejectionSchema>;
  * The key id of a request, and its messages as the audit log lists them: one line each, with the message type
  * first and the hash second.
  */
-interface Messages {
+interface LoggedMessages {
   readonly key?: string | undefined;
   readonly items?: readonly string[] | undefined;
 }
@@ -34,7 +34,7 @@ interface Messages {
  * Returns one table key for each message, made of the key id and the message hash. The same bytes therefore
  * match even under another message type or derivation path.
  */
-const tableKeys = ({ key, items = [] }: Messages): string[] =>
+const tableKeys = ({ key, items = [] }: LoggedMessages): string[] =>
   items.map((item) => `${key} ${item.split(' ')[1]}`);
 
 export class EarlierRejections {
@@ -51,7 +51,7 @@ export class EarlierRejections {
   }
 
   /** Stores a rejection for each of the messages. It replaces any older rejection of the same message. */
-  add(rejected: Messages, rejection: EarlierRejection): void {
+  add(rejected: LoggedMessages, rejection: EarlierRejection): void {
     for (const key of tableKeys(rejected)) {
       // If a second approver rejects the same request, or it is rejected again after a restart, keep the
       // first rejection.
@@ -71,7 +71,7 @@ export class EarlierRejections {
    * Returns the rejections of other requests that contained one of the messages of request `id`, newest
    * first. Returns undefined if there are none.
    */
-  of(id: string, messages: Messages): EarlierRejection[] | undefined {
+  of(id: string, messages: LoggedMessages): EarlierRejection[] | undefined {
     if (this.#keys.size === 0) return undefined;
     const found = new Map<string, EarlierRejection>();
     for (const key of tableKeys(messages)) {

@@ -12,8 +12,8 @@ import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import { type ControlBody, MAX_EPOCHS } from '../control-messages.js';
 
-type Context = Pick<DaemonContext, 'self' | 'store' | 'isUp' | 'post'>;
-type Claim = ControlBody<'attributes'>['keys'][number];
+type AttributeDifferencesContext = Pick<DaemonContext, 'self' | 'store' | 'isUp' | 'post'>;
+type AttributeClaim = ControlBody<'attributes'>['keys'][number];
 
 export interface AttributeDifference {
   readonly key: string;
@@ -24,23 +24,23 @@ export interface AttributeDifference {
 
 const holdersOf = (key: ListedKey): readonly PartyName[] => inForce(key).sharing.parties;
 
-const claimOf = ({ keyId, terms: { name, kinds, state, number } }: ListedKey): Claim => ({
+const claimOf = ({ keyId, terms: { name, kinds, state, number } }: ListedKey): AttributeClaim => ({
   key: keyId,
   number,
   hash: hash('key attributes', [name ?? '', kinds.toSorted(), state]),
 });
 
-const differs = (key: ListedKey, peer: PartyName, claim: Claim): boolean =>
+const differs = (key: ListedKey, peer: PartyName, claim: AttributeClaim): boolean =>
   holdersOf(key).includes(peer) && !equalBytes(claimOf(key).hash, claim.hash);
 
 export class AttributeDifferences {
-  readonly #context: Context;
+  readonly #context: AttributeDifferencesContext;
   /** The claims that differed from this party's attributes when they arrived, keyed by key id and peer. */
-  readonly #claims = new Map<string, Map<PartyName, Claim>>();
+  readonly #claims = new Map<string, Map<PartyName, AttributeClaim>>();
   /** For each key id, the attributes and holders that were last announced to the peers. */
   readonly #announced = new Map<string, string>();
 
-  constructor(context: Context) {
+  constructor(context: AttributeDifferencesContext) {
     this.#context = context;
   }
 

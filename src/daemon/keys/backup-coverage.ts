@@ -11,8 +11,8 @@ import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import { type ControlBody, MAX_BACKED_UP } from '../control-messages.js';
 
-type BackedUp = ControlBody<'backed-up'>['shares'][number];
-export type FolderState = ControlBody<'backed-up'>['folder'];
+type BackedUpShare = ControlBody<'backed-up'>['shares'][number];
+export type BackupFolderState = ControlBody<'backed-up'>['folder'];
 type CoverageContext = Pick<DaemonContext, 'self' | 'store' | 'isUp' | 'post'>;
 
 /** A key, and the parties that are not known to have a backup of their current share. */
@@ -28,10 +28,10 @@ export class BackupCoverage {
    * hex.
    */
   readonly #reported = new Map<PartyName, Map<string, Uint8Array>>();
-  readonly #folders = new Map<PartyName, FolderState>();
+  readonly #folders = new Map<PartyName, BackupFolderState>();
   /** The peers to which this party has sent the state of its backup folder (`#folder`). */
   readonly #informed = new Set<PartyName>();
-  #folder: FolderState = 'none';
+  #folder: BackupFolderState = 'none';
 
   constructor(context: CoverageContext) {
     this.#context = context;
@@ -69,11 +69,11 @@ export class BackupCoverage {
   }
 
   /** Returns the state of a party's backup folder, or undefined for a peer that has not reported it. */
-  folderOf(party: PartyName): FolderState | undefined {
+  folderOf(party: PartyName): BackupFolderState | undefined {
     return party === this.#context.self ? this.#folder : this.#folders.get(party);
   }
 
-  folderChanged(folder: FolderState): void {
+  folderChanged(folder: BackupFolderState): void {
     const { isUp, post } = this.#context;
     if (folder === this.#folder) return;
     this.#folder = folder;
@@ -134,7 +134,7 @@ export class BackupCoverage {
   }
 
   /** Returns the report entry for this party's current share, or undefined if that share has no backup. */
-  #ownOf(key: ListedKey): BackedUp | undefined {
+  #ownOf(key: ListedKey): BackedUpShare | undefined {
     const { shid } = inForce(key).sharing;
     const isBackedUp = key.backups.some((backup) => equalBytes(backup.shid, shid));
     return isBackedUp ? { key: key.keyId, shid } : undefined;

@@ -14,7 +14,7 @@ import { printId } from '../../protocol/key-share.js';
 import { folderIdentity } from '../../storage/files/files.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
-import type { FolderState } from './backup-coverage.js';
+import type { BackupFolderState } from './backup-coverage.js';
 
 /**
  * The pauses between retries. Checking for a missing folder is cheap, so that check always uses the first
@@ -25,7 +25,7 @@ const RETRY_MILLIS = { first: 5_000, most: 3_600_000 } as const;
 /** The maximum number of keys whose problems are listed. */
 const MAX_PROBLEMS = 10;
 
-export interface KeeperOptions {
+export interface BackupKeeperOptions {
   readonly context: Pick<DaemonContext, 'store' | 'backups' | 'compute' | 'emit' | 'clock' | 'signal'>;
   /**
    * Resolves when the folder's file system responds. The folder is not accessed before then, because a
@@ -33,12 +33,12 @@ export interface KeeperOptions {
    */
   readonly reach?: ((folder: string) => Promise<unknown>) | undefined;
   readonly backedUp: (keyId: Uint8Array) => void;
-  readonly stateChanged: (state: FolderState) => void;
+  readonly stateChanged: (state: BackupFolderState) => void;
   readonly warn: (reason: string) => void;
 }
 
 export class BackupKeeper implements Disposable {
-  readonly #options: KeeperOptions;
+  readonly #options: BackupKeeperOptions;
   readonly #end = new AbortController();
   readonly #signal: AbortSignal;
   /** The keys that wait to be processed, and the last seen revision of each key. Both use key ids in hex. */
@@ -53,7 +53,7 @@ export class BackupKeeper implements Disposable {
   #retry: Disposable | undefined;
   #retries = 0;
 
-  constructor(options: KeeperOptions) {
+  constructor(options: BackupKeeperOptions) {
     this.#options = options;
     this.#signal = AbortSignal.any([options.context.signal, this.#end.signal]);
   }
@@ -205,12 +205,12 @@ export class BackupKeeper implements Disposable {
   #report(): void {
     const { context, stateChanged, warn } = this.#options;
     if (this.#signal.aborted) return;
-    const isAway = this.#folderError !== undefined || this.whyReplaced() !== undefined;
-    stateChanged(context.backups.auto === undefined ? 'none' : isAway ? 'failing' : 'ready');
+    const isUnavailable = this.#folderError !== undefined || this.whyReplaced() !== undefined;
+    stateChanged(context.backups.auto === undefined ? 'none' : isUnavailable ? 'failing' : 'ready');
     const problems = this.problems();
     for (const problem of problems) if (!this.#warned.includes(problem)) warn(problem);
     this.#warned = problems;
-    if (problems.length === 0 || isAway) this.#retries = 0;
+    if (problems.length === 0 || isUnavailable) this.#retries = 0;
     if (problems.length === 0) return;
     const millis = Math.min(RETRY_MILLIS.first * 2 ** this.#retries, RETRY_MILLIS.most);
     this.#retry ??= context.clock.after(millis, () => {

@@ -30,7 +30,7 @@ const ANSWER_MILLIS = 10_000;
  * Whether any sharing of the key, including a successor that is held by other parties, still lacks its
  * confirmation.
  */
-const isOpen = ({ sharings, successors }: ListedKey): boolean =>
+const lacksConfirmation = ({ sharings, successors }: ListedKey): boolean =>
   successors.length > 0 || sharings.some(({ confirmed }) => !confirmed);
 
 /**
@@ -72,7 +72,7 @@ export class Confirmations {
 
   /** Asks a peer that has just connected about all keys that lack a confirmation. */
   linkUp(peer: PartyName): void {
-    for (const key of this.#context.store.list()) if (isOpen(key)) this.#ask(peer, key);
+    for (const key of this.#context.store.list()) if (lacksConfirmation(key)) this.#ask(peer, key);
   }
 
   /**
@@ -81,7 +81,8 @@ export class Confirmations {
    */
   ended(key: string | undefined): void {
     const [stored] = key === undefined ? [] : this.#context.store.list([fromHex(key)!]);
-    if (stored !== undefined && isOpen(stored)) for (const peer of this.#peersUp()) this.#ask(peer, stored);
+    if (stored !== undefined && lacksConfirmation(stored))
+      for (const peer of this.#peersUp()) this.#ask(peer, stored);
   }
 
   /** Handles a peer's question for the confirmation of a sharing whose epoch is at least `above`. */
@@ -122,7 +123,7 @@ export class Confirmations {
     try {
       if (this.#actionFor(from, told) === undefined) return;
       // Determine the action again, because the key may have changed while this party waited for the lock.
-      await this.#alone(keyId, () => this.#actionFor(from, told)?.());
+      await this.#withExclusiveLock(keyId, () => this.#actionFor(from, told)?.());
       this.#condition.changed();
     } catch (error) {
       this.#reportDamagedKey(from, error);
@@ -200,7 +201,9 @@ export class Confirmations {
     const { confirmed, sharing } = inForce(key);
     // Also ask for the current epoch if a confirmation is missing, because the unconfirmed sharing may have
     // the same epoch as the sharing in force.
-    const above = confirmed ? sharing.epoch + (isOpen(key) ? 0 : 1) : key.sharings.at(-1)!.sharing.epoch;
+    const above = confirmed
+      ? sharing.epoch + (lacksConfirmation(key) ? 0 : 1)
+      : key.sharings.at(-1)!.sharing.epoch;
     this.#asked.add(questionOf(peer, keyId));
     this.#context.post(peer, 'unconfirmed', { key: keyId, above });
   }
@@ -213,7 +216,7 @@ export class Confirmations {
    * Runs `act` with an exclusive lock on the key. If another operation has reserved the key, `act` is
    * skipped, and this party asks for the confirmation again when that operation ends.
    */
-  async #alone(keyId: Uint8Array, act: () => void): Promise<void> {
+  async #withExclusiveLock(keyId: Uint8Array, act: () => void): Promise<void> {
     const { locks, self, signal } = this.#context;
     const lock = locks.of(printId(keyId));
     const id = `confirmation ${printId(keyId)}`;

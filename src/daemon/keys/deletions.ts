@@ -33,20 +33,20 @@ type DeletionsContext = Pick<
   'self' | 'store' | 'keys' | 'locks' | 'emit' | 'clock' | 'random' | 'signal' | 'isUp' | 'post'
 >;
 
-type Answer = ControlBody<'deletion-answer'>['answer'];
+type DeletionAnswer = ControlBody<'deletion-answer'>['answer'];
 
 /** A question to the other holders of a key: is its waiting period over? */
-interface Question {
+interface DeletionQuestion {
   readonly message: ControlBody<'deletion'>;
   readonly peers: readonly PartyName[];
-  readonly answers: Map<PartyName, Answer>;
+  readonly answers: Map<PartyName, DeletionAnswer>;
 }
 
 export class Deletions implements Disposable {
   readonly #context: DeletionsContext;
   readonly #failed: (error: MpcError) => void;
   /** The open questions, keyed by key id in hex. */
-  readonly #questions = new Map<string, Question>();
+  readonly #questions = new Map<string, DeletionQuestion>();
   readonly #condition = new Condition();
   #timer: Disposable | undefined;
 
@@ -154,7 +154,7 @@ export class Deletions implements Disposable {
       const { parties, policy } = inForce(keys.stored(keyId)).sharing;
       // After a recovery the date comes from peers, and can be before 1970, so clamp it to zero.
       const message = { id: random(32), key: keyId, at: Math.max(0, Date.parse(attributes.deletedAt!)) };
-      const question: Question = {
+      const question: DeletionQuestion = {
         message,
         peers: parties.filter((name) => name !== self),
         answers: new Map(),
@@ -168,9 +168,9 @@ export class Deletions implements Disposable {
       const id = printId(keyId);
       const areQuorum = isSatisfied(policy, new Set(agreed));
       if (!areQuorum && agreed.length < question.peers.length)
-        throw waits(key, 'too few of its parties can be asked');
+        throw notErasedError(key, 'too few of its parties can be asked');
       if (losses.lacksAttributes(id) || (!areQuorum && losses.stageOf(id) !== undefined))
-        throw waits(key, `${self} knows of the deletion only from a recovery`);
+        throw notErasedError(key, `${self} knows of the deletion only from a recovery`);
       await this.erase(key, agreed, signal);
     } catch (error) {
       if (!signal.aborted && !(error instanceof BusyError)) this.#failed(asMpcError(error));
@@ -180,7 +180,7 @@ export class Deletions implements Disposable {
   }
 
   /** Sends the question, and resolves when all holders have answered or {@link ANSWER_MILLIS} has passed. */
-  async #ask({ message, peers, answers }: Question): Promise<void> {
+  async #ask({ message, peers, answers }: DeletionQuestion): Promise<void> {
     const { clock, isUp, post, signal } = this.#context;
     let isLate = false;
     using _timer = clock.after(ANSWER_MILLIS, () => {
@@ -194,14 +194,14 @@ export class Deletions implements Disposable {
 
 const isDeleted = ({ terms: attributes }: ListedKey): boolean => attributes.deletedAt !== null;
 
-function objection(key: ListedKey, peer: PartyName, answer: Exclude<Answer, 'agreed'>): MpcError {
-  if (answer === 'early') return waits(key, `${peer} says that the period is not over`);
+function objection(key: ListedKey, peer: PartyName, answer: Exclude<DeletionAnswer, 'agreed'>): MpcError {
+  if (answer === 'early') return notErasedError(key, `${peer} says that the period is not over`);
   const name = nameOf(key);
   const hint = `if others hold the key now, run \`ecdsa-mpc keys forget ${name}\`; otherwise repeat \`keys enable\` or \`keys delete\``;
-  return waits(key, `${peer} says that the key is not deleted`, hint);
+  return notErasedError(key, `${peer} says that the key is not deleted`, hint);
 }
 
-const waits = (
+const notErasedError = (
   key: ListedKey,
   why: string,
   hint = `if the date is right and the key is to go, run \`ecdsa-mpc keys erase ${nameOf(key)}\``,

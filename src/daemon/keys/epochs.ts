@@ -15,7 +15,7 @@ import { type ControlBody, MAX_EPOCHS } from '../control-messages.js';
 type EpochsContext = Pick<DaemonContext, 'self' | 'store' | 'isUp' | 'post'>;
 type EpochClaim = ControlBody<'epochs'>['keys'][number];
 /** The lowest and the highest epoch of a party's shares of a key, or `null` if the party has no share. */
-type Held = EpochClaim['held'];
+type EpochRange = EpochClaim['held'];
 
 /** The maximum number of claims that are stored per peer for keys that this party does not have. */
 const MAX_UNKNOWN = 1_000;
@@ -35,7 +35,7 @@ export interface StaleShare {
 export class Epochs {
   readonly #context: EpochsContext;
   /** The claims that did not match this party's shares when they arrived, keyed by peer and key id in hex. */
-  readonly #claims = new Map<PartyName, Map<string, Held>>();
+  readonly #claims = new Map<PartyName, Map<string, EpochRange>>();
   /** The key names that came with those claims, keyed by peer and key id in hex. */
   readonly #names = new Map<PartyName, Map<string, string>>();
   /** The epochs that were last announced to the holders after a change, keyed by key id in hex. */
@@ -81,14 +81,14 @@ export class Epochs {
    * peer could miss a mismatch, because this party announces only keys that it shares with the peer.
    */
   received(peer: PartyName, { isAnswer, keys }: ControlBody<'epochs'>): void {
-    const claims = this.#claims.get(peer) ?? new Map<string, Held>();
+    const claims = this.#claims.get(peer) ?? new Map<string, EpochRange>();
     this.#claims.set(peer, claims);
     const answers: EpochClaim[] = [];
     const names = this.#names.get(peer) ?? new Map<string, string>();
     this.#names.set(peer, names);
     for (const { key: keyId, held, name } of keys) {
       const key = this.#listed(keyId);
-      const own = heldOf(key);
+      const own = epochRangeOf(key);
       claims.delete(printId(keyId));
       names.delete(printId(keyId));
       if (!isBehind(own, held) && !isBehind(held, own)) continue;
@@ -107,7 +107,7 @@ export class Epochs {
   differs(peer: PartyName, key: string): boolean {
     const held = this.#claims.get(peer)?.get(key);
     if (held === undefined) return false;
-    const own = heldOf(this.#listed(fromHex(key)!));
+    const own = epochRangeOf(this.#listed(fromHex(key)!));
     return isBehind(own, held) || isBehind(held, own);
   }
 
@@ -162,7 +162,7 @@ export class Epochs {
     const { self } = this.#context;
     const key = this.#listed(fromHex(id)!);
     if (key !== undefined && !isInUse(key)) return [];
-    const own = heldOf(key);
+    const own = epochRangeOf(key);
     const claims = [...this.#claims].flatMap(([peer, byKey]) => {
       const held = byKey.get(id);
       return held === undefined ? [] : [{ peer, held }];
@@ -170,7 +170,7 @@ export class Epochs {
     const claimed = new Set(claims.map(({ peer }) => this.#names.get(peer)?.get(id)));
     const name =
       key === undefined ? (claimed.size === 1 ? [...claimed][0] : undefined) : (key.terms.name ?? undefined);
-    const stale = (party: PartyName, held: Held, newer: string): StaleShare => ({
+    const stale = (party: PartyName, held: EpochRange, newer: string): StaleShare => ({
       key: id,
       name,
       party,
@@ -202,7 +202,7 @@ export class Epochs {
  */
 const isInUse = (key: ListedKey): boolean => !isPending(inForce(key)) && key.terms.deletedAt === null;
 
-function heldOf(key: ListedKey | undefined): Held {
+function epochRangeOf(key: ListedKey | undefined): EpochRange {
   if (key === undefined) return null;
   const epochs = key.sharings.map(({ sharing }) => sharing.epoch);
   // A recovered share without a confirmation may come from a failed refresh. Report 0 as its oldest epoch, so
@@ -212,9 +212,10 @@ function heldOf(key: ListedKey | undefined): Held {
 }
 
 function epochClaimOf(key: ListedKey): EpochClaim {
-  const claimed = { key: key.keyId, held: heldOf(key) };
+  const claimed = { key: key.keyId, held: epochRangeOf(key) };
   return key.terms.name === null ? claimed : { ...claimed, name: key.terms.name };
 }
 
 /** Whether all shares of `one` are older than the oldest share of `other`. */
-const isBehind = (one: Held, other: Held): boolean => other !== null && (one?.newest ?? -1) < other.oldest;
+const isBehind = (one: EpochRange, other: EpochRange): boolean =>
+  other !== null && (one?.newest ?? -1) < other.oldest;

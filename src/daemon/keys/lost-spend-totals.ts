@@ -18,9 +18,9 @@ import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
 export const SPEND_TOTALS_MILLIS = (24 * 60 + 10) * 60_000;
 
 /** Returns the size of the smallest quorum. */
-function fewestOf(node: PolicyNode): number {
+function smallestQuorumSize(node: PolicyNode): number {
   if (node.kind === 'leaf') return 1;
-  const sizes = node.children.map(fewestOf).toSorted((a, b) => a - b);
+  const sizes = node.children.map(smallestQuorumSize).toSorted((a, b) => a - b);
   return sizes.slice(0, node.threshold).reduce((sum, size) => sum + size, 0);
 }
 
@@ -46,7 +46,7 @@ export function lostSpendTotalsOf(store: Keystore, keys: readonly StoredKey[]): 
   for (const { parties, policy } of sharings) {
     const silent = parties.filter((name) => !hasAnswered(name));
     if (isSatisfied(policy, new Set(silent))) for (const name of silent) awaited.add(name);
-    witnesses = Math.min(witnesses, fewestOf(policy) - silent.length);
+    witnesses = Math.min(witnesses, smallestQuorumSize(policy) - silent.length);
   }
   awaited.delete(store.party);
   const divisor = BigInt(Number.isFinite(witnesses) ? Math.max(1, witnesses) : 1);

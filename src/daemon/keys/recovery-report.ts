@@ -6,9 +6,9 @@ import { inForce, isPending } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
 import { MAX_REPORTED } from './recovery-messages.js';
-import type { Report } from './recovery-step.js';
+import type { RecoveryReport } from './recovery-step.js';
 
-export function reportFor(peer: PartyName, store: Keystore, key: StoredKey | undefined): Report {
+export function reportFor(peer: PartyName, store: Keystore, key: StoredKey | undefined): RecoveryReport {
   if (key === undefined) return { held: 'none' };
   const losses = recoveryStateOf(store);
   const id = printId(key.keyId);

@@ -17,9 +17,9 @@ import { highestNumber, type KeyAttributes, numberOf } from '../../storage/keyst
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import type { ControlBody } from '../control-messages.js';
 
-export type Report = Omit<ControlBody<'terms-held'>['keys'][number], 'key'>;
+export type RecoveryReport = Omit<ControlBody<'terms-held'>['keys'][number], 'key'>;
 
-export interface Evidence {
+export interface RecoveryEvidence {
   readonly self: PartyName;
   readonly key: StoredKey;
   readonly stage: RecoveryStage;
@@ -27,12 +27,12 @@ export interface Evidence {
    * The reports of the peers. A peer's report is included only after its freezes and suspensions have
    * arrived.
    */
-  readonly reports: ReadonlyMap<PartyName, Report>;
+  readonly reports: ReadonlyMap<PartyName, RecoveryReport>;
   readonly trusted: readonly PartyName[];
   readonly clock: Pick<Clock, 'now'>;
 }
 
-export type Step =
+export type RecoveryStep =
   /** Put this sharing in force although it has no confirmation. */
   | { readonly do: 'use'; readonly sharing: Sharing }
   | { readonly do: 'take'; readonly terms: KeyAttributes; readonly parties: readonly PartyName[] }
@@ -42,18 +42,18 @@ export type Step =
 const TRUST =
   'stop the daemon and repeat `ecdsa-mpc backup recover` with --trust and the holders that you trust';
 
-export function nextStep(evidence: Evidence): Step {
+export function nextStep(evidence: RecoveryEvidence): RecoveryStep {
   const sharing = commonSharing(evidence);
   if (sharing !== undefined) return { do: 'use', sharing };
   const newer = newerAttributes(evidence);
   if (newer !== undefined) return newer;
-  const reason = whyHeld(evidence);
+  const reason = whyNotReleased(evidence);
   if (reason !== undefined) return { do: 'wait', reason };
   return evidence.stage === 'outdated' ? witnessedAttributes(evidence) : { do: 'release' };
 }
 
 /** Returns the holders that report the same attributes as this party has stored. */
-const witnessesOf = (evidence: Evidence): PartyName[] =>
+const witnessesOf = (evidence: RecoveryEvidence): PartyName[] =>
   holdersOf(evidence).filter((peer) => {
     const attributes = attributesOf(evidence, peer);
     return attributes !== undefined && textOf(attributes) === textOf(evidence.key.terms);
@@ -64,7 +64,7 @@ const witnessesOf = (evidence: Evidence): PartyName[] =>
  * same ones. The manifest's version number may be forged, so it is capped at the highest number that those
  * holders report.
  */
-function witnessedAttributes(evidence: Evidence): Step {
+function witnessedAttributes(evidence: RecoveryEvidence): RecoveryStep {
   const { terms: attributes } = evidence.key;
   const parties = witnessesOf(evidence);
   const highest = Math.max(...parties.map((peer) => attributesOf(evidence, peer)!.number));
@@ -72,18 +72,18 @@ function witnessedAttributes(evidence: Evidence): Step {
 }
 
 /** Whether all other holders say that they do not share the key with this party. */
-export const isAbandoned = (evidence: Evidence): boolean =>
+export const isAbandoned = (evidence: RecoveryEvidence): boolean =>
   holdersOf(evidence).every((peer) => {
     const held = evidence.reports.get(peer)?.held;
     return held === 'none' || held === 'removed';
   });
 
-const holdersOf = ({ self, key }: Evidence): PartyName[] =>
+const holdersOf = ({ self, key }: RecoveryEvidence): PartyName[] =>
   inForce(key)
     .sharing.parties.filter((name) => name !== self)
     .toSorted();
 
-function attributesOf({ key, reports }: Evidence, peer: PartyName): KeyAttributes | undefined {
+function attributesOf({ key, reports }: RecoveryEvidence, peer: PartyName): KeyAttributes | undefined {
   const { held, unverified, confirmed } = reports.get(peer) ?? {};
   const { sharing, confirmation } = inForce(key);
   // Ignore the attributes of a peer that has recovered an earlier sharing. That peer only repeats a manifest
@@ -95,20 +95,20 @@ function attributesOf({ key, reports }: Evidence, peer: PartyName): KeyAttribute
 const textOf = ({ name, kinds, state }: KeyAttributes): string =>
   `${name ?? 'no name'}, signs ${kinds.toSorted().join(', ')}, ${state}`;
 
-const holds = ({ reports }: Evidence, peer: PartyName, { shid }: Sharing): boolean =>
+const hasSharing = ({ reports }: RecoveryEvidence, peer: PartyName, { shid }: Sharing): boolean =>
   reports.get(peer)?.sharings?.some((each) => equalBytes(each, shid)) ?? false;
 
 /**
  * Whether `peers` satisfy the key's signing policy. Without a confirmation, any of the stored sharings may be
  * the one in force, so the peers must satisfy the policy of each.
  */
-function satisfyPolicy({ key }: Evidence, peers: readonly PartyName[]): boolean {
+function satisfyPolicy({ key }: RecoveryEvidence, peers: readonly PartyName[]): boolean {
   const candidates = inForce(key).confirmed ? [inForce(key)] : key.sharings;
   return candidates.every(({ sharing }) => isSatisfied(sharing.policy, new Set(peers)));
 }
 
 /** Returns the trusted peers among `parties`. Returns an empty list until all of them have reported. */
-function trustedAmong({ trusted, reports }: Evidence, parties: readonly PartyName[]): PartyName[] {
+function trustedAmong({ trusted, reports }: RecoveryEvidence, parties: readonly PartyName[]): PartyName[] {
   const among = trusted.filter((peer) => parties.includes(peer));
   return among.every((peer) => reports.has(peer)) ? among : [];
 }
@@ -117,7 +117,7 @@ function trustedAmong({ trusted, reports }: Evidence, parties: readonly PartyNam
  * Whether a claim that all of `group` make can be believed: the group must satisfy the signing policy, or
  * contain all trusted holders. A trusted holder that does not know the attributes is not counted.
  */
-function isCredible(evidence: Evidence, group: readonly PartyName[]): boolean {
+function isCredible(evidence: RecoveryEvidence, group: readonly PartyName[]): boolean {
   const voting = trustedAmong(evidence, holdersOf(evidence)).filter(
     (peer) => attributesOf(evidence, peer) !== undefined || evidence.reports.get(peer)!.held === 'removed',
   );
@@ -127,21 +127,24 @@ function isCredible(evidence: Evidence, group: readonly PartyName[]): boolean {
 }
 
 /** Whether `peer` reports a confirmed sharing that supersedes one of this party's sharings. */
-const isAhead = ({ key, reports }: Evidence, peer: PartyName): boolean =>
+const isAhead = ({ key, reports }: RecoveryEvidence, peer: PartyName): boolean =>
   (reports.get(peer)?.confirmed ?? -1) > key.sharings.at(-1)!.sharing.epoch;
 
 /**
  * Returns the newest sharing that this party and its trusted peers can use together. Returns undefined if
  * there is none, or if they can already use the sharing in force.
  */
-function commonSharing(evidence: Evidence): Sharing | undefined {
+function commonSharing(evidence: RecoveryEvidence): Sharing | undefined {
   const { self, key, reports } = evidence;
   const trusted = trustedAmong(
     evidence,
     key.sharings.flatMap(({ sharing }) => sharing.parties),
   );
   const areEnough = (sharing: Sharing): boolean =>
-    isSatisfied(sharing.policy, new Set([self, ...trusted.filter((peer) => holds(evidence, peer, sharing))]));
+    isSatisfied(
+      sharing.policy,
+      new Set([self, ...trusted.filter((peer) => hasSharing(evidence, peer, sharing))]),
+    );
   const present = inForce(key);
   if (trusted.some((peer) => isAhead(evidence, peer))) return undefined;
   if (present.confirmed && areEnough(present.sharing)) return undefined;
@@ -150,7 +153,7 @@ function commonSharing(evidence: Evidence): Sharing | undefined {
     ({ sharing }) =>
       (!present.confirmed || sharing.epoch > present.sharing.epoch) &&
       areEnough(sharing) &&
-      withShares.every((peer) => !sharing.parties.includes(peer) || holds(evidence, peer, sharing)),
+      withShares.every((peer) => !sharing.parties.includes(peer) || hasSharing(evidence, peer, sharing)),
   );
   return common === present && !isPending(present) ? undefined : common?.sharing;
 }
@@ -160,7 +163,7 @@ function commonSharing(evidence: Evidence): Sharing | undefined {
  * same number also count as newer if they add a name, because a recovered key is stored without its name
  * while another key has that name.
  */
-function newerAt(evidence: Evidence, peer: PartyName): KeyAttributes | undefined {
+function newerAt(evidence: RecoveryEvidence, peer: PartyName): KeyAttributes | undefined {
   const { key, stage, clock } = evidence;
   const attributes = attributesOf(evidence, peer);
   if (attributes === undefined || stage === 'agreed') return undefined;
@@ -170,7 +173,7 @@ function newerAt(evidence: Evidence, peer: PartyName): KeyAttributes | undefined
   return lacksAttributesAt(stage) || ahead > 0 || hasName ? { ...attributes, number } : undefined;
 }
 
-function newerAttributes(evidence: Evidence): Step | undefined {
+function newerAttributes(evidence: RecoveryEvidence): RecoveryStep | undefined {
   const groups = new Map<string, PartyName[]>();
   for (const peer of holdersOf(evidence)) {
     const attributes = newerAt(evidence, peer);
@@ -196,7 +199,7 @@ function newerAttributes(evidence: Evidence): Step | undefined {
  * Returns the reason why the report of `peer` conflicts with the key as it is stored here, or undefined if
  * there is no conflict.
  */
-function objectionOf(evidence: Evidence, peer: PartyName): string | undefined {
+function objectionOf(evidence: RecoveryEvidence, peer: PartyName): string | undefined {
   const { self, key, stage, reports } = evidence;
   if (reports.get(peer)?.held === 'removed')
     return `${peer} reports that ${self} is not a holder; if that is right, run \`ecdsa-mpc keys forget KEY\``;
@@ -214,14 +217,14 @@ function objectionOf(evidence: Evidence, peer: PartyName): string | undefined {
 }
 
 /** Returns the reason why the recovered key must not be used yet, or undefined if it can be released. */
-function whyHeld(evidence: Evidence): string | undefined {
+function whyNotReleased(evidence: RecoveryEvidence): string | undefined {
   const { self, key, stage, reports } = evidence;
   const holders = holdersOf(evidence);
   if (isAbandoned(evidence))
     return `no other holder shares the key with ${self}; recover their shares, or, if the key is deleted or has other holders, run \`ecdsa-mpc keys erase KEY\``;
   const objections = new Map(holders.map((peer) => [peer, objectionOf(evidence, peer)]));
   const sharers = holders.filter((peer) =>
-    key.sharings.some(({ sharing }) => holds(evidence, peer, sharing)),
+    key.sharings.some(({ sharing }) => hasSharing(evidence, peer, sharing)),
   );
   const silent = holders.filter((peer) => !reports.has(peer));
   const noAnswer = `no answer from ${silent.join(', ')}; start their daemons, or ${TRUST}`;

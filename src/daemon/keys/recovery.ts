@@ -21,7 +21,13 @@ import type { ControlBody } from '../control-messages.js';
 import { lostSpendTotalsOf, SPEND_TOTALS_MILLIS } from './lost-spend-totals.js';
 import { MAX_ASKED, MAX_SPEND_ENTRIES } from './recovery-messages.js';
 import { reportFor } from './recovery-report.js';
-import { type Evidence, isAbandoned, nextStep, type Report, type Step } from './recovery-step.js';
+import {
+  isAbandoned,
+  nextStep,
+  type RecoveryEvidence,
+  type RecoveryReport,
+  type RecoveryStep,
+} from './recovery-step.js';
 
 type RecoveryContext = Pick<
   DaemonContext,
@@ -35,7 +41,7 @@ export class Recovery {
    * `#reports` has the reports of the other holders. `#askedUnder` has the sharing that was in force here
    * when they were asked. Both are keyed by key id in hex.
    */
-  readonly #reports = new Map<string, Map<PartyName, Report>>();
+  readonly #reports = new Map<string, Map<PartyName, RecoveryReport>>();
   readonly #askedUnder = new Map<string, string>();
   /**
    * For each key id in hex, the peers that have asked about the key, with the last report that was sent to
@@ -142,7 +148,7 @@ export class Recovery {
   }
 
   /** Handles the spend totals that `peer` has sent. Only one answer per peer is accepted. */
-  remembered(peer: PartyName, { sums: spendTotals }: ControlBody<'remembered'>): void {
+  spendTotalsReceived(peer: PartyName, { sums: spendTotals }: ControlBody<'remembered'>): void {
     if (!this.#asked.delete(peer)) return;
     // Cap the time of each entry, so that a peer cannot make an amount count for more than a day after the
     // recovery.
@@ -199,7 +205,7 @@ export class Recovery {
     }
   }
 
-  #evidenceOn(keyId: Uint8Array): Evidence | undefined {
+  #evidenceOn(keyId: Uint8Array): RecoveryEvidence | undefined {
     const { self, clock } = this.#context;
     const id = printId(keyId);
     const key = this.#losses.isRecovering(id) ? this.#stored(keyId) : undefined;
@@ -219,7 +225,7 @@ export class Recovery {
    * Returns the next step, but waits if that step would give the key a name that another key has. The name
    * counts as free if the other key has it only from an outdated manifest.
    */
-  #stepOf(evidence: Evidence): Step {
+  #stepOf(evidence: RecoveryEvidence): RecoveryStep {
     const step = nextStep(evidence);
     const namesake = step.do === 'take' ? this.#namesake(evidence.key, step.terms.name) : undefined;
     if (namesake === undefined || this.#isOutdated(namesake)) return step;

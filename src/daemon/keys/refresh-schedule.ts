@@ -45,7 +45,7 @@ const MAX_REJECTIONS = 12;
 /** The maximum number of keys that are named for one problem, and of problems that are listed. */
 const MAX_NAMED = 10;
 
-export interface ScheduleOptions {
+export interface RefreshScheduleOptions {
   readonly context: Pick<PublicContext, 'self' | 'store' | 'settings' | 'backups' | 'isUp' | 'clock'>;
   readonly preview: (keys: readonly Uint8Array[], holders: readonly PartyName[]) => Promise<RefreshPreview>;
   /**
@@ -80,7 +80,7 @@ export interface ScheduleStatus {
  * The retry state of one sharing of a key: the number of consecutive failed refreshes, and the time of the
  * next attempt on the monotonic clock.
  */
-interface Retry {
+interface RefreshRetry {
   readonly sharing: string;
   readonly failures: number;
   readonly at: number;
@@ -92,12 +92,12 @@ export const NO_BACKUPS =
   '`refreshEvery` is set without `backup`: each refresh supersedes all backups, and this party creates no new ones; run `ecdsa-mpc backup setup`';
 
 export class RefreshSchedule implements Disposable {
-  readonly #options: ScheduleOptions;
+  readonly #options: RefreshScheduleOptions;
   /**
    * Both maps are keyed by key id in hex. `#ready` has the time since which each key has been due and ready
    * for a refresh.
    */
-  readonly #retries = new Map<string, Retry>();
+  readonly #retries = new Map<string, RefreshRetry>();
   #ready = new Map<string, number>();
   /**
    * The ids of the keys in the open request that needs approvers. The refresh of other keys does not wait for
@@ -109,7 +109,7 @@ export class RefreshSchedule implements Disposable {
   #isOver = false;
   #timer: Disposable | undefined;
 
-  constructor(options: ScheduleOptions) {
+  constructor(options: RefreshScheduleOptions) {
     this.#options = options;
   }
 
@@ -134,7 +134,7 @@ export class RefreshSchedule implements Disposable {
     const soonest = keys.reduce((least, { left }) => (left > 0 ? Math.min(least, left) : least), Infinity);
     const timeIn = (millis: number): string =>
       new Date(clock.now().getTime() + Math.max(0, millis)).toISOString();
-    const held = groupsOf(due, (key) => this.#whyNot(key));
+    const held = groupsOf(due, (key) => this.#whyCannotRefresh(key));
     const failed = groupsOf(due, (key) =>
       this.#awaited.has(printId(key.keyId)) ? undefined : this.#retryOf(key)?.problem,
     );
@@ -187,12 +187,12 @@ export class RefreshSchedule implements Disposable {
     // Postpone the keys that another request is already refreshing. If that request fails, this party should
     // not ask the same approvers again immediately.
     for (const key of old)
-      if (underWay.has(printId(key.keyId))) this.#putOff(key, period / 30, period, false);
+      if (underWay.has(printId(key.keyId))) this.#postpone(key, period / 30, period, false);
     // Sort by retry time, so that keys which are postponed repeatedly do not starve the keys that have other
     // holders.
     const retryAt = (key: ListedKey): number => this.#retryOf(key)?.at ?? 0;
     const possible = old
-      .filter((key) => now >= retryAt(key) && this.#whyNot(key) === undefined)
+      .filter((key) => now >= retryAt(key) && this.#whyCannotRefresh(key) === undefined)
       .toSorted((one, other) => retryAt(one) - retryAt(other));
     const due = possible.filter((key) => this.#ageOf(key) >= period);
     this.#ready = new Map(due.map(({ keyId }) => [printId(keyId), this.#ready.get(printId(keyId)) ?? now]));
@@ -234,11 +234,12 @@ export class RefreshSchedule implements Disposable {
         if (deniedBy.length > 0) {
           const problem = `no rule allows the refresh at ${deniedBy.join(', ')}`;
           if (this.#retryOf(key)?.problem !== problem) newlyDenied.push(key);
-          this.#putOff(key, period / 720, period, false, problem);
+          this.#postpone(key, period / 720, period, false, problem);
         } else if (!taken.has(printId(key.keyId))) (needsApprovers ? attended : automatic).push(key);
       }
       if (newlyDenied.length > 0) warn(`no rule allows the refresh of ${namesOf(newlyDenied)}`);
-      if (this.#awaited.size > 0) for (const key of attended) this.#putOff(key, period / 720, period, false);
+      if (this.#awaited.size > 0)
+        for (const key of attended) this.#postpone(key, period / 720, period, false);
       else {
         this.#awaited = new Set(attended.map(({ keyId }) => printId(keyId)));
         void this.#refresh(attended, batchHooks, period)
@@ -287,7 +288,7 @@ export class RefreshSchedule implements Disposable {
         const isSplit = isByHook && batch.length > 1 && reasons.size === batch.length;
         for (const key of batch) {
           const problem = `the last refresh has failed: ${legible(reasons.get(printId(key.keyId)) ?? error.message, 300)}`;
-          this.#putOff(key, period / (isRefusal(error) ? 30 : 720), period, !isSplit, problem);
+          this.#postpone(key, period / (isRefusal(error) ? 30 : 720), period, !isSplit, problem);
         }
         if (!isByHook) break;
         rejections += 1;
@@ -304,7 +305,7 @@ export class RefreshSchedule implements Disposable {
    * Postpones the next attempt for a key. The pause starts at `first`, but at no less than 5 seconds, and
    * doubles with each failure. It is capped at a quarter of the period, or at 5 minutes if that is longer.
    */
-  #putOff(
+  #postpone(
     key: ListedKey,
     first: number,
     period: number,
@@ -321,7 +322,7 @@ export class RefreshSchedule implements Disposable {
     });
   }
 
-  #retryOf(key: ListedKey): Retry | undefined {
+  #retryOf(key: ListedKey): RefreshRetry | undefined {
     const retry = this.#retries.get(printId(key.keyId));
     return retry?.sharing === printId(inForce(key).sharing.shid) ? retry : undefined;
   }
@@ -346,7 +347,7 @@ export class RefreshSchedule implements Disposable {
    * Returns the reason why a refresh of this key would fail or do harm at the moment, or undefined if it can
    * go ahead.
    */
-  #whyNot(key: ListedKey): string | undefined {
+  #whyCannotRefresh(key: ListedKey): string | undefined {
     const { context, differs, whyNoBackups } = this.#options;
     const { self, store, isUp } = context;
     const id = printId(key.keyId);

@@ -4,16 +4,16 @@
  */
 
 /** The size of a pool that is new or idle. */
-export const LEAST_SIZE = 4;
+export const MIN_POOL_SIZE = 4;
 
 /**
  * The maximum size of a pool, by multiplication protocol. Paillier presignatures are too expensive to create
  * many that may never be used.
  */
-export const MOST_SIZE = { ot: 128, paillier: 16 } as const;
+export const MAX_POOL_SIZE = { ot: 128, paillier: 16 } as const;
 
 /** The maximum number of presignatures by which all pools together may exceed their minimum sizes. */
-export const MOST_EXTRA = 512;
+export const MAX_EXTRA_PRESIGNATURES = 512;
 
 /** A pool grows to hold as many presignatures as were used within a window of this length. */
 const WINDOW_MILLIS = 10_000;
@@ -25,8 +25,8 @@ export const SHRINK_MILLIS = 60_000;
  * The demand on one pool, and the size that follows from it. All times are milliseconds of the monotonic
  * clock.
  */
-export class Demand {
-  #size = LEAST_SIZE;
+export class PoolDemand {
+  #size = MIN_POOL_SIZE;
   #count = 0;
   #countedSince = Number.NEGATIVE_INFINITY;
   /** The last time at which demand exceeded half of the pool, or at which the pool shrank. */
@@ -48,7 +48,7 @@ export class Demand {
   }
 
   shrink(now: number): void {
-    while (this.#size > LEAST_SIZE && now - this.#neededAt >= SHRINK_MILLIS) {
+    while (this.#size > MIN_POOL_SIZE && now - this.#neededAt >= SHRINK_MILLIS) {
       this.#size /= 2;
       this.#neededAt += SHRINK_MILLIS;
     }

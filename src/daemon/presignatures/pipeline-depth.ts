@@ -27,7 +27,7 @@ const NETWORK_PART = 1 / 8;
 /** The assumed duration of a batch, until one has been measured. */
 const USUAL_MILLIS = 500;
 
-export interface Distances {
+export interface PeerLatencies {
   readonly cluster: Pick<ClusterConfig, 'multiplication'>;
   /**
    * Returns the shortest round trip to `peer` on the current connection, in milliseconds. The shortest is
@@ -38,11 +38,11 @@ export interface Distances {
 
 export class PipelineDepth {
   readonly #self: PartyName;
-  readonly #distances: Distances;
+  readonly #distances: PeerLatencies;
   /** The duration of the last full batch. It grows when the CPU is the bottleneck, which lowers the depth. */
   #millis = USUAL_MILLIS;
 
-  constructor(self: PartyName, distances: Distances) {
+  constructor(self: PartyName, distances: PeerLatencies) {
     this.#self = self;
     this.#distances = distances;
   }

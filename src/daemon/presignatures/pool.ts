@@ -16,7 +16,7 @@ import type { PresignatureTarget } from '../../party/operations/operation.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
-import { Demand, LEAST_SIZE, MOST_EXTRA } from './demand.js';
+import { MAX_EXTRA_PRESIGNATURES, MIN_POOL_SIZE, PoolDemand } from './demand.js';
 
 /**
  * The maximum number of presignatures that are held for one peer. The oldest are wiped first. Their owner
@@ -36,20 +36,20 @@ export interface PoolLevel {
 export const kindName = ({ keyId, quorum }: PresignatureTarget): string =>
   `${printId(keyId)} ${quorum.join(',')}`;
 
-interface Ready {
+interface OwnPool {
   readonly kind: PresignatureTarget;
   presignatures: Presignature[];
   /** When a presignature of this kind was last requested, in the time of {@link Clock.millis}. */
   wantedAt: number;
   /** Whether a session has found this pool empty since the last refill began. */
   hasRunDry: boolean;
-  readonly demand: Demand;
+  readonly demand: PoolDemand;
 }
 
 export class PresignaturePool implements Disposable {
   readonly #clock: Clock;
   /** This party's own pools, by {@link kindName}, least recently requested first. */
-  readonly #ready = new Map<string, Ready>();
+  readonly #ready = new Map<string, OwnPool>();
   readonly #turns = new Map<string, Semaphore>();
   /** The number of presignatures that running refills are creating, by {@link kindName}. */
   readonly #coming = new Map<string, number>();
@@ -69,7 +69,7 @@ export class PresignaturePool implements Disposable {
       presignatures: [],
       wantedAt: 0,
       hasRunDry: false,
-      demand: new Demand(),
+      demand: new PoolDemand(),
     };
     this.#ready.delete(name);
     this.#ready.set(name, ready);
@@ -85,7 +85,8 @@ export class PresignaturePool implements Disposable {
     if (demand === undefined) return;
     let all = 0;
     for (const ready of this.#ready.values()) all += ready.demand.size;
-    const spareCapacity = Math.min(LEAST_SIZE * this.#ready.size + MOST_EXTRA, MAX_HELD) - all;
+    const spareCapacity =
+      Math.min(MIN_POOL_SIZE * this.#ready.size + MAX_EXTRA_PRESIGNATURES, MAX_HELD) - all;
     demand.add(count, this.#clock.millis(), Math.min(most, demand.size + spareCapacity));
   }
 
@@ -94,12 +95,12 @@ export class PresignaturePool implements Disposable {
    * the demand.
    */
   size(kind: PresignatureTarget, setting: number | undefined): number {
-    return setting ?? this.#ready.get(kindName(kind))?.demand.size ?? LEAST_SIZE;
+    return setting ?? this.#ready.get(kindName(kind))?.demand.size ?? MIN_POOL_SIZE;
   }
 
   /** Whether any pool has grown beyond its minimum size. */
   get hasGrown(): boolean {
-    for (const { demand } of this.#ready.values()) if (demand.size > LEAST_SIZE) return true;
+    for (const { demand } of this.#ready.values()) if (demand.size > MIN_POOL_SIZE) return true;
     return false;
   }
 

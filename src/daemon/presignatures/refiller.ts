@@ -14,10 +14,10 @@ import { makePresignatures, signersOf } from '../../party/operations/presign.js'
 import { printId } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
 import type { DaemonContext } from '../context.js';
-import { type ControlBody, failureAt, failureForPeer } from '../control-messages.js';
+import { type ControlBody, errorFromPeer, failureForPeer } from '../control-messages.js';
 import { BusyError } from '../requests/key-lock.js';
 import type { FailureListener } from '../requests/participant.js';
-import { LEAST_SIZE, MOST_SIZE, SHRINK_MILLIS } from './demand.js';
+import { MAX_POOL_SIZE, MIN_POOL_SIZE, SHRINK_MILLIS } from './demand.js';
 import { HelpedKinds } from './helped-kinds.js';
 import { BATCH, MAX_PIPELINE_DEPTH } from './pipeline-depth.js';
 import { kindName, MAX_HELD } from './pool.js';
@@ -117,7 +117,7 @@ export class PoolRefiller implements Disposable {
     if (settings.presignatures === undefined) this.#shrink();
     if ([...this.#own].some(({ quorum }) => pipelineDepth.of(quorum) <= this.#own.size)) return;
     // Limit the number of pools, because a peer holds at most `MAX_HELD` presignatures for this party.
-    pool.forget(UNUSED_MILLIS, Math.floor(MAX_HELD / Math.max(1, settings.presignatures ?? LEAST_SIZE)));
+    pool.forget(UNUSED_MILLIS, Math.floor(MAX_HELD / Math.max(1, settings.presignatures ?? MIN_POOL_SIZE)));
     const wanting = pool.kinds.filter(
       (kind) =>
         this.#missing(kind) > 0 &&
@@ -139,7 +139,7 @@ export class PoolRefiller implements Disposable {
   /** Records that a session of this party has started `count` signatures of this kind. */
   used(kind: PresignatureTarget, count: number): void {
     const { pool, pipelineDepth, settings, cluster } = this.#context;
-    const most = cluster.multiplication === 'paillier' ? MOST_SIZE.paillier : MOST_SIZE.ot;
+    const most = cluster.multiplication === 'paillier' ? MAX_POOL_SIZE.paillier : MAX_POOL_SIZE.ot;
     if (settings.presignatures === undefined) pool.used(kind, count, most);
     if (pipelineDepth.areFar(kind.quorum)) this.refillIfDue();
   }
@@ -192,7 +192,7 @@ export class PoolRefiller implements Disposable {
     if (!running.isIdle || this.#listeners.isBusy()) return false;
     // Postpone a small refill. With `ot`, a batch of one costs as much as several presignatures in a large
     // batch, and a pool that has grown is likely to get more requests soon.
-    const hasGrown = settings.presignatures === undefined && size > LEAST_SIZE;
+    const hasGrown = settings.presignatures === undefined && size > MIN_POOL_SIZE;
     const canWait = isSmall && hasGrown && cluster.multiplication === 'ot';
     return pool.quietFor(kind) >= (canWait ? LONG_QUIET_MILLIS : QUIET_MILLIS) || 4 * level < size;
   }
@@ -208,7 +208,7 @@ export class PoolRefiller implements Disposable {
    * Resolves when this party holds the named presignatures of `peer`, or when all batches that are currently
    * being created for `peer` have ended.
    */
-  async made(peer: PartyName, names: readonly Uint8Array[]): Promise<void> {
+  async waitUntilHeld(peer: PartyName, names: readonly Uint8Array[]): Promise<void> {
     const batches = this.#helpingFor(peer);
     const isOver = (): boolean =>
       this.#context.pool.holds(peer, names) || !this.#helpingFor(peer).some((each) => batches.includes(each));
@@ -220,7 +220,7 @@ export class PoolRefiller implements Disposable {
    * created.
    */
   async discard(owner: PartyName, names: readonly Uint8Array[]): Promise<void> {
-    await this.made(owner, names);
+    await this.waitUntilHeld(owner, names);
     this.#context.pool.dropHeld(owner, names);
   }
 
@@ -234,7 +234,7 @@ export class PoolRefiller implements Disposable {
    */
   failed(from: PartyName, id: string, report: ControlBody<'failed'>): void {
     for (const batch of [...this.#own, ...this.#helpingFor(from)])
-      if (batch.id === id) batch.stop.abort(failureAt(from, report));
+      if (batch.id === id) batch.stop.abort(errorFromPeer(from, report));
   }
 
   /**

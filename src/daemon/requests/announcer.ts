@@ -6,7 +6,13 @@
 
 import type { PartyName } from '../../core/errors.js';
 import { type ResourceUsage, usageOfLargestUser } from '../../core/usage.js';
-import { fitsClientQuota, fitsQuota, type Load, MAX_OPEN, MAX_OPEN_BYTES } from '../control-messages.js';
+import {
+  fitsClientQuota,
+  fitsQuota,
+  MAX_OPEN,
+  MAX_OPEN_BYTES,
+  type RequestLoad,
+} from '../control-messages.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
 
 /**
@@ -20,7 +26,7 @@ const SLICE_MILLIS = 20;
  * The part of the quota that requests which wait for approvers may not use. It stays free for requests that
  * need no approver.
  */
-const RESERVE: Load = { count: 1_000, bytes: 2 * 1024 * 1024 };
+const RESERVE: RequestLoad = { count: 1_000, bytes: 2 * 1024 * 1024 };
 
 /**
  * Identifies a client or the operator for the purpose of quotas. Each has two such ids: one for requests that
@@ -32,10 +38,10 @@ const requesterOf = ({ request, quorumTracker }: OwnRequest, isToAll = quorumTra
   `${request.facts.client ?? ''} ${isToAll}`;
 
 /** Tracks how much of its quota this party uses at one peer, and which requests are held back. */
-class Quota {
+class PeerQuota {
   readonly #open = new Map<string, { readonly requester: RequesterKey; readonly bytes: number }>();
-  readonly #all: Load = { count: 0, bytes: 0 };
-  readonly #requesters = new Map<RequesterKey, Load>();
+  readonly #all: RequestLoad = { count: 0, bytes: 0 };
+  readonly #requesters = new Map<RequesterKey, RequestLoad>();
   /** The requests that have not been sent to the peer yet, by requester, oldest first. */
   readonly kept = new Map<RequesterKey, Set<OwnRequest>>();
   /**
@@ -47,7 +53,7 @@ class Quota {
 
   /**
    * Counts the request towards the quota, unless it is already counted. Returns `full` if the whole quota is
-   * used, and `share` if only the part that is available to its requester is used.
+   * used, and `sendApprovals` if only the part that is available to its requester is used.
    */
   take(request: OwnRequest): 'taken' | 'full' | 'share' {
     const { id, bytes, facts } = request.request;
@@ -73,7 +79,7 @@ class Quota {
     if (own.count === 0) this.#requesters.delete(open.requester);
   }
 
-  usage(by: keyof Load, limit: number): ResourceUsage {
+  usage(by: keyof RequestLoad, limit: number): ResourceUsage {
     return usageOfLargestUser(
       Array.from(this.#requesters.values(), (own) => own[by]),
       limit - RESERVE[by],
@@ -95,7 +101,7 @@ class Quota {
     }
   }
 
-  #count(own: Load, count: number, bytes: number): void {
+  #count(own: RequestLoad, count: number, bytes: number): void {
     for (const load of [own, this.#all]) {
       load.count += count;
       load.bytes += bytes;
@@ -105,7 +111,7 @@ class Quota {
 
 export class Announcer {
   readonly #context: InitiatorContext;
-  readonly #quotas = new Map<PartyName, Quota>();
+  readonly #quotas = new Map<PartyName, PeerQuota>();
 
   constructor(context: InitiatorContext) {
     this.#context = context;
@@ -134,7 +140,7 @@ export class Announcer {
   }
 
   linkUp(peer: PartyName): void {
-    this.#sendKept(peer);
+    this.#sendHeldBack(peer);
   }
 
   /**
@@ -154,7 +160,7 @@ export class Announcer {
   ended(peer: PartyName, id: string): void {
     const quota = this.#quotaAt(peer);
     quota.free(id);
-    if (quota.nextSlice === undefined) this.#sendKept(peer);
+    if (quota.nextSlice === undefined) this.#sendHeldBack(peer);
   }
 
   /**
@@ -163,18 +169,18 @@ export class Announcer {
   forget(own: OwnRequest): void {
     for (const [peer, quota] of this.#quotas) {
       quota.drop(own);
-      if (quota.isFull && quota.nextSlice === undefined) this.#sendKept(peer);
+      if (quota.isFull && quota.nextSlice === undefined) this.#sendHeldBack(peer);
     }
   }
 
-  #quotaAt(peer: PartyName): Quota {
-    const quota = this.#quotas.get(peer) ?? new Quota();
+  #quotaAt(peer: PartyName): PeerQuota {
+    const quota = this.#quotas.get(peer) ?? new PeerQuota();
     this.#quotas.set(peer, quota);
     return quota;
   }
 
   /** Sends held-back requests, taking one from each requester in turn. */
-  #sendKept(peer: PartyName): void {
+  #sendHeldBack(peer: PartyName): void {
     const { isUp, clock, signal } = this.#context;
     const quota = this.#quotaAt(peer);
     quota.nextSlice?.[Symbol.dispose]();
@@ -184,7 +190,7 @@ export class Announcer {
     const turns = [...quota.kept.values()];
     for (let sent = 0; turns.length > 0 && !quota.isFull; ) {
       if (sent === SLICE) {
-        quota.nextSlice = clock.after(SLICE_MILLIS, () => this.#sendKept(peer));
+        quota.nextSlice = clock.after(SLICE_MILLIS, () => this.#sendHeldBack(peer));
         return;
       }
       const kept = turns.shift()!;
@@ -198,7 +204,7 @@ export class Announcer {
     }
   }
 
-  #send(own: OwnRequest, peer: PartyName, quota: Quota): void {
+  #send(own: OwnRequest, peer: PartyName, quota: PeerQuota): void {
     const { post } = this.#context;
     const { id, content } = own.quorumTracker.asked.get(peer)!;
     quota.drop(own);
@@ -206,6 +212,6 @@ export class Announcer {
     post(peer, 'request', { content, lasts: own.isDurable, toAll: own.quorumTracker.isToAll });
     if (own.approvalsWantedBy.length > 0)
       post(peer, 'approvals-wanted', { id: own.id, by: [...own.approvalsWantedBy] });
-    this.#context.statements.share(peer, id);
+    this.#context.statements.sendApprovals(peer, id);
   }
 }

@@ -11,12 +11,12 @@ import type { DaemonContext } from '../context.js';
 import type { OpenRequest } from './open-request.js';
 import { partsOf, type ValidRequest } from './validate-request.js';
 
-type Context = Pick<DaemonContext, 'self' | 'partials' | 'synced' | 'sync'>;
+type AttemptPartialsContext = Pick<DaemonContext, 'self' | 'partials' | 'synced' | 'sync'>;
 
 export class AttemptPartials {
   /** The stored partial signatures of an earlier attempt, if this session finishes that attempt. */
   readonly stored: StoredSigning | undefined;
-  readonly #context: Context;
+  readonly #context: AttemptPartialsContext;
   readonly #requests: readonly ValidRequest[];
   readonly #owners: readonly OpenRequest[];
   /** The partial signatures of all requests in the session. Undefined until they have been computed. */
@@ -28,7 +28,7 @@ export class AttemptPartials {
    * stored.
    */
   constructor(
-    context: Context,
+    context: AttemptPartialsContext,
     requests: readonly ValidRequest[],
     owners: readonly OpenRequest[],
     isAgain: boolean,
@@ -71,7 +71,7 @@ export class AttemptPartials {
   /**
    * Marks the stored partial signatures as released. Call this just before the `signing` records are written.
    */
-  give(): void {
+  markReleased(): void {
     this.#put('given');
   }
 

@@ -6,7 +6,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { withOtherQuorum } from '../../party/quorum.js';
 import type { Announcer } from './announcer.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
-import { QuorumTracker, type QuorumTrackerContext, type Withheld } from './quorum-tracker.js';
+import { type PeerExclusion, QuorumTracker, type QuorumTrackerContext } from './quorum-tracker.js';
 import { requestEvent, type ValidRequest } from './validate-request.js';
 
 /** How long a request waits for a lost peer to reconnect before another peer is asked instead. */
@@ -85,10 +85,10 @@ export class Chooser {
   }
 
   /** Excludes `peer` from the request, and aborts any running attempt that includes it. */
-  withhold(own: OwnRequest, peer: PartyName, withheld: Withheld): void {
+  exclude(own: OwnRequest, peer: PartyName, withheld: PeerExclusion): void {
     const { quorumTracker } = own;
     if (withheld.by !== undefined && !quorumTracker.withheld.has(peer)) this.#failed(peer);
-    quorumTracker.withhold(peer, withheld);
+    quorumTracker.exclude(peer, withheld);
     own.headStart?.callOff();
     if (own.peers.includes(peer)) own.group?.abort(withheld.error);
   }
@@ -97,7 +97,7 @@ export class Chooser {
    * Proposes a quorum without `peer`, which has not reconnected in time. Does nothing if there is no such
    * quorum.
    */
-  passOver(own: OwnRequest, peer: PartyName): void {
+  replaceAbsentPeer(own: OwnRequest, peer: PartyName): void {
     if (own.isApproved || !own.peers.includes(peer) || own.ending !== undefined) return;
     const other = this.withoutCutOff(own);
     if (other === undefined) return;
@@ -113,7 +113,7 @@ export class Chooser {
    * Replaces a peer that keeps answering that it is busy, if another quorum is available. One possible cause
    * is a stalled session that has reserved the peer's daily limit.
    */
-  passOverBusy(own: OwnRequest, error: MpcError): void {
+  replaceBusyPeer(own: OwnRequest, error: MpcError): void {
     const [peer] = error.culprits;
     if (
       peer === undefined ||
@@ -122,20 +122,22 @@ export class Chooser {
       own.partialSignature !== 'none'
     )
       return;
-    if (own.quorumTracker.among((name) => name !== peer && this.#context.isUp(name)))
-      this.withhold(own, peer, { error });
+    if (own.quorumTracker.findQuorum((name) => name !== peer && this.#context.isUp(name)))
+      this.exclude(own, peer, { error });
   }
 
   /** Replaces peers whose disks hang, if another quorum is available. Otherwise the request keeps waiting. */
-  #passOverStalled(own: OwnRequest): void {
+  #replaceStalledPeers(own: OwnRequest): void {
     const { disks, isUp } = this.#context;
     for (const peer of own.peers) {
       if (!disks.isStalled(peer) || own.quorumTracker.withheld.has(peer) || own.isCommitted) continue;
       // If an attempt has stored partial signatures, its signers may have released theirs. They could not
       // sign again, so the other quorum must not include them.
       const used = own.partialSignature === 'none' ? [] : own.peers;
-      if (own.quorumTracker.among((name) => isUp(name) && !disks.isStalled(name) && !used.includes(name)))
-        this.withhold(own, peer, {
+      if (
+        own.quorumTracker.findQuorum((name) => isUp(name) && !disks.isStalled(name) && !used.includes(name))
+      )
+        this.exclude(own, peer, {
           error: new MpcError('TIMEOUT', `the disk of ${peer} hangs`, { culprits: [peer] }),
         });
     }
@@ -150,7 +152,7 @@ export class Chooser {
     const signers = cutOff?.participants.parties.filter((name) => name !== self) ?? [];
     return isReleased
       ? undefined
-      : quorumTracker.among((peer) => this.#context.isUp(peer) && !signers.includes(peer));
+      : quorumTracker.findQuorum((peer) => this.#context.isUp(peer) && !signers.includes(peer));
   }
 
   /** Makes the parties of `request` finish their interrupted attempt. */
@@ -176,7 +178,7 @@ export class Chooser {
    * an attempt is running. `isLate` means that the wait for the proposed parties is over.
    */
   consider(own: OwnRequest, isLate = false): void {
-    if (own.ending === undefined) this.#passOverStalled(own);
+    if (own.ending === undefined) this.#replaceStalledPeers(own);
     if (own.step !== 'waiting' || own.ending !== undefined) return;
     const before = own.chosen;
     if (before !== undefined && (own.cutOff ?? before) === before && own.quorumTracker.isApproved(before))
@@ -185,7 +187,7 @@ export class Chooser {
     const chosen = this.#hasProposal(own) ? this.#choose(own, isLate) : undefined;
     if (chosen !== undefined) {
       own.choose(chosen);
-      this.#show(own, chosen);
+      this.#reportQuorum(own, chosen);
     }
     this.#askForApprovals(own);
     if (chosen !== before) this.#changed(own);
@@ -284,9 +286,9 @@ export class Chooser {
     if (own.cutOff !== undefined) this.giveUpCutOff(own);
     // After a failure, a durable request may move to a quorum that is not connected, and wait for it. After a
     // refusal, it waits only briefly (below), in case the other parties are just restarting.
-    const later = own.isDurable ? quorumTracker.among(() => true) : undefined;
+    const later = own.isDurable ? quorumTracker.findQuorum(() => true) : undefined;
     const other =
-      quorumTracker.among(isUp) ?? (STATES[obstacle.by ?? 'end'] === 'failed' ? later : undefined);
+      quorumTracker.findQuorum(isUp) ?? (STATES[obstacle.by ?? 'end'] === 'failed' ? later : undefined);
     if (other !== undefined) {
       own.stopTimer('absent');
       this.#propose(own, other);
@@ -322,14 +324,14 @@ export class Chooser {
 
   #propose(own: OwnRequest, request: ValidRequest): void {
     for (const peer of own.quorumTracker.propose(request)) this.#announcer.announce(own, peer);
-    if (!own.quorumTracker.isToAll) this.#show(own, request);
+    if (!own.quorumTracker.isToAll) this.#reportQuorum(own, request);
   }
 
   /**
    * Emits a new `request` event if the quorum has changed, so that the caller's last such event names the
    * parties that sign.
    */
-  #show(own: OwnRequest, request: ValidRequest): void {
+  #reportQuorum(own: OwnRequest, request: ValidRequest): void {
     const { self, emit } = this.#context;
     if (!own.showQuorum(request.facts.quorum)) return;
     const event = requestEvent(self, request);

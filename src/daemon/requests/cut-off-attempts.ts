@@ -62,7 +62,7 @@ export class CutOffAttempts {
     else if (!mayPass) own.countBreak();
     this.#chooser.finish(own, own.cutOff ?? this.#requestOf(own, stored));
     if (error.code === 'TIMEOUT' && this.#chooser.withoutCutOff(own) !== undefined)
-      for (const peer of this.#chooser.blame(own, error, true)) this.#chooser.withhold(own, peer, { error });
+      for (const peer of this.#chooser.blame(own, error, true)) this.#chooser.exclude(own, peer, { error });
     return mayPass ? 'later' : 'now';
   }
 
@@ -75,14 +75,14 @@ export class CutOffAttempts {
     const { id } = own.request;
     const stored = partials.attemptOf(id);
     if (stored?.quorum.includes(from) && equalBytes(stored.name, name)) {
-      this.#takeUpAgain(own, stored);
+      this.#resumeStoredAttempt(own, stored);
       return;
     }
     // This party stores every attempt before any signer releases a partial signature. If it knows nothing of
     // this attempt after a restart, its state folder must be an old copy, and the request may already be
     // signed.
     if (own.caller.isResumed && !partials.isGivenUp(id, name)) own.end(mayBeSigned(own.request, from));
-    else this.#chooser.withhold(own, from, { error: usedUp(from), by: 'end' });
+    else this.#chooser.exclude(own, from, { error: usedUp(from), by: 'end' });
     this.#chooser.consider(own);
   }
 
@@ -90,7 +90,7 @@ export class CutOffAttempts {
    * Returns to the stored attempt. Called when a signer that had been replaced is back, and no later attempt
    * has overwritten the stored one.
    */
-  #takeUpAgain(own: OwnRequest, stored: StoredAttempt): void {
+  #resumeStoredAttempt(own: OwnRequest, stored: StoredAttempt): void {
     if (own.partialSignature !== 'none' || own.isReleased) return;
     try {
       const request = this.#requestOf(own, stored);

@@ -7,20 +7,23 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { isOperation, operationOf } from '../../party/operations/table.js';
 import type { UnfinishedRequest } from '../../storage/audit/request-tracker.js';
 import type { ControlBody } from '../control-messages.js';
-import { at, expiryOf } from './open-request.js';
+import { callAtTime, expiryOf } from './open-request.js';
 import type { ParticipantContext } from './peer-request.js';
 import { reportedEnding, unneededRecord } from './peer-requests.js';
 import type { FailedState } from './states.js';
 import { failureRecord } from './validate-request.js';
 
-type Context = Pick<ParticipantContext, 'self' | 'audit' | 'record' | 'clock' | 'settings' | 'partials'>;
+type DormantRequestsContext = Pick<
+  ParticipantContext,
+  'self' | 'audit' | 'record' | 'clock' | 'settings' | 'partials'
+>;
 
 export class DormantRequests implements Disposable {
-  readonly #context: Context;
+  readonly #context: DormantRequestsContext;
   /** The expiry timer of each dormant request, by request id. */
   readonly #timers = new Map<string, Disposable>();
 
-  constructor(context: Context) {
+  constructor(context: DormantRequestsContext) {
     const { self, audit, clock } = context;
     this.#context = context;
     for (const [id, { request, isDurable }] of audit.unfinished()) {
@@ -28,7 +31,7 @@ export class DormantRequests implements Disposable {
       const expire = (): void =>
         this.fail(id, new MpcError('TIMEOUT', `${request.from} has not come back in time`), 'expired');
       const time = expiryOf({ made: request.made ?? 0 }, context);
-      this.#timers.set(id, at(clock, time, context.settings.requestTimeoutMillis, expire));
+      this.#timers.set(id, callAtTime(clock, time, context.settings.requestTimeoutMillis, expire));
     }
   }
 

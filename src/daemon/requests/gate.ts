@@ -19,7 +19,7 @@ import { BusyError } from './key-lock.js';
 import type { OpenRequest } from './open-request.js';
 import { approvalRequest, isOutdated, partsOf, type ValidRequest } from './validate-request.js';
 
-type Context = Pick<
+type GateContext = Pick<
   DaemonContext,
   | 'self'
   | 'cluster'
@@ -58,7 +58,7 @@ const WRONG_PARTIAL: readonly ErrorCode[] = ['EQUIVOCATION', 'PROTOCOL'];
  */
 export class AttemptGate implements Disposable {
   readonly partials: AttemptPartials;
-  readonly #context: Context;
+  readonly #context: GateContext;
   readonly #requests: readonly ValidRequest[];
   readonly #options: GateOptions;
   /**
@@ -73,7 +73,7 @@ export class AttemptGate implements Disposable {
    * Runs the gate's checks in advance, and throws if they fail. The error is a {@link BusyError} if a later
    * attempt may pass.
    */
-  constructor(context: Context, requests: readonly ValidRequest[], options: GateOptions) {
+  constructor(context: GateContext, requests: readonly ValidRequest[], options: GateOptions) {
     this.#context = context;
     this.#requests = requests;
     this.#options = options;
@@ -110,7 +110,7 @@ export class AttemptGate implements Disposable {
     }
     if (!this.#isRepeated) {
       this.#counted = this.#admission?.count();
-      if (signing !== undefined) this.partials.give();
+      if (signing !== undefined) this.partials.markReleased();
       for (const event of this.#records(signing)) record(event);
     }
     for (const owner of owners) owner.passGate(signing !== undefined);

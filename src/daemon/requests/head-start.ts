@@ -20,10 +20,10 @@ export const AT_ONCE_MILLIS = 500;
 /** How long a head start waits for the decisions, at the initiator and at each peer. */
 export const HEAD_START_MILLIS = 1_000;
 
-type Context = Pick<DaemonContext, 'self' | 'clock' | 'post' | 'signal'>;
+type HeadStartContext = Pick<DaemonContext, 'self' | 'clock' | 'post' | 'signal'>;
 
 export class HeadStart {
-  readonly #context: Context;
+  readonly #context: HeadStartContext;
   readonly #own: OpenRequest;
   /** The request with the proposed quorum, whose parties receive the `begin` message. */
   readonly #request: ValidRequest;
@@ -36,7 +36,7 @@ export class HeadStart {
   /** Set when all parties have approved. */
   #running: SessionGroup | undefined;
 
-  constructor(context: Context, own: OpenRequest, request: ValidRequest) {
+  constructor(context: HeadStartContext, own: OpenRequest, request: ValidRequest) {
     this.#context = context;
     this.#own = own;
     this.#request = request;

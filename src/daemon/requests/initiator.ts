@@ -27,19 +27,24 @@ import type { OperationOutcome } from '../../party/operations/operation.js';
 import type { OperationRequest } from '../../party/operations/table.js';
 import { toldOf } from '../../protocol/session/blame.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
-import { type Decision, recorded, refusalOf, rejecting } from '../approvals/approval-request.js';
+import {
+  type Decision,
+  decisionForRecord,
+  refusalOf,
+  rejectionDecision,
+} from '../approvals/approval-request.js';
 import { hasTakenEffect } from '../approvals/majority-inputs.js';
-import { approverRefusal, isByRules, refusalError } from '../approvals/why-not.js';
+import { approverRefusal, isByRules, refusalError } from '../approvals/refusal.js';
 import { MAX_REASON, MAX_REQUEST_BYTES } from '../control-messages.js';
 import { Announcer } from './announcer.js';
 import { Chooser } from './chooser.js';
 import { CutOffAttempts } from './cut-off-attempts.js';
-import { at, expiryOf, tooLateTo } from './open-request.js';
-import { type Caller, type InitiatorContext, OwnRequest, type RequestEnd } from './own-request.js';
+import { callAtTime, expiryOf, tooLateTo } from './open-request.js';
+import { type InitiatorContext, OwnRequest, type RequestCaller, type RequestEnd } from './own-request.js';
 import { PeerAnswers } from './peer-answers.js';
 import { afterStorageFailure, cancelled, expired, tooLong, unfinished } from './request-errors.js';
 import { effectRecord, recordFacts, recordRequested } from './request-records.js';
-import type { Reviewed } from './reviews.js';
+import type { ReviewableRequest } from './reviews.js';
 import { Scheduler, type SchedulerListeners } from './scheduler.js';
 import { alreadyDone, byCaller, mayHaveTakenEffect, stateAfter } from './states.js';
 import {
@@ -83,7 +88,7 @@ export class Initiator {
       wasSlow: (own) => this.answers.wereSlow(own),
       used,
       deferred: (own, error) => {
-        this.#chooser.passOverBusy(own, error);
+        this.#chooser.replaceBusyPeer(own, error);
         deferred(own, error);
       },
     });
@@ -142,7 +147,7 @@ export class Initiator {
   }
 
   /** Records the request, and asks the participants for approval. The caller must pass the result to {@link run}. */
-  open(request: ValidRequest, caller: Caller): OwnRequest {
+  open(request: ValidRequest, caller: RequestCaller): OwnRequest {
     const { self, audit, settings, pool, clock, statements } = this.#context;
     if (this.#stopping) throw this.#stopping;
     caller.signal.throwIfAborted();
@@ -156,7 +161,7 @@ export class Initiator {
     this.#own.set(id, own);
     this.#scheduler.add(own);
     own.startTimer('expiry', () =>
-      at(clock, expiryOf(request, this.#context), settings.requestTimeoutMillis, () =>
+      callAtTime(clock, expiryOf(request, this.#context), settings.requestTimeoutMillis, () =>
         own.endAfterAttempt({ error: expired(own, this.#context), state: 'expired' }),
       ),
     );
@@ -198,7 +203,7 @@ export class Initiator {
       while (!own.isApproved && !own.signal.aborted) await own.condition.next();
       const outcome = await (own.caller.runBatchOperation
         ? this.#executeBatchOperation(own)
-        : this.#carryOut(own));
+        : this.#execute(own));
       this.#chooser.succeeded(own);
       this.#reportEnd(own);
       return outcome;
@@ -270,7 +275,7 @@ export class Initiator {
     if (own === undefined) return;
     if (own.isCommitted || own.state === 'done') throw tooLateTo('rejection', id, own.isReleased);
     if (own.hasEnded) return;
-    this.#decide(own, rejecting('policy', approverRefusal(rejection)));
+    this.#decide(own, rejectionDecision('policy', approverRefusal(rejection)));
   }
 
   /**
@@ -278,7 +283,7 @@ export class Initiator {
    * batch operation is not reviewed as a whole, because the request for each of its keys is evaluated
    * separately.
    */
-  reviewed(id: string): Reviewed | undefined {
+  reviewed(id: string): ReviewableRequest | undefined {
     const own = this.#own.get(id);
     if (
       own?.step !== 'waiting' ||
@@ -342,7 +347,7 @@ export class Initiator {
       record({ event: 'proposed', id, quorum: facts.quorum, receivers: facts.receivers });
     const rejection = this.#context.statements.restore(logged);
     if (rejection === undefined) this.answers.recall(own);
-    else this.#decide(own, rejecting('policy', approverRefusal(rejection)));
+    else this.#decide(own, rejectionDecision('policy', approverRefusal(rejection)));
   }
 
   /**
@@ -358,17 +363,17 @@ export class Initiator {
     if (policyApprovals.isWaiting(id)) quorumTracker.askAll(isUp);
     for (const peer of quorumTracker.asked.keys()) this.#announcer.announce(own, peer);
     this.#chooser.consider(own);
-    this.#hurry(own);
+    this.#tryHeadStart(own);
   }
 
   /**
    * Starts the first attempt without waiting for the peers' answers, if this party has approved the request
    * and the peers are likely to approve it immediately.
    */
-  #hurry(own: OwnRequest): void {
+  #tryHeadStart(own: OwnRequest): void {
     const { quorumTracker, caller, self } = own;
     if (quorumTracker.isToAll || caller.isResumed || !quorumTracker.approvals.has(self)) return;
-    if (this.answers.areQuick(own)) this.#scheduler.hurry(own);
+    if (this.answers.areQuick(own)) this.#scheduler.tryHeadStart(own);
   }
 
   #decideHere(own: OwnRequest): void {
@@ -395,12 +400,12 @@ export class Initiator {
   #decide(own: OwnRequest, decided: Decision): void {
     const { self, record } = this.#context;
     const { id } = own.request;
-    const event = { event: 'decided', id, ...recorded(decided) } as const;
+    const event = { event: 'decided', id, ...decisionForRecord(decided) } as const;
     if (decided.decision === 'approved') {
       record(event);
       own.quorumTracker.approve(self, 'any');
       this.#chooser.consider(own);
-      this.#hurry(own);
+      this.#tryHeadStart(own);
     } else {
       const refusal = refusalOf(decided);
       const error = refusalError(self, refusal, own.request);
@@ -413,7 +418,7 @@ export class Initiator {
       this.#record(own, { state: 'rejected', error, isByRules: isByRules(refusal) }, event);
       own.end({ error, state: 'rejected' });
     }
-    this.#emitToCallerAndOutput(own, { event: 'decision', party: self, id, ...recorded(decided) });
+    this.#emitToCallerAndOutput(own, { event: 'decision', party: self, id, ...decisionForRecord(decided) });
   }
 
   async #executeBatchOperation(own: OwnRequest): Promise<OperationOutcome> {
@@ -428,7 +433,7 @@ export class Initiator {
   }
 
   /** Runs attempts until one succeeds, or no quorum is left. */
-  async #carryOut(own: OwnRequest): Promise<OperationOutcome> {
+  async #execute(own: OwnRequest): Promise<OperationOutcome> {
     for (;;)
       try {
         return await this.#scheduler.run(own);
@@ -440,7 +445,7 @@ export class Initiator {
         // Try another quorum only if this party has not released its partial signature, because no signature
         // can exist without it. After the release, another quorum could create a second signature.
         if (own.isReleased || !isOfAttempt || culprits.length === 0) throw error;
-        for (const peer of culprits) this.#chooser.withhold(own, peer, { error });
+        for (const peer of culprits) this.#chooser.exclude(own, peer, { error });
         this.#chooser.consider(own);
       }
   }

@@ -30,7 +30,7 @@ export class BusyError extends MpcError {
 /**
  * The reservation of a key for a request. It also stays in place while that request uses the key exclusively.
  */
-export interface Reservation {
+export interface KeyReservation {
   /** The id of the request. */
   readonly id: string;
   readonly from: PartyName;
@@ -38,13 +38,13 @@ export interface Reservation {
 }
 
 /** How much of its time budget on a key a party had used at the time `at`. */
-interface Spent {
+interface BudgetUsage {
   readonly millis: number;
   readonly at: number;
 }
 
 /** The rate at which a party's time budget refills, as a fraction of the time that passes. */
-const RECOVERY = 1 / 20;
+const BUDGET_REFILL_RATE = 1 / 20;
 
 /**
  * How much of the duration of a successful operation is not charged to the budget. This lets a peer create
@@ -67,17 +67,17 @@ export class KeyLock {
   #sharing = 0;
   /** The number of operations with the shared lock that this party has started itself. */
   #started = 0;
-  #reservation: (Reservation & { readonly began: number; readonly timer: Disposable }) | undefined;
+  #reservation: (KeyReservation & { readonly began: number; readonly timer: Disposable }) | undefined;
   /** True while an operation has the key exclusively, or only waits for the shared operations to finish. */
   #isExclusive = false;
-  readonly #spent = new Map<PartyName, Spent>();
+  readonly #spent = new Map<PartyName, BudgetUsage>();
   readonly #condition = new Condition();
 
   constructor(options: KeyLockOptions) {
     this.#options = options;
   }
 
-  get reservation(): Reservation | undefined {
+  get reservation(): KeyReservation | undefined {
     return this.#reservation;
   }
 
@@ -144,7 +144,7 @@ export class KeyLock {
    */
   #spentBy(party: PartyName): number {
     const { millis, at } = this.#spent.get(party) ?? { millis: 0, at: 0 };
-    return Math.max(0, millis - (this.#options.clock.millis() - at) * RECOVERY);
+    return Math.max(0, millis - (this.#options.clock.millis() - at) * BUDGET_REFILL_RATE);
   }
 
   /**
@@ -215,13 +215,13 @@ export class KeyLocks {
   }
 
   /** Returns the reservation of the key, unless it belongs to the request `id`. */
-  takenBy(key: string | undefined, id: string): Reservation | undefined {
+  takenBy(key: string | undefined, id: string): KeyReservation | undefined {
     const reservation = this.#locks.get(key ?? '')?.reservation;
     return reservation?.id === id ? undefined : reservation;
   }
 
   /** Returns all reservations. `key` is empty for an operation that creates a key. */
-  list(): readonly (Reservation & { readonly key: string })[] {
+  list(): readonly (KeyReservation & { readonly key: string })[] {
     return [...this.#locks].flatMap(([key, { reservation }]) =>
       reservation === undefined ? [] : [{ key, ...reservation }],
     );

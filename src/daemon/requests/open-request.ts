@@ -16,15 +16,15 @@ import { Condition } from '../../core/condition.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import type { UnfinishedRequest } from '../../storage/audit/request-tracker.js';
 import {
-  type Ending,
+  type EndReason,
   type EndState,
   isEnd,
   mayFollow,
   type RequestState,
-  type Step,
+  type RequestStep,
   stateAt,
 } from './states.js';
-import type { AnyRequest } from './validate-request.js';
+import type { ReceivedRequest } from './validate-request.js';
 
 /**
  * The state of this party's partial signature for a durable request. `given` means that it is stored and also
@@ -39,23 +39,23 @@ export class OpenRequest {
   readonly id: Uint8Array;
   readonly condition = new Condition();
   readonly #over = new AbortController();
-  #step: Step;
+  #step: RequestStep;
   #isDurable = false;
   #partialSignature: PartialSignatureState = 'none';
   #hasCommitRecord = false;
-  #ending: Ending | undefined;
+  #ending: EndReason | undefined;
   #attemptNumber = 0;
   #attempts = 0;
   #group: SessionGroup | undefined;
   #groupSize = 0;
   #approvalsWantedBy = NOBODY;
 
-  constructor(id: string, step: Step) {
+  constructor(id: string, step: RequestStep) {
     this.id = fromHex(id)!;
     this.#step = step;
   }
 
-  get step(): Step {
+  get step(): RequestStep {
     return this.#step;
   }
 
@@ -69,7 +69,7 @@ export class OpenRequest {
   }
 
   /** The reason why the request must end, once something has asked for that. */
-  get ending(): Ending | undefined {
+  get ending(): EndReason | undefined {
     return this.#ending;
   }
 
@@ -177,7 +177,7 @@ export class OpenRequest {
   }
 
   /** Ends the request, and aborts its running attempt. */
-  end(ending: Ending): void {
+  end(ending: EndReason): void {
     if (this.signal.aborted) return;
     this.#ending = ending;
     this.#over.abort(ending.error);
@@ -185,7 +185,7 @@ export class OpenRequest {
   }
 
   /** Ends the request, but lets a running attempt finish. */
-  endAfterAttempt(ending: Ending): void {
+  endAfterAttempt(ending: EndReason): void {
     if (this.isRunning) this.endLater(ending);
     else this.end(ending);
   }
@@ -194,7 +194,7 @@ export class OpenRequest {
    * Ends the request because its batch operation has ended. A running attempt may finish, unless the batch
    * operation was rejected before this request passed the gate.
    */
-  endWithBatchOperation(ending: Ending): void {
+  endWithBatchOperation(ending: EndReason): void {
     if (ending.state === 'rejected' && !this.isCommitted) this.end(ending);
     else this.endAfterAttempt(ending.state === 'done' ? { error: ending.error, state: 'failed' } : ending);
   }
@@ -204,7 +204,7 @@ export class OpenRequest {
     this.move(state);
   }
 
-  protected endLater(ending: Ending): void {
+  protected endLater(ending: EndReason): void {
     this.#ending ??= ending;
   }
 
@@ -218,7 +218,7 @@ export class OpenRequest {
     this.#attemptNumber = attemptNumber;
   }
 
-  protected move(next: Step): void {
+  protected move(next: RequestStep): void {
     invariant(mayFollow(this.#step, next), `a request that is ${this.#step} cannot become ${next}`);
     this.#step = next;
   }
@@ -229,7 +229,7 @@ export class OpenRequest {
  * treated as the current time, so that an initiator cannot extend the lifetime of its request.
  */
 export const expiryOf = (
-  { made }: Pick<AnyRequest, 'made'>,
+  { made }: Pick<ReceivedRequest, 'made'>,
   { clock, settings }: { clock: Clock; settings: { readonly requestTimeoutMillis: number } },
 ): number => Math.min(made, clock.now().getTime()) + settings.requestTimeoutMillis;
 
@@ -237,7 +237,7 @@ export const expiryOf = (
  * Calls `act` at `time`, in milliseconds since 1970. If peers have not confirmed that this time has come, the
  * call is delayed until they do. It happens at the latest `lifetime` milliseconds from now.
  */
-export function at(clock: Clock, time: number, lifetime: number, act: () => void): Disposable {
+export function callAtTime(clock: Clock, time: number, lifetime: number, act: () => void): Disposable {
   const last = clock.millis() + lifetime;
   const check = (): void => {
     const left = last - clock.millis();
@@ -266,7 +266,7 @@ export const DOUBT_MILLIS = 1_000;
 export class SessionGroup implements Disposable {
   readonly #requests: readonly OpenRequest[];
   readonly #ending: CombinedSignal;
-  readonly #step: Step;
+  readonly #step: RequestStep;
 
   /** Aborting `signal` also aborts the group. */
   constructor(requests: readonly OpenRequest[], step: 'reserving' | 'running', signal: AbortSignal) {

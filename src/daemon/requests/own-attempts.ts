@@ -5,11 +5,11 @@ import type { ControlBody } from '../control-messages.js';
 import { AttemptGate } from './gate.js';
 import type { HeadStart } from './head-start.js';
 import { SessionGroup } from './open-request.js';
-import type { InitiatorContext, Mode, OwnRequest } from './own-request.js';
+import type { AttemptMode, InitiatorContext, OwnRequest } from './own-request.js';
 import { runOperation } from './run-operation.js';
 import { countSignatures } from './validate-request.js';
 
-interface Options {
+interface AttemptOptions {
   /** Called when the session has created its own presignatures. */
   readonly presigned?: () => void;
   /** Set if the attempt begins before the peers have answered. */
@@ -23,8 +23,8 @@ interface Options {
 export async function beginAttempt(
   context: InitiatorContext,
   group: readonly OwnRequest[],
-  mode: Mode | 'again',
-  { presigned, headStart }: Options = {},
+  mode: AttemptMode | 'again',
+  { presigned, headStart }: AttemptOptions = {},
 ): Promise<readonly OperationOutcome[]> {
   const { post, pool, synced } = context;
   const [{ request, peers, caller }] = group as readonly [OwnRequest];

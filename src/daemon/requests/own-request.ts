@@ -20,7 +20,7 @@ import type { HeadStart } from './head-start.js';
 import { OpenRequest } from './open-request.js';
 import type { QuorumTracker } from './quorum-tracker.js';
 import type { RequestQueue } from './request-queue.js';
-import type { Ending, EndState } from './states.js';
+import type { EndReason, EndState } from './states.js';
 import { byCaller } from './states.js';
 import type { ValidRequest } from './validate-request.js';
 import { withDecoding } from './validate-request.js';
@@ -36,7 +36,7 @@ export type RequestEnd =
     };
 
 /** The user or client that has submitted a request to this daemon. */
-export interface Caller {
+export interface RequestCaller {
   readonly emit: EventSink;
   /** Aborted when the caller disconnects or gives up. This does not end a durable request. */
   readonly signal: AbortSignal;
@@ -63,13 +63,13 @@ export interface Caller {
  * - `shared`: shared with other operations, without the pool.
  * - `exclusive`: with no other operation on the key.
  */
-export type Mode = 'prepared' | 'shared' | 'exclusive';
+export type AttemptMode = 'prepared' | 'shared' | 'exclusive';
 
 /** The part of the daemon that the initiator and its scheduler use. */
 export type InitiatorContext = Omit<DaemonContext, 'compute' | 'kept' | 'earlierRejections'>;
 
 /** A queue of requests that can run in the same session. */
-export type Queue = RequestQueue<OwnRequest, OperationOutcome>;
+export type SessionQueue = RequestQueue<OwnRequest, OperationOutcome>;
 
 /**
  * Names the timers of a request by what they wait for:
@@ -80,7 +80,7 @@ export type Queue = RequestQueue<OwnRequest, OperationOutcome>;
  * - `absent`: disconnected parties.
  * - `approvals`: answers in transit, before the consoles are asked for missing approvals.
  */
-type Wait = 'expiry' | 'recall' | 'proposed' | 'absent' | 'approvals';
+type RequestTimer = 'expiry' | 'recall' | 'proposed' | 'absent' | 'approvals';
 
 export class OwnRequest extends OpenRequest implements Disposable {
   #chosen: ValidRequest | undefined;
@@ -90,20 +90,20 @@ export class OwnRequest extends OpenRequest implements Disposable {
   #breaks = 0;
   /** The quorum that was last reported to the caller. */
   #shownQuorum: readonly PartyName[] | undefined;
-  #queue: Queue | undefined;
+  #queue: SessionQueue | undefined;
   #groupLimit = MAX_ITEMS;
-  #mode: Mode;
+  #mode: AttemptMode;
   #turn = 0;
   readonly #notified = new Set<PartyName>();
   #awaited: Set<PartyName> | undefined;
   #unrecalled: Set<PartyName> | undefined;
-  readonly #timers: Partial<Record<Wait, Disposable | undefined>> = {};
+  readonly #timers: Partial<Record<RequestTimer, Disposable | undefined>> = {};
   #isRefusedByRules = false;
   #stopListening: (() => void) | undefined;
 
   constructor(
     readonly quorumTracker: QuorumTracker,
-    readonly caller: Caller,
+    readonly caller: RequestCaller,
     /** When this daemon opened the request, in milliseconds of the monotonic clock. */
     readonly madeAt: number,
     /** The registration that accepts approvers' decisions on this request. Disposing it stops that. */
@@ -148,7 +148,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
     return this.#groupLimit;
   }
 
-  get mode(): Mode {
+  get mode(): AttemptMode {
     return this.#mode;
   }
 
@@ -275,7 +275,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
    * Waits in `queue` for a session, and resolves with the outcome. Resolves with undefined if the request
    * leaves the queue first, for example because its parties have changed.
    */
-  async waitIn(queue: Queue): Promise<OperationOutcome | undefined> {
+  async waitIn(queue: SessionQueue): Promise<OperationOutcome | undefined> {
     this.#queue = queue;
     try {
       return await queue.wait(this);
@@ -295,7 +295,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
     return this.attemptNumber;
   }
 
-  retryAs(mode: Mode): void {
+  retryAs(mode: AttemptMode): void {
     this.#mode = mode;
   }
 
@@ -357,11 +357,11 @@ export class OwnRequest extends OpenRequest implements Disposable {
   }
 
   /** Starts the timer `wait`, unless it is already set. */
-  startTimer(wait: Wait, start: () => Disposable): void {
+  startTimer(wait: RequestTimer, start: () => Disposable): void {
     this.#timers[wait] ??= start();
   }
 
-  stopTimer(wait: Wait): void {
+  stopTimer(wait: RequestTimer): void {
     this.#timers[wait]?.[Symbol.dispose]();
     this.#timers[wait] = undefined;
   }
@@ -370,7 +370,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
    * Ends the request. An expiry is postponed until the holders have answered `recall`. This party's state
    * folder may be an old copy, and a holder may know that the request has been signed.
    */
-  override end(ending: Ending): void {
+  override end(ending: EndReason): void {
     if (ending.state === 'expired' && this.isRecalling) this.endLater(ending);
     else {
       super.end(ending);

@@ -11,12 +11,12 @@ import type { FinalEnd } from '../../storage/audit/begun-requests.js';
 import {
   type Approval,
   type Decision,
-  recorded,
+  decisionForRecord,
   refusalOf,
-  rejecting,
+  rejectionDecision,
 } from '../approvals/approval-request.js';
-import { OTHER_DECIDER } from '../approvals/manual-approvals.js';
-import { approverRefusal, type Refusal, reasonOf, rejectionReason } from '../approvals/why-not.js';
+import { APPROVAL_MODE_CHANGED } from '../approvals/manual-approvals.js';
+import { approverRefusal, type Refusal, reasonOf, rejectionReason } from '../approvals/refusal.js';
 import {
   type ControlBody,
   failureForPeer,
@@ -31,14 +31,14 @@ import type { ParticipantContext, PeerRequest } from './peer-request.js';
 import { PeerRequests, reportedEnding } from './peer-requests.js';
 import { PendingDecodes } from './pending-decodes.js';
 import { recordFacts } from './request-records.js';
-import { failedCheck, type Reviewed } from './reviews.js';
+import { failedCheck, type ReviewableRequest } from './reviews.js';
 import { alreadyDone } from './states.js';
 import { UnloggedCancellations } from './unlogged-cancellations.js';
 import {
-  type AnyRequest,
   approvalRequest,
   describeRequest,
   isOutdated,
+  type ReceivedRequest,
   type ValidRequest,
   validateRequest,
 } from './validate-request.js';
@@ -148,7 +148,7 @@ export class Participant implements Disposable {
    */
   async begin(from: PartyName, message: ControlBody<'begin'>): Promise<void> {
     try {
-      if (message.early) await this.attempts.decided(from, message);
+      if (message.early) await this.attempts.waitForDecision(from, message);
       if (this.#isStopping) throw new MpcError('PEER_LEFT', 'this daemon is stopping');
       await this.attempts.run(from, message);
     } catch (cause) {
@@ -210,7 +210,7 @@ export class Participant implements Disposable {
    */
   refuse(id: string, rejection: PasskeyApproval): void {
     const open = this.find(id);
-    const decision = rejecting('policy', approverRefusal(rejection));
+    const decision = rejectionDecision('policy', approverRefusal(rejection));
     if (open === undefined || this.withdraw(id, decision.reason, decision.refusal)) return;
     this.#requests.record(open);
     this.#decide(open, decision);
@@ -226,7 +226,7 @@ export class Participant implements Disposable {
   /**
    * Returns the request `id` in the form that a review needs, or undefined unless it is decoded and waiting.
    */
-  reviewed(id: string): Reviewed | undefined {
+  reviewed(id: string): ReviewableRequest | undefined {
     const open = this.find(id);
     // Wake the decoding of the request, which may be waiting for a missed change of the approval policy.
     open?.condition.changed();
@@ -302,7 +302,7 @@ export class Participant implements Disposable {
    * Opens a request that is new to this daemon, or refuses it. These refusals are not written to the audit
    * log, because a peer could otherwise fill the log.
    */
-  #open(asked: AnyRequest, isToAll: boolean): PeerRequest | undefined {
+  #open(asked: ReceivedRequest, isToAll: boolean): PeerRequest | undefined {
     const { audit, clock } = this.#context;
     const { id, from, made } = asked;
     if (this.#reportIfEnded(from, id)) return undefined;
@@ -326,7 +326,7 @@ export class Participant implements Disposable {
     open.restoreCommitment(logged);
     if (logged.hasBegun) open.storePartialSignature('given');
     const rejection = this.#context.statements.restore(logged);
-    this.#context.statements.share(from, id);
+    this.#context.statements.sendApprovals(from, id);
     if (rejection === undefined) return open;
     this.#requests.end(open, {
       error: new MpcError('REJECTED', rejectionReason(rejection)),
@@ -360,11 +360,11 @@ export class Participant implements Disposable {
     return true;
   }
 
-  #askedAgain(open: PeerRequest, asked: AnyRequest): void {
+  #askedAgain(open: PeerRequest, asked: ReceivedRequest): void {
     if (this.#reportIfEnded(asked.from, asked.id)) return;
     // Send the statements on this request, because approvers may have approved it here while the initiator
     // was disconnected.
-    this.#context.statements.share(asked.from, asked.id);
+    this.#context.statements.sendApprovals(asked.from, asked.id);
     // Clear the list of parties that lack approvals. The initiator sends it again.
     open.wantApprovals([]);
     if (open.propose(asked)) this.#takeNext(open);
@@ -415,7 +415,7 @@ export class Participant implements Disposable {
       }
     } catch (cause) {
       if (signal.aborted) return;
-      if (cause === OTHER_DECIDER) return this.#consider(open, open.valid);
+      if (cause === APPROVAL_MODE_CHANGED) return this.#consider(open, open.valid);
       this.#options.failed(open.request.from, asMpcError(cause));
       decision = failedCheck(cause);
     }
@@ -519,8 +519,8 @@ export class Participant implements Disposable {
     // After a restart, the audit log may already have an approval of this request. A `proposed` record resets
     // that, so that the log accepts the new decision.
     if (audit.unfinished().get(id)?.isApproved) record({ event: 'proposed', id });
-    record({ event: 'decided', id, ...recorded(decided) });
-    emit({ event: 'decision', party: self, id, ...recorded(decided) });
+    record({ event: 'decided', id, ...decisionForRecord(decided) });
+    emit({ event: 'decision', party: self, id, ...decisionForRecord(decided) });
     const reason = legible(decided.reason ?? '', MAX_REASON);
     if (isApproved) {
       this.#approved(open, decided.by === 'policy', reason);
@@ -547,7 +547,7 @@ export class Participant implements Disposable {
     this.#context.post(request.from, 'answer', { id, approved: true, reason, ...quorum });
   }
 
-  #refuse({ id, from }: AnyRequest, refusal: Refusal): undefined {
+  #refuse({ id, from }: ReceivedRequest, refusal: Refusal): undefined {
     this.#context.post(from, 'answer', { id: fromHex(id)!, approved: false, reason: '', refusal });
   }
 }

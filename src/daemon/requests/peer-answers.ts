@@ -9,15 +9,15 @@ import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import { toldOf } from '../../protocol/session/blame.js';
 import type { FinalEnd } from '../../storage/audit/begun-requests.js';
-import { isByRules, reasonOf, refusalError } from '../approvals/why-not.js';
-import { type ControlBody, failureAt, MAX_ATTEMPTS, MAX_REASON } from '../control-messages.js';
+import { isByRules, reasonOf, refusalError } from '../approvals/refusal.js';
+import { type ControlBody, errorFromPeer, MAX_ATTEMPTS, MAX_REASON } from '../control-messages.js';
 import type { Announcer } from './announcer.js';
 import { ABSENT_MILLIS, type Chooser } from './chooser.js';
 import { AT_ONCE_MILLIS } from './head-start.js';
 import { BusyError } from './key-lock.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
 import { mayBeSigned, oldCopyHint } from './request-errors.js';
-import { type Ending, type EndState, isEnd, stateAfter } from './states.js';
+import { type EndReason, type EndState, isEnd, stateAfter } from './states.js';
 import { failureRecord, holdersOf } from './validate-request.js';
 
 export class PeerAnswers {
@@ -67,7 +67,7 @@ export class PeerAnswers {
     for (const own of this.#own.values()) {
       if (own.unrecalled?.has(peer)) this.#context.post(peer, 'recall', { id: own.id });
       // The newly connected peer may be able to replace one that is still missing.
-      for (const absent of own.peers) if (this.#isAway(absent)) this.#chooser.passOver(own, absent);
+      for (const absent of own.peers) if (this.#isAway(absent)) this.#chooser.replaceAbsentPeer(own, absent);
       this.#chooser.consider(own);
     }
     this.#announcer.linkUp(peer);
@@ -96,7 +96,8 @@ export class PeerAnswers {
     if (asked.length === 0 || this.#absences.has(peer)) return;
     const timer = this.#context.clock.after(ABSENT_MILLIS, () => {
       this.#absences.delete(peer);
-      if (!this.#context.isUp(peer)) for (const own of this.#own.values()) this.#chooser.passOver(own, peer);
+      if (!this.#context.isUp(peer))
+        for (const own of this.#own.values()) this.#chooser.replaceAbsentPeer(own, peer);
     });
     this.#absences.set(peer, timer);
   }
@@ -106,7 +107,7 @@ export class PeerAnswers {
     this.#quick.delete(peer);
     for (const own of this.#own.values()) {
       if (!this.#context.disks.isStalled(peer)) this.#chooser.askAgain(own, peer);
-      for (const absent of own.peers) if (this.#isAway(absent)) this.#chooser.passOver(own, absent);
+      for (const absent of own.peers) if (this.#isAway(absent)) this.#chooser.replaceAbsentPeer(own, absent);
       this.#chooser.consider(own);
     }
   }
@@ -128,7 +129,7 @@ export class PeerAnswers {
     const reasonText = (approved ? legible(reason, MAX_REASON) : reasonOf(report)) || undefined;
     if (approved) own.quorumTracker.approve(from, approval);
     else
-      this.#chooser.withhold(own, from, {
+      this.#chooser.exclude(own, from, {
         error: refusalError(from, refusal, own.request),
         by: isByRules(refusal) ? 'rules' : 'others',
       });
@@ -171,7 +172,7 @@ export class PeerAnswers {
   failed(from: PartyName, id: string, { attempt, ...report }: ControlBody<'failed'>): void {
     const own = this.#own.get(id);
     if (attempt !== own?.attemptNumber || !own.peers.includes(from)) return;
-    if (own.isRunning) own.group?.abort(failureAt(from, report));
+    if (own.isRunning) own.group?.abort(errorFromPeer(from, report));
     else own.headStart?.callOff();
   }
 
@@ -185,12 +186,15 @@ export class PeerAnswers {
     const ending = own.unrecalled?.has(from) ? endingAfterRecall(own, from, end) : undefined;
     if (ending !== undefined) own.end(ending);
     else if (end === 'expired' || end === 'refused' || end === 'rejected')
-      this.#chooser.withhold(own, from, {
+      this.#chooser.exclude(own, from, {
         error: refusalError(from, { type: 'not-admitted', reason }, own.request),
         by: end === 'expired' ? 'time' : 'others',
       });
     else
-      this.#chooser.withhold(own, from, { error: failureAt(from, { code: 'PEER_LEFT', reason }), by: 'end' });
+      this.#chooser.exclude(own, from, {
+        error: errorFromPeer(from, { code: 'PEER_LEFT', reason }),
+        by: 'end',
+      });
     this.#chooser.consider(own);
   }
 
@@ -209,7 +213,7 @@ export class PeerAnswers {
     for (const peer of holders) if (isUp(peer)) post(peer, 'recall', { id: own.id });
     const timer = clock.after(ABSENT_MILLIS, () => {
       own.endRecall();
-      for (const peer of own.peers) if (!isUp(peer)) this.#chooser.passOver(own, peer);
+      for (const peer of own.peers) if (!isUp(peer)) this.#chooser.replaceAbsentPeer(own, peer);
       this.#chooser.consider(own);
     });
     own.beginRecall(holders, timer);
@@ -258,7 +262,7 @@ export class PeerAnswers {
   }
 
   /** Ends a durable request that is open only in the audit log, and not in memory. */
-  giveUp(id: string, ending: Ending): void {
+  giveUp(id: string, ending: EndReason): void {
     const { error } = ending;
     const { audit, record, post } = this.#context;
     const logged = audit.unfinished().get(id);
@@ -309,7 +313,7 @@ const STATES: Readonly<Record<FinalEnd, EndState>> = {
  * this party's state folder does not show that. The request must not continue, because another holder that
  * has missed the result could execute it a second time. Returns undefined for other reports.
  */
-function endingAfterRecall({ request }: OwnRequest, peer: PartyName, end: FinalEnd): Ending | undefined {
+function endingAfterRecall({ request }: OwnRequest, peer: PartyName, end: FinalEnd): EndReason | undefined {
   const hint = oldCopyHint(request.from, peer);
   if (end === 'cancelled')
     return {

@@ -7,7 +7,7 @@ import { equalBytes, fromHex, toHex } from '../../core/bytes.js';
 import { asMpcError, invariant, MpcError, type PartyName } from '../../core/errors.js';
 import type { Presignature } from '../../protocol/presign.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
-import { type ControlBody, failureAt, failureForPeer } from '../control-messages.js';
+import { type ControlBody, errorFromPeer, failureForPeer } from '../control-messages.js';
 import { causeOf } from './cut-off-attempts.js';
 import { AttemptGate } from './gate.js';
 import { HEAD_START_MILLIS } from './head-start.js';
@@ -90,7 +90,7 @@ export class PeerAttempts {
    * For a `begin` that arrived together with its request: waits briefly for this party's decision, without
    * holding a lock or reservation. {@link run} then checks the approval as it does for any other `begin`.
    */
-  async decided(from: PartyName, { requests }: ControlBody<'begin'>): Promise<void> {
+  async waitForDecision(from: PartyName, { requests }: ControlBody<'begin'>): Promise<void> {
     const { clock, policyApprovals, synced } = this.#context;
     const { id, attempt } = requests[0]!;
     const open = this.#requests.of(from, toHex(id));
@@ -116,7 +116,7 @@ export class PeerAttempts {
     const open = this.#requests.of(from, id);
     if (open === undefined || attempt < open.attemptNumber) return;
     open.continueAfter(attempt);
-    open.group?.abort(failureAt(from, report));
+    open.group?.abort(errorFromPeer(from, report));
     open.condition.changed();
   }
 

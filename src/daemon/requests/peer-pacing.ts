@@ -10,7 +10,7 @@
 import { whenAborted } from '../../core/abort-signal.js';
 import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
-import type { AnyRequest } from './validate-request.js';
+import type { ReceivedRequest } from './validate-request.js';
 
 /**
  * How many requests of one peer may be written to the audit log without having succeeded. One unit is given
@@ -36,11 +36,11 @@ const BACKLOG = 128;
 const BUSY_MILLIS = 5;
 
 /** The fields of a request that the pacing uses. */
-export type PacedRequest = Pick<AnyRequest, 'from' | 'made'> & {
-  readonly facts: Pick<AnyRequest['facts'], 'client'>;
+export type PacedRequest = Pick<ReceivedRequest, 'from' | 'made'> & {
+  readonly facts: Pick<ReceivedRequest['facts'], 'client'>;
 };
 
-interface Waiter {
+interface WaitingRequest {
   readonly made: number;
   readonly enter: (turn: Disposable) => void;
 }
@@ -48,7 +48,7 @@ interface Waiter {
 /** One client of a peer. All times are milliseconds of the monotonic clock. */
 class RequesterPace {
   /** The requests that wait to be decoded, oldest first. */
-  readonly #waiting: Waiter[] = [];
+  readonly #waiting: WaitingRequest[] = [];
   #isNewestNext = false;
   /** How much of the peer's allowance this client uses. */
   used = 0;
@@ -64,15 +64,15 @@ class RequesterPace {
     return this.#waiting.length > 0;
   }
 
-  add(waiter: Waiter): void {
+  add(waiter: WaitingRequest): void {
     this.#waiting.splice(this.#after(waiter.made), 0, waiter);
   }
 
-  remove(waiter: Waiter): void {
+  remove(waiter: WaitingRequest): void {
     this.#waiting.splice(this.#waiting.lastIndexOf(waiter, this.#after(waiter.made) - 1), 1);
   }
 
-  next(): Waiter {
+  next(): WaitingRequest {
     this.#isNewestNext = this.#waiting.length > BACKLOG && !this.#isNewestNext;
     return (this.#isNewestNext ? this.#waiting.pop() : this.#waiting.shift())!;
   }
@@ -90,7 +90,7 @@ class RequesterPace {
 }
 
 /** Paces the requests of one peer. Only one of them is decoded at a time. */
-class Pace {
+class PeerPacer {
   readonly #clock: Clock;
   /** The clients that have waiting requests or use some of the allowance, by name. */
   readonly #requesters = new Map<string | undefined, RequesterPace>();
@@ -113,7 +113,7 @@ class Pace {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
       const requester = this.#requesters.get(client) ?? new RequesterPace(client);
-      const waiter: Waiter = {
+      const waiter: WaitingRequest = {
         made,
         enter: (turn) => {
           stopListening();
@@ -234,7 +234,7 @@ class Pace {
 
 export class PeerPacing {
   readonly #clock: Clock;
-  readonly #paces = new Map<PartyName, Pace>();
+  readonly #paces = new Map<PartyName, PeerPacer>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -245,7 +245,7 @@ export class PeerPacing {
    * signal's reason.
    */
   turnOf(request: PacedRequest, signal: AbortSignal): Promise<Disposable> {
-    const pace = this.#paces.get(request.from) ?? new Pace(this.#clock);
+    const pace = this.#paces.get(request.from) ?? new PeerPacer(this.#clock);
     this.#paces.set(request.from, pace);
     return pace.turnOf(request, signal);
   }

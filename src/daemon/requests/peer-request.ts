@@ -8,22 +8,22 @@ import type { ControlBody } from '../control-messages.js';
 import { MAX_ATTEMPTS } from '../control-messages.js';
 import { OpenRequest } from './open-request.js';
 import type { ApprovalScope } from './quorum-tracker.js';
-import type { AnyRequest, ValidRequest } from './validate-request.js';
+import type { ReceivedRequest, ValidRequest } from './validate-request.js';
 
 /** The part of the daemon's context that is needed to handle the requests of peers. */
 export type ParticipantContext = Omit<DaemonContext, 'compute' | 'kept' | 'earlierRejections'>;
 
 export class PeerRequest extends OpenRequest implements Disposable {
-  #request: AnyRequest;
+  #request: ReceivedRequest;
   #valid: ValidRequest | undefined;
   #approval: ApprovalScope | undefined;
   /** A newer proposal, which waits until this party has decided on the current one. */
-  #next: AnyRequest | undefined;
+  #next: ReceivedRequest | undefined;
   #reportedEnd: ControlBody<'end'> | undefined;
   #wantsKey = false;
 
   constructor(
-    request: AnyRequest,
+    request: ReceivedRequest,
     /** Whether the initiator has sent the request to every holder. */
     readonly isToAll: boolean,
     readonly since: Date,
@@ -38,7 +38,7 @@ export class PeerRequest extends OpenRequest implements Disposable {
   }
 
   /** The request, with the quorum of the current proposal or attempt. */
-  get request(): AnyRequest {
+  get request(): ReceivedRequest {
     return this.#request;
   }
 
@@ -108,7 +108,7 @@ export class PeerRequest extends OpenRequest implements Disposable {
   }
 
   /** Stores the initiator's latest proposal. Returns whether that proposal needs a new decision. */
-  propose(asked: AnyRequest): boolean {
+  propose(asked: ReceivedRequest): boolean {
     this.#next = this.#request.facts.quorum?.join() === asked.facts.quorum?.join() ? undefined : asked;
     return this.#needsNext;
   }

@@ -10,21 +10,21 @@ import { legible } from '../../core/untrusted.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import { hasTakenEffect } from '../approvals/majority-inputs.js';
 import { PeerBatchOperations } from '../batch-operations/peer-batch-operations.js';
-import { type ControlBody, fitsQuota, type Load, MAX_REASON } from '../control-messages.js';
-import { at, expiryOf } from './open-request.js';
+import { type ControlBody, fitsQuota, MAX_REASON, type RequestLoad } from '../control-messages.js';
+import { callAtTime, expiryOf } from './open-request.js';
 import { PeerPacing } from './peer-pacing.js';
 import { type ParticipantContext, PeerRequest } from './peer-request.js';
 import { unfinished } from './request-errors.js';
 import { effectRecord, recordRequested } from './request-records.js';
-import { type Ending, type EndState, stateAfter } from './states.js';
-import { type AnyRequest, failureRecord, requestEvent } from './validate-request.js';
+import { type EndReason, type EndState, stateAfter } from './states.js';
+import { failureRecord, type ReceivedRequest, requestEvent } from './validate-request.js';
 
 export class PeerRequests {
   readonly pacing: PeerPacing;
   readonly batchOperations: PeerBatchOperations;
   readonly #context: ParticipantContext;
   readonly #open = new Map<string, PeerRequest>();
-  readonly #loads = new Map<PartyName, Load>();
+  readonly #loads = new Map<PartyName, RequestLoad>();
   /**
    * The requests that count towards the quotas, each with the size of its first proposal. A request stops
    * counting when {@link end} or {@link remove} is called.
@@ -58,7 +58,7 @@ export class PeerRequests {
   }
 
   /** Opens a request. Returns undefined if its initiator has too many open requests. */
-  add(request: AnyRequest, isToAll: boolean): PeerRequest | undefined {
+  add(request: ReceivedRequest, isToAll: boolean): PeerRequest | undefined {
     const { clock, statements } = this.#context;
     const { id, from, bytes, operation } = request;
     const load = this.#loads.get(from) ?? { count: 0, bytes: 0 };
@@ -70,7 +70,7 @@ export class PeerRequests {
       clock.now(),
       new Date(until),
       statements.decisions.open(id, operation.name, request),
-      at(clock, until, this.#context.settings.requestTimeoutMillis, () => this.#expire(open)),
+      callAtTime(clock, until, this.#context.settings.requestTimeoutMillis, () => this.#expire(open)),
     );
     this.#open.set(id, open);
     this.#loads.set(from, load);
@@ -106,14 +106,14 @@ export class PeerRequests {
   }
 
   /** Ends the request, and aborts its running attempt. */
-  end(open: PeerRequest, ending: Ending): void {
+  end(open: PeerRequest, ending: EndReason): void {
     this.#uncount(open);
     open.end(ending);
     this.settle(open);
   }
 
   /** Ends the request, but lets a running attempt finish. */
-  endAfterAttempt(open: PeerRequest, ending: Ending): void {
+  endAfterAttempt(open: PeerRequest, ending: EndReason): void {
     open.endAfterAttempt(ending);
     this.settle(open);
   }
@@ -202,7 +202,7 @@ export class PeerRequests {
   /**
    * If the request is a batch operation, ends its open requests. Its approval then covers no further request.
    */
-  #endBatchOperation(request: AnyRequest, ending: Ending): void {
+  #endBatchOperation(request: ReceivedRequest, ending: EndReason): void {
     for (const id of this.batchOperations.ended(request)) {
       const part = this.#open.get(id);
       if (part?.request.facts.lot !== request.id) continue;
@@ -266,7 +266,7 @@ export const unneededRecord = (
     : { event: 'undecided', id, reason: legible(reason, MAX_REASON), unneeded: true };
 
 /** Converts the final state that an initiator has reported into the reason for ending its request here. */
-export const reportedEnding = (from: PartyName, { state, reason }: ControlBody<'end'>): Ending => ({
+export const reportedEnding = (from: PartyName, { state, reason }: ControlBody<'end'>): EndReason => ({
   state,
   error: new MpcError(
     'PEER_ABORTED',

@@ -12,7 +12,7 @@ import { holdersOf, type ValidRequest, withDecoding, withParties } from './valid
 export type ApprovalScope = readonly PartyName[] | 'any';
 
 /** The reason why a party is excluded from a request. */
-export interface Withheld {
+export interface PeerExclusion {
   readonly error: MpcError;
   /**
    * What has ended the request at that party. Missing if only an attempt has failed.
@@ -38,7 +38,7 @@ export class QuorumTracker {
   #decoded: ValidRequest;
   readonly #asked = new Map<PartyName, ValidRequest>();
   readonly #approvals = new Map<PartyName, ApprovalScope>();
-  readonly #withheld = new Map<PartyName, Withheld>();
+  readonly #withheld = new Map<PartyName, PeerExclusion>();
   #lackingApprovals: readonly PartyName[] = [];
   #isToAll = false;
   #lapses = 0;
@@ -78,7 +78,7 @@ export class QuorumTracker {
     return this.#approvals;
   }
 
-  get withheld(): ReadonlyMap<PartyName, Withheld> {
+  get withheld(): ReadonlyMap<PartyName, PeerExclusion> {
     return this.#withheld;
   }
 
@@ -103,7 +103,7 @@ export class QuorumTracker {
   }
 
   /** If the proposal includes an excluded party, the reason for its exclusion. */
-  get obstacle(): Withheld | undefined {
+  get obstacle(): PeerExclusion | undefined {
     if (this.#withheld.size === 0) return undefined;
     return [...this.#withheld].findLast(([name]) => partiesIn(this.#proposal).includes(name))?.[1];
   }
@@ -119,7 +119,7 @@ export class QuorumTracker {
     this.#lackingApprovals = this.#lackingApprovals.concat(peer);
   }
 
-  withhold(peer: PartyName, withheld: Withheld): void {
+  exclude(peer: PartyName, withheld: PeerExclusion): void {
     this.forgetAnswer(peer);
     // Keep an earlier refusal. It is more informative than the failure of the attempt that the refusal
     // aborted.
@@ -149,7 +149,7 @@ export class QuorumTracker {
    * the new holders.
    */
   proposeAnew(isUp: (peer: PartyName) => boolean): void {
-    const request = this.among(isUp) ?? this.among(() => true) ?? this.#proposal;
+    const request = this.findQuorum(isUp) ?? this.findQuorum(() => true) ?? this.#proposal;
     request.operation.participants(request.content, { ...this.#context, isOpen: true });
     const holders = holdersOf(request, this.#context);
     for (const peer of [...this.#asked.keys()])
@@ -187,7 +187,7 @@ export class QuorumTracker {
     this.#isToAll = true;
     for (const peer of holdersOf(this.#proposal, this.#context)) {
       if (peer === this.#context.self || this.#asked.has(peer)) continue;
-      const own = this.among((name) => name === peer || isUp(name), peer);
+      const own = this.findQuorum((name) => name === peer || isUp(name), peer);
       this.#asked.set(peer, own !== undefined && partiesIn(own).includes(peer) ? own : this.#proposal);
     }
   }
@@ -206,14 +206,14 @@ export class QuorumTracker {
       (request) =>
         this.isApproved(request) && partiesIn(request).every((name) => name === self || isUp(name)),
     );
-    return proposed ?? this.among((name) => this.#approvals.get(name) === 'any' && isUp(name));
+    return proposed ?? this.findQuorum((name) => this.#approvals.get(name) === 'any' && isUp(name));
   }
 
   /**
    * Returns the request with a quorum of parties that satisfy `isPresent` and are not excluded, preferring
    * `first`. Returns undefined if there are too few such parties, or if the caller has named the quorum.
    */
-  among(isPresent: (peer: PartyName) => boolean, first?: PartyName): ValidRequest | undefined {
+  findQuorum(isPresent: (peer: PartyName) => boolean, first?: PartyName): ValidRequest | undefined {
     const { operation, content } = this.#proposal;
     const context = this.#context;
     const isUp = (peer: PartyName): boolean => !this.#withheld.has(peer) && isPresent(peer);

@@ -6,7 +6,7 @@
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { TOO_LARGE_HINT } from '../../core/large-files.js';
 import { legible } from '../../core/untrusted.js';
-import type { Ending } from './states.js';
+import type { EndReason } from './states.js';
 
 /**
  * Returns the error for a request that timed out before the parties in `missing` approved it. `hint` is used
@@ -70,7 +70,7 @@ export const oldCopyHint = (initiator: PartyName, peer: PartyName): string =>
  * Ends a resumed signing request with an unknown outcome, because `peer` has released a partial signature in
  * an attempt that the initiator does not know.
  */
-export const mayBeSigned = ({ from }: { readonly from: PartyName }, peer: PartyName): Ending => ({
+export const mayBeSigned = ({ from }: { readonly from: PartyName }, peer: PartyName): EndReason => ({
   error: new MpcError('UNDECIDED', `${peer} says that the request may be signed already`, {
     hint: oldCopyHint(from, peer),
   }),

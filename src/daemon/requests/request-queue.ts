@@ -3,13 +3,13 @@
  * group starts only when there is capacity for it, and further items accumulate in the meantime.
  */
 
-interface Waiting<R> {
+interface PendingResult<R> {
   readonly resolve: (result: R | undefined) => void;
   readonly reject: (error: unknown) => void;
 }
 
 export class RequestQueue<T, R> {
-  readonly #waiting = new Map<T, Waiting<R>>();
+  readonly #waiting = new Map<T, PendingResult<R>>();
   readonly #next: (oldest: T) => Promise<void>;
   #isServed = false;
 

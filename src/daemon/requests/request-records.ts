@@ -12,12 +12,12 @@ import {
 } from '../../storage/audit/facts.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
-import { type AnyRequest, identityOf, type ValidRequest } from './validate-request.js';
+import { identityOf, type ReceivedRequest, type ValidRequest } from './validate-request.js';
 
 /** Records a new request, with the name of its key at this party. */
 export function recordRequested(
   { record, store }: Pick<DaemonContext, 'record' | 'store'>,
-  request: AnyRequest,
+  request: ReceivedRequest,
 ): void {
   const { id, made, content, operation, facts, lotProof: membershipProof } = request;
   // Unlike `key`, `list` does not throw for a damaged key.

@@ -6,18 +6,18 @@
 import { asMpcError, type MpcError } from '../../core/errors.js';
 import { NotHolderError, refused } from '../../party/operations/fields.js';
 import { toldOf } from '../../protocol/session/blame.js';
-import { type Decision, rejecting } from '../approvals/approval-request.js';
+import { type Decision, rejectionDecision } from '../approvals/approval-request.js';
 import { hasTakenEffect } from '../approvals/majority-inputs.js';
 import type { DaemonContext } from '../context.js';
 import { MAX_REASON } from '../control-messages.js';
 import { recordFacts } from './request-records.js';
 import {
-  type AnyRequest,
   approvalRequest,
   decodeAgain,
   entriesOf,
   hasOtherHolders,
   isOutdated,
+  type ReceivedRequest,
   type ValidRequest,
 } from './validate-request.js';
 
@@ -39,7 +39,7 @@ const PAUSE_MILLIS = 10;
 const KEY_MILLIS = 1_000;
 
 /** An open request that is not running, with the transitions that a review can cause. */
-export interface Reviewed {
+export interface ReviewableRequest {
   readonly request: ValidRequest;
   /** Whether this party has approved the request. */
   readonly isApproved: boolean;
@@ -54,9 +54,9 @@ export interface Reviewed {
 }
 
 /** A source of open requests: either the initiator or the participant. */
-interface Role {
-  list(): readonly { readonly request: AnyRequest }[];
-  reviewed(id: string): Reviewed | undefined;
+interface RequestSource {
+  list(): readonly { readonly request: ReceivedRequest }[];
+  reviewed(id: string): ReviewableRequest | undefined;
 }
 
 /**
@@ -64,14 +64,14 @@ interface Role {
  * decoded.
  */
 export const failedCheck = (cause: unknown): Decision =>
-  rejecting('rule', {
+  rejectionDecision('rule', {
     type: cause instanceof NotHolderError ? 'not-holder' : 'check',
     reason: toldOf(asMpcError(cause), MAX_REASON),
   });
 
 export class Reviews implements Disposable {
   readonly #context: DaemonContext;
-  readonly #roles: readonly [Role, Role];
+  readonly #roles: readonly [RequestSource, RequestSource];
   readonly #fatal: (error: MpcError) => void;
   /** The ids of the requests that still have to be reviewed, in order. */
   readonly #due = new Set<string>();
@@ -79,7 +79,11 @@ export class Reviews implements Disposable {
   readonly #changedKeys = new Set<string | undefined>();
   readonly #timers = new Map<'period' | 'slice' | 'keys', Disposable>();
 
-  constructor(context: DaemonContext, roles: readonly [Role, Role], fatal: (error: MpcError) => void) {
+  constructor(
+    context: DaemonContext,
+    roles: readonly [RequestSource, RequestSource],
+    fatal: (error: MpcError) => void,
+  ) {
     this.#context = context;
     this.#roles = roles;
     this.#fatal = fatal;
@@ -98,7 +102,7 @@ export class Reviews implements Disposable {
    * Queues all affected requests for review. The first slice runs immediately, unless a review is already in
    * progress: a flood of changes must not make the slices run faster.
    */
-  reviewAll(isAffected: (request: AnyRequest) => boolean = () => true): void {
+  reviewAll(isAffected: (request: ReceivedRequest) => boolean = () => true): void {
     for (const role of this.#roles)
       for (const { request } of role.list()) if (isAffected(request)) this.#due.add(request.id);
     if (this.#due.size > 0) this.opened();
@@ -142,7 +146,7 @@ export class Reviews implements Disposable {
     for (const timer of this.#timers.values()) timer[Symbol.dispose]();
   }
 
-  #find(id: string): Reviewed | undefined {
+  #find(id: string): ReviewableRequest | undefined {
     return this.#roles[0].reviewed(id) ?? this.#roles[1].reviewed(id);
   }
 

@@ -23,7 +23,7 @@ import { partsOf, type ValidRequest } from './validate-request.js';
 const isForEveryUser = (event: PartyEvent): boolean =>
   reportsNewShares(event) || event.event === 'backup' || event.event === 'backup-verified';
 
-export interface Attempt {
+export interface OperationAttempt {
   /** The attempt number of the first request in the group. */
   readonly number: number;
   /** Whether the operation has exclusive use of the key. */
@@ -79,7 +79,7 @@ export async function runOperation(
     backupTarget,
     privateKey,
     maker,
-  }: Attempt,
+  }: OperationAttempt,
 ): Promise<readonly OperationOutcome[]> {
   const { record, running, self, keys } = context;
   const [first] = requests;

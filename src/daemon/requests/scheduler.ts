@@ -16,7 +16,7 @@ import { AT_ONCE_MILLIS, HeadStart } from './head-start.js';
 import { BusyError, type KeyLock } from './key-lock.js';
 import { SessionGroup } from './open-request.js';
 import { beginAttempt } from './own-attempts.js';
-import type { InitiatorContext, Mode, OwnRequest, Queue } from './own-request.js';
+import type { AttemptMode, InitiatorContext, OwnRequest, SessionQueue } from './own-request.js';
 import { RequestQueue } from './request-queue.js';
 import { countSignatures, sessionKindOf, signaturesOf, type ValidRequest } from './validate-request.js';
 
@@ -85,7 +85,7 @@ export class Scheduler {
   /**
    * The queues of approved requests that wait for a session. The requests in one queue can share a session.
    */
-  readonly #queues = new Map<string, Queue>();
+  readonly #queues = new Map<string, SessionQueue>();
   readonly #condition = new Condition();
   /** The latest head start. */
   #headStart: HeadStart | undefined;
@@ -118,7 +118,7 @@ export class Scheduler {
    * Gives a new signing request a head start, so that it begins before its peers have answered. Does nothing
    * if the request could share a session with others.
    */
-  hurry(own: OwnRequest): void {
+  tryHeadStart(own: OwnRequest): void {
     const { pool, pipelineDepth } = this.#context;
     const { request } = own;
     const { operation, content, participants } = request;
@@ -251,7 +251,7 @@ export class Scheduler {
       : undefined;
   }
 
-  #queueOf({ request, mode, isDurable }: OwnRequest): Queue {
+  #queueOf({ request, mode, isDurable }: OwnRequest): SessionQueue {
     // Durable requests get their own queue, so that other requests need not wait until partial signatures are
     // written to disk.
     const name = `${sessionKindOf(request)} ${mode} ${isDurable}`;
@@ -261,7 +261,7 @@ export class Scheduler {
     // grow without limit.
     for (const [other, { isUnused }] of this.#queues) if (isUnused) this.#queues.delete(other);
     const sessions = new Semaphore(MAX_OF_QUEUE);
-    const queue: Queue = new RequestQueue((oldest) => this.#serve(queue, sessions, oldest, mode));
+    const queue: SessionQueue = new RequestQueue((oldest) => this.#serve(queue, sessions, oldest, mode));
     this.#queues.set(name, queue);
     return queue;
   }
@@ -272,10 +272,10 @@ export class Scheduler {
    * has begun.
    */
   async #serve(
-    queue: Queue,
+    queue: SessionQueue,
     sessions: Semaphore,
     { request, madeAt }: OwnRequest,
-    mode: Mode,
+    mode: AttemptMode,
   ): Promise<void> {
     const { locks, pool, pipelineDepth, clock, signal } = this.#context;
     const { operation, content, facts, participants } = request;
@@ -438,7 +438,7 @@ function groupOf(waiting: readonly OwnRequest[], ready: number): readonly OwnReq
 }
 
 /** Returns the number of signatures that the waiting requests need, but at most `most`. */
-function signaturesIn({ waiting }: Queue, most: number): number {
+function signaturesIn({ waiting }: SessionQueue, most: number): number {
   let count = 0;
   for (const { request } of waiting) {
     count += signaturesOf(request);
@@ -462,7 +462,7 @@ const isLoss = (error: unknown): boolean => error instanceof MpcError && error.c
  * Returns the mode for the next attempt, after one that failed before anything was signed. Returns undefined
  * if the request should not be retried.
  */
-function nextMode(mode: Mode, error: unknown, { operation }: ValidRequest): Mode | undefined {
+function nextMode(mode: AttemptMode, error: unknown, { operation }: ValidRequest): AttemptMode | undefined {
   if (!(error instanceof MpcError)) return undefined;
   // Go back to the shared lock if the operation allows it. The operation that got the key first may already
   // have created whatever this one needed the exclusive lock for.

@@ -18,9 +18,11 @@ export type RequestState = (typeof REQUEST_STATES)[number];
  * - `released`: this party's partial signature may have left it. From here, a request returns to `waiting`
  *   only in order to send a stored partial signature again.
  */
-export type Step = RequestState | 'received' | 'deciding' | 'reserving' | 'released';
+export type RequestStep = RequestState | 'received' | 'deciding' | 'reserving' | 'released';
 
-const TABLE: Readonly<Record<Step, { readonly state: RequestState; readonly next: readonly Step[] }>> = {
+const TABLE: Readonly<
+  Record<RequestStep, { readonly state: RequestState; readonly next: readonly RequestStep[] }>
+> = {
   received: { state: 'waiting', next: ['deciding', ...END_STATES] },
   deciding: { state: 'waiting', next: ['waiting', ...END_STATES] },
   waiting: { state: 'waiting', next: ['deciding', 'reserving', 'running', ...END_STATES] },
@@ -35,12 +37,12 @@ const TABLE: Readonly<Record<Step, { readonly state: RequestState; readonly next
   undecided: { state: 'undecided', next: [] },
 };
 
-export const stateAt = (step: Step): RequestState => TABLE[step].state;
-export const mayFollow = (step: Step, next: Step): boolean => TABLE[step].next.includes(next);
-export const isEnd = (step: Step): step is EndState => TABLE[step].next.length === 0;
+export const stateAt = (step: RequestStep): RequestState => TABLE[step].state;
+export const mayFollow = (step: RequestStep, next: RequestStep): boolean => TABLE[step].next.includes(next);
+export const isEnd = (step: RequestStep): step is EndState => TABLE[step].next.length === 0;
 
 /** The reason why a request must end. */
-export interface Ending {
+export interface EndReason {
   readonly error: MpcError;
   /**
    * The final state. Missing if the only reason is that a daemon has stopped or was lost. A durable request
@@ -53,7 +55,7 @@ export interface Ending {
  * Returns the final state of a request that fails with the given error. `ending` is set if something had
  * already asked the request to end.
  */
-export function stateAfter({ code }: MpcError, ending: Ending | undefined): Exclude<EndState, 'done'> {
+export function stateAfter({ code }: MpcError, ending: EndReason | undefined): Exclude<EndState, 'done'> {
   if (code === 'UNDECIDED') return 'undecided';
   if (ending?.state !== undefined && ending.state !== 'done') return ending.state;
   return code === 'REJECTED' ? 'rejected' : 'failed';
@@ -63,7 +65,7 @@ export function stateAfter({ code }: MpcError, ending: Ending | undefined): Excl
  * Returns how a request ends when its caller gives up with `error`. If the caller's own time limit is over,
  * the request counts as expired.
  */
-export const byCaller = (error: MpcError): Ending => ({
+export const byCaller = (error: MpcError): EndReason => ({
   error,
   state: error.code === 'TIMEOUT' ? 'expired' : error.code === 'UNREACHABLE' ? 'failed' : 'cancelled',
 });
@@ -90,7 +92,7 @@ export function mayHaveTakenEffect(failure: MpcError): MpcError {
 }
 
 /** Ends a waiting request as done, because it has already taken effect by another route. */
-export const alreadyDone = (): Ending => ({
+export const alreadyDone = (): EndReason => ({
   error: new MpcError('UNDECIDED', 'the request has already taken effect'),
   state: 'done',
 });

@@ -42,7 +42,7 @@ export const entrySchema = z.strictObject({
    */
   signatures: z.array(z.string()).optional(),
 });
-type Entry = z.output<typeof entrySchema>;
+type StoredPartialsEntry = z.output<typeof entrySchema>;
 
 /**
  * What an initiator remembers about the abandoned attempts of a request, after erasing or replacing their
@@ -66,19 +66,19 @@ export interface StoredAttempt {
   readonly isGiven: boolean;
 }
 
-interface Context extends Pick<Recording, 'audit' | 'synced'> {
+interface StoredPartialsContext extends Pick<Recording, 'audit' | 'synced'> {
   readonly self: PartyName;
   readonly journal: Pick<Journal, 'table'>;
   readonly clock: Clock;
 }
 
 export class StoredPartials {
-  readonly #context: Context;
-  readonly #entries: JournalTable<Entry>;
+  readonly #context: StoredPartialsContext;
+  readonly #entries: JournalTable<StoredPartialsEntry>;
   readonly #givenUp: JournalTable<z.output<typeof givenUpSchema>>;
 
   /** Opens the tables, and erases the partial signatures of requests that ended before this start. */
-  constructor(context: Context) {
+  constructor(context: StoredPartialsContext) {
     this.#context = context;
     this.#entries = context.journal.table('shares of signatures', entrySchema);
     this.#givenUp = context.journal.table('attempts given up', givenUpSchema);
@@ -212,7 +212,7 @@ export class StoredPartials {
    * `signing` record does not refer to. That is safe: nothing is sent again, and the audit log still forbids
    * a second partial signature.
    */
-  #entryOf(id: string): Entry | undefined {
+  #entryOf(id: string): StoredPartialsEntry | undefined {
     const entry = this.#isOpen(id) ? this.#entries.getIfIntact(id) : undefined;
     return entry?.isGiven || !this.#hasBegun(id) ? entry : undefined;
   }
@@ -230,4 +230,4 @@ export class StoredPartials {
   }
 }
 
-const nameOf = ({ items }: Entry): Uint8Array => items[0]!.presignature;
+const nameOf = ({ items }: StoredPartialsEntry): Uint8Array => items[0]!.presignature;

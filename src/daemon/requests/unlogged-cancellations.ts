@@ -14,15 +14,15 @@ import type { ParticipantContext } from './peer-request.js';
  */
 export const MAX_CANCELLATIONS = 1_024;
 
-type Context = Pick<ParticipantContext, 'journal' | 'audit' | 'clock' | 'settings'>;
+type CancellationsContext = Pick<ParticipantContext, 'journal' | 'audit' | 'clock' | 'settings'>;
 
 export class UnloggedCancellations {
-  readonly #context: Context;
+  readonly #context: CancellationsContext;
   readonly #table: JournalTable<true>;
   /** The keys in the table, by peer, oldest first. */
   readonly #keys = new Map<PartyName, Set<string>>();
 
-  constructor(context: Context) {
+  constructor(context: CancellationsContext) {
     this.#context = context;
     this.#table = context.journal.table('cancellations', z.literal(true));
   }

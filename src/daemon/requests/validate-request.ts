@@ -28,7 +28,7 @@ import { encodeRequest, MAX_REASON } from '../control-messages.js';
 import type { EndState } from './states.js';
 
 /** A request as it was received, before any validation. */
-export interface AnyRequest {
+export interface ReceivedRequest {
   /** A hash of the initiator's name and the content. It does not cover a quorum that is only proposed. */
   readonly id: string;
   readonly from: PartyName;
@@ -47,7 +47,7 @@ export interface AnyRequest {
 }
 
 /** A request in which this party can take part. */
-export interface ValidRequest extends AnyRequest {
+export interface ValidRequest extends ReceivedRequest {
   readonly participants: Participants;
   /** The parties whose consoles show the request. */
   readonly shownAt: readonly PartyName[];
@@ -57,7 +57,7 @@ export interface ValidRequest extends AnyRequest {
   readonly decodedUnder: string | undefined;
 }
 
-export function describeRequest(from: PartyName, content: OperationRequest): AnyRequest {
+export function describeRequest(from: PartyName, content: OperationRequest): ReceivedRequest {
   const operation = operationOf(content.operation);
   const facts = { client: content.client ?? undefined, note: content.note, ...operation.facts(content) };
   const id = requestId(identityOf({ from, content, operation, facts }));
@@ -70,7 +70,7 @@ export const entriesOf = (content: OperationRequest): readonly BatchEntry[] | un
   'entries' in content ? content.entries : undefined;
 
 /** Returns a copy of the request that is marked as part of the batch operation with the id `lot`. */
-export const inBatchOperation = <R extends AnyRequest>(
+export const inBatchOperation = <R extends ReceivedRequest>(
   request: R,
   batchOperation: string,
   membershipProof: string[],
@@ -86,7 +86,7 @@ export function identityOf({
   content,
   operation,
   facts: { client, note, key, quorum, receivers, receiver, items, predecessors },
-}: Pick<AnyRequest, 'from' | 'content' | 'operation' | 'facts'>): RequestIdInputs &
+}: Pick<ReceivedRequest, 'from' | 'content' | 'operation' | 'facts'>): RequestIdInputs &
   Omit<AuditEventOf<'requested'>, 'event' | 'id'> {
   return {
     from,
@@ -112,11 +112,11 @@ export function identityOf({
  */
 export async function validateRequest(
   party: KeyHolder,
-  request: AnyRequest,
+  request: ReceivedRequest,
   isToAll = false,
 ): Promise<ValidRequest> {
   const { id, from, made, content, operation, facts, bytes } = request;
-  if (facts.key !== undefined && needsRelease(party, request)) checkNotOnHold(party.store, facts.key);
+  if (facts.key !== undefined && mustWaitForRecovery(party, request)) checkNotOnHold(party.store, facts.key);
   const participants = operation.participants(content, party);
   const { parties } = participants;
   const shownAt = isToAll ? holdersOf({ operation, participants }, party) : parties;
@@ -185,7 +185,7 @@ export function withDecoding(proposal: ValidRequest, decoded: ValidRequest): Val
  * trusted peer has requested it, so that a holder which delays the recovery can still be removed. Other peers
  * may not do that, because they could remove the only holder that knows of a freeze.
  */
-function needsRelease({ store }: KeyHolder, { from, content, facts }: AnyRequest): boolean {
+function mustWaitForRecovery({ store }: KeyHolder, { from, content, facts }: ReceivedRequest): boolean {
   if (content.operation !== 'reshare') return facts.quorum !== undefined;
   const isTrusted = from === store.party || recoveryStateOf(store).trusted.includes(from);
   return content.holders.includes(store.party) && !(isTrusted && content.newcomers.length === 0);
@@ -282,7 +282,10 @@ export function failureRecord(
 }
 
 /** Returns the event that reports a request to the user. */
-export const requestEvent = (party: PartyName, { id, from, operation, facts }: AnyRequest): PartyEvent => ({
+export const requestEvent = (
+  party: PartyName,
+  { id, from, operation, facts }: ReceivedRequest,
+): PartyEvent => ({
   event: 'request',
   party,
   id,

@@ -60,12 +60,12 @@ export class ApproverFreezes {
    * key has an old lifted freeze and a new freeze, the receiver would briefly treat the key as unfrozen.
    */
   held(key?: string): StatementOf<'freeze' | 'unfreeze'>[] {
-    const standing = (key === undefined ? this.#freezes.keys : [key]).flatMap((each) =>
+    const active = (key === undefined ? this.#freezes.keys : [key]).flatMap((each) =>
       this.#freezes.byApprovers(each),
     );
     const proofs = this.#freezes.proofs.filter((lifting) => lifting.key === (key ?? lifting.key));
     return [
-      ...standing.map(({ freeze }) => ({ type: 'freeze', freeze }) as const),
+      ...active.map(({ freeze }) => ({ type: 'freeze', freeze }) as const),
       ...proofs.map((lifting) => ({ type: 'unfreeze', lifting }) as const),
     ];
   }

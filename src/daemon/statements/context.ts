@@ -12,7 +12,7 @@ import type { EventSink } from '../../party/events.js';
 import type { KeyRing } from '../../party/key-ring.js';
 import type { Journal } from '../../storage/journal/journal.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
-import type { ControlBody, Subject } from '../control-messages.js';
+import type { ControlBody, ControlSubject } from '../control-messages.js';
 import type { Recording } from '../recorder.js';
 import type { StatementOf } from './statement.js';
 
@@ -29,7 +29,7 @@ export interface StatementsContext extends Recording {
     readonly people: Enrolments;
   };
   readonly isUp: (peer: PartyName) => boolean;
-  readonly post: <S extends Subject>(to: PartyName, subject: S, body: ControlBody<S>) => void;
+  readonly post: <S extends ControlSubject>(to: PartyName, subject: S, body: ControlBody<S>) => void;
   readonly emit: EventSink;
   readonly signal: AbortSignal;
   readonly clock: Clock;

@@ -57,7 +57,7 @@ export interface CheckedApproval {
   readonly console: PartyName;
 }
 
-interface Open {
+interface RequestDecisions {
   readonly operation: string;
   /** The approval policy that was in force when the request arrived. */
   readonly policy: ApprovalPolicy | undefined;
@@ -74,7 +74,7 @@ export class Decisions {
   readonly #context: StatementsContext;
   readonly #requests: DecidedRequests;
   readonly #prohibitions: Prohibitions;
-  readonly #open = new Map<string, Open>();
+  readonly #open = new Map<string, RequestDecisions>();
   /**
    * For each open request that has predecessors, their ids. A predecessor is an earlier request for the same
    * transaction with a different nonce.
@@ -131,7 +131,11 @@ export class Decisions {
     operation: string,
     asked?: { readonly from: PartyName; readonly facts: RequestSummaryFields },
   ): Disposable {
-    const open: Open = { operation, policy: this.#context.policyApprovals.file.policy, isLogged: false };
+    const open: RequestDecisions = {
+      operation,
+      policy: this.#context.policyApprovals.file.policy,
+      isLogged: false,
+    };
     this.#open.set(id, open);
     if (asked?.facts.predecessors !== undefined) {
       this.#predecessors.set(id, asked.facts.predecessors);
@@ -163,7 +167,9 @@ export class Decisions {
   /** Returns the approvals of the request that are currently valid. */
   approvalsOf(id: string): readonly CheckedApproval[] {
     const given = this.#open.get(id)?.given;
-    return given === undefined ? [] : [...given.values()].filter(({ approval }) => !this.#whyNot(approval));
+    return given === undefined
+      ? []
+      : [...given.values()].filter(({ approval }) => !this.#whyInvalid(approval));
   }
 
   rejectionOf(id: string): CheckedApproval | undefined {
@@ -199,10 +205,10 @@ export class Decisions {
     return [...this.#predecessors].flatMap(([successor, ids]) => (ids.includes(id) ? successor : []));
   }
 
-  #whyNot(approval: PasskeyApproval): string | undefined {
+  #whyInvalid(approval: PasskeyApproval): string | undefined {
     if (approval.until <= this.#context.clock.now().getTime()) return 'it has expired';
     if (approval.policy !== policyOf(this.#context).hash) return 'it names another approval policy';
-    return this.#prohibitions.whyVoid(approval);
+    return this.#prohibitions.whyApprovalInvalid(approval);
   }
 
   #takeApproval({ id, approval }: StatementOf<'approval'>, sender: PartyName): boolean {
@@ -222,7 +228,7 @@ export class Decisions {
     if (approval.until - clock.now().getTime() > MAX_MILLIS)
       throw uncounted('it would count for more than 31 days');
     const console = checkPasskeyApproval(policyOf(this.#context), id, approval);
-    const why = this.#whyNot(approval);
+    const why = this.#whyInvalid(approval);
     if (why !== undefined) {
       if (sender === self) this.#prohibitions.prefer(person);
       throw uncounted(why);
@@ -230,7 +236,7 @@ export class Decisions {
     const earlier = open.given.get(`${person} ${console}`);
     // While the earlier approval is valid, a second one would only fill the audit log. If a peer sent the
     // second one, throw so that it is deferred, because the earlier approval may be about to expire here too.
-    if (earlier !== undefined && !this.#whyNot(earlier.approval)) {
+    if (earlier !== undefined && !this.#whyInvalid(earlier.approval)) {
       if (sender === self) return false;
       throw uncounted('an earlier one still counts');
     }
@@ -279,7 +285,7 @@ export class Decisions {
     if (open === undefined && logged === undefined) this.#checkUnseen(statement, hasQuota);
     const known = this.#requests.record(id);
     if (known !== undefined) statement.request = known.request;
-    if (hasQuota) this.#keep(statement, known?.holders);
+    if (hasQuota) this.#storeForRelay(statement, known?.holders);
     if (open !== undefined) {
       open.rejection = { approval, console };
       emit({ event: 'approval', party: self, id, person, console, decision });
@@ -346,7 +352,7 @@ export class Decisions {
     return this.#quotas.get(person)!;
   }
 
-  #keep(
+  #storeForRelay(
     { id, request, approval }: StatementOf<'rejection'>,
     holders: readonly PartyName[] | undefined,
   ): void {

@@ -12,16 +12,16 @@ import { partyLiftingSchema, prohibitionSchema, type StatementOf } from './state
 
 export type Prohibition = StatementOf<'suspension' | 'operator-freeze'>;
 export type Lifting = StatementOf<'lifting'>;
-export type Unsigned = Omit<Prohibition, 'signed'> | Omit<Lifting, 'signed'>;
+export type UnsignedStatement = Omit<Prohibition, 'signed'> | Omit<Lifting, 'signed'>;
 
 /**
  * A prohibition whose signature this party could not verify. Its author and its number are unverified claims.
  */
 const relayedSchema = z.strictObject({ author: z.string(), number: z.int(), isOverruled: z.boolean() });
-export type Relayed = z.output<typeof relayedSchema>;
+export type RelayedProhibition = z.output<typeof relayedSchema>;
 
 /** The state of the prohibitions and liftings that one author has issued for one subject. */
-export const entrySchema = z.strictObject({
+export const prohibitionEntrySchema = z.strictObject({
   of: partyLiftingSchema.shape.of,
   author: z.string(),
   subject: z.string(),
@@ -60,9 +60,13 @@ export const entrySchema = z.strictObject({
   /** Version 0.4 stored this field. It has no effect. */
   wasNamed: z.boolean().optional(),
 });
-export type Entry = z.output<typeof entrySchema>;
+export type ProhibitionEntry = z.output<typeof prohibitionEntrySchema>;
 
-export const emptyEntry = (of: Entry['of'], subject: string, author: PartyName): Entry => ({
+export const emptyEntry = (
+  of: ProhibitionEntry['of'],
+  subject: string,
+  author: PartyName,
+): ProhibitionEntry => ({
   of,
   subject,
   author,
@@ -78,7 +82,7 @@ export const emptyEntry = (of: Entry['of'], subject: string, author: PartyName):
 });
 
 /** Returns the digest that the author signs. The digest also identifies the statement. */
-export function digestOf(statement: Unsigned): Uint8Array {
+export function digestOf(statement: UnsignedStatement): Uint8Array {
   const { type, author, subject, number } = statement;
   const [of, nonce] = type === 'lifting' ? [statement.of, statement.nonce] : [type, ''];
   return hash('statement', [type, of, author, subject, BigInt(number), nonce]);
@@ -89,15 +93,15 @@ export const idOf = (lifting: Lifting): string => toHex(digestOf(lifting).subarr
 export const isLater = (one: Lifting, other: Lifting | null): boolean =>
   other === null || one.number > other.number || (one.number === other.number && one.nonce > other.nonce);
 
-export const isUnlifted = ({ number, lifted }: Entry): boolean => number > lifted;
+export const isUnlifted = ({ number, lifted }: ProhibitionEntry): boolean => number > lifted;
 
 /** Whether the prohibition that the entry's author issued itself is in force at this party. */
-export const holds = (entry: Entry): boolean =>
+export const isProhibitionInForce = (entry: ProhibitionEntry): boolean =>
   isUnlifted(entry) && entry.number !== entry.overruled && !entry.isIgnored;
 
 /**
  * Whether the entry already accounts for the author's prohibition with this number, because that prohibition
  * is stored, superseded, lifted or overruled. A relayed copy then adds nothing.
  */
-export const covers = (entry: Entry, number: number): boolean =>
+export const covers = (entry: ProhibitionEntry, number: number): boolean =>
   number <= Math.max(entry.number, entry.lifted, entry.overruled);

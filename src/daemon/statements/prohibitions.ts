@@ -27,22 +27,22 @@ import { holdersOfKey, policyOf, type StatementsContext } from './context.js';
 import {
   covers,
   digestOf,
-  type Entry,
   emptyEntry,
-  entrySchema,
-  holds,
   idOf,
   isLater,
+  isProhibitionInForce,
   isUnlifted,
   type Lifting,
   type Prohibition,
-  type Relayed,
-  type Unsigned,
+  type ProhibitionEntry,
+  prohibitionEntrySchema,
+  type RelayedProhibition,
+  type UnsignedStatement,
 } from './prohibition-entry.js';
 import type { Statement, StatementOf, StatementRules } from './statement.js';
 
-type Signed = Prohibition | Lifting;
-type ByParty = Signed | StatementOf<'relayed-suspension'>;
+type SignedStatement = Prohibition | Lifting;
+type PartyStatement = SignedStatement | StatementOf<'relayed-suspension'>;
 
 /**
  * A rate limit, because an author could otherwise fill the audit log by alternately suspending and lifting.
@@ -63,7 +63,7 @@ export const MAX_UNKNOWN = { suspension: 256, 'operator-freeze': 10_000 } as con
  */
 export const MAX_RELAYED = { holding: 4, stored: 64 } as const;
 
-const kindOf = (statement: ByParty): Entry['of'] =>
+const prohibitionTypeOf = (statement: PartyStatement): ProhibitionEntry['of'] =>
   statement.type === 'lifting'
     ? statement.of
     : statement.type === 'operator-freeze'
@@ -71,10 +71,10 @@ const kindOf = (statement: ByParty): Entry['of'] =>
       : 'suspension';
 const forbidden = (why: string): MpcError => new MpcError('FORBIDDEN', why);
 
-interface Listeners {
+interface ProhibitionListeners {
   /** Called when this party has signed a statement. */
-  readonly signed: (statement: Signed) => void;
-  readonly changed: (of: Entry['of']) => void;
+  readonly signed: (statement: SignedStatement) => void;
+  readonly changed: (of: ProhibitionEntry['of']) => void;
   /** Returns the deferred statements about a subject, grouped by the peer that sent them. */
   readonly deferred: (subject: string) => ReadonlyMap<PartyName, readonly Statement[]>;
 }
@@ -88,10 +88,10 @@ export class Prohibitions {
   /** Called when the operator of a peer freezes a key. This party's audit log does not record that event. */
   frozenByPeer: (key: string, peer: PartyName) => void = () => {};
   readonly #context: StatementsContext;
-  readonly #listeners: Listeners;
-  readonly #table: JournalTable<Entry>;
+  readonly #listeners: ProhibitionListeners;
+  readonly #table: JournalTable<ProhibitionEntry>;
   /** The stored entries, keyed by prohibition type, subject and author. */
-  readonly #entries: Record<Entry['of'], Map<string, Map<PartyName, Entry>>> = {
+  readonly #entries: Record<ProhibitionEntry['of'], Map<string, Map<PartyName, ProhibitionEntry>>> = {
     suspension: new Map(),
     'operator-freeze': new Map(),
   };
@@ -99,16 +99,16 @@ export class Prohibitions {
   readonly #refilledAt = new Map<string, number>();
   #preferred = '';
 
-  constructor(context: StatementsContext, listeners: Listeners) {
+  constructor(context: StatementsContext, listeners: ProhibitionListeners) {
     this.#context = context;
     this.#listeners = listeners;
-    this.#table = context.journal.table('prohibitions', entrySchema);
+    this.#table = context.journal.table('prohibitions', prohibitionEntrySchema);
     for (const key of this.#table.keys()) this.#index(this.#table.get(key)!);
   }
 
-  readonly rules: StatementRules<ByParty> = {
+  readonly rules: StatementRules<PartyStatement> = {
     subject: ({ subject }) => subject,
-    slot: (statement) => `${kindOf(statement)} ${statement.author}`,
+    slot: (statement) => `${prohibitionTypeOf(statement)} ${statement.author}`,
     take: (statement, sender) => {
       if (statement.type === 'relayed-suspension') return this.#takeRelayed(statement, sender);
       this.#compareSignatures(statement);
@@ -117,11 +117,11 @@ export class Prohibitions {
         : this.#take(statement, sender);
     },
     audience: (statement, sender) =>
-      (kindOf(statement) === 'suspension'
+      (prohibitionTypeOf(statement) === 'suspension'
         ? partiesOf(this.#context.cluster)
         : holdersOfKey(this.#context, statement.subject)
       ).filter((peer) => peer !== sender),
-    apply: (statement, isNew) => isNew && this.#listeners.changed(kindOf(statement)),
+    apply: (statement, isNew) => isNew && this.#listeners.changed(prohibitionTypeOf(statement)),
   };
 
   /**
@@ -157,9 +157,9 @@ export class Prohibitions {
   /**
    * Returns the statements of one type that this party relays: all of them, or only those about one subject.
    */
-  held(of: Entry['of'], subject?: string): ByParty[] {
+  held(of: ProhibitionEntry['of'], subject?: string): PartyStatement[] {
     let certificate: string | undefined;
-    const signedAgain = <S extends Signed>(statement: S): S => {
+    const signedAgain = <S extends SignedStatement>(statement: S): S => {
       if (statement.signed.certificate === certificate) return statement;
       const signed = this.#sign(statement);
       certificate = signed.signed.certificate;
@@ -179,7 +179,8 @@ export class Prohibitions {
       const { prohibition, lifting } = entry;
       // Relay an overruled prohibition only while its signature can be verified. Otherwise the receivers
       // would attribute it to this party, which has overruled it.
-      const isRelayed = prohibition !== null && (holds(entry) || this.#statusOf(prohibition) !== 'invalid');
+      const isRelayed =
+        prohibition !== null && (isProhibitionInForce(entry) || this.#statusOf(prohibition) !== 'invalid');
       return [
         ...(isRelayed ? [prohibition] : []),
         ...(of === 'suspension' ? this.#unsignedIn(entry) : []),
@@ -200,7 +201,9 @@ export class Prohibitions {
     const all = this.#all('suspension', person);
     return {
       suspendedBy: all.filter((entry) => this.#suspends(entry)).map(({ author }) => author),
-      relayedBy: all.filter((entry) => this.#suspends(entry) && !holds(entry)).map(({ author }) => author),
+      relayedBy: all
+        .filter((entry) => this.#suspends(entry) && !isProhibitionInForce(entry))
+        .map(({ author }) => author),
       ignored: all.filter(({ isIgnored }) => isIgnored).map(({ author }) => author),
       liftings: this.#liftingIds([person]),
     };
@@ -212,7 +215,9 @@ export class Prohibitions {
    */
   authorsOf(person: string): PartyName[] {
     return this.#all('suspension', person).flatMap((entry) =>
-      [...(holds(entry) ? [entry] : []), ...this.#holdingIn(entry)].map(({ author }) => author),
+      [...(isProhibitionInForce(entry) ? [entry] : []), ...this.#relayedInForce(entry)].map(
+        ({ author }) => author,
+      ),
     );
   }
 
@@ -247,7 +252,7 @@ export class Prohibitions {
    * Returns the reason why a suspension or a lifting invalidates a correctly signed approval, or undefined if
    * the approval is valid.
    */
-  whyVoid(approval: PasskeyApproval): string | undefined {
+  whyApprovalInvalid(approval: PasskeyApproval): string | undefined {
     const { person } = approval;
     if (this.suspended.has(person)) return `${person} is suspended`;
     const later = this.#liftingsOf(person).find(
@@ -272,11 +277,11 @@ export class Prohibitions {
     // Find the suspensions that peers attribute to a lost state folder of this party. The lifting must cover
     // their numbers too, so that it ends them at the peers that had verified them.
     const earlier = this.#all('suspension', person)
-      .flatMap((entry) => this.#holdingIn(entry))
-      .flatMap(({ author, number }) => (author === self ? this.#plausible(number) : []));
+      .flatMap((entry) => this.#relayedInForce(entry))
+      .flatMap(({ author, number }) => (author === self ? this.#capClaimedNumber(number) : []));
     for (const peer of ignored) this.#store(this.#entry('suspension', person, peer), { isIgnored: true });
     for (const entry of this.#all('suspension', person)) {
-      if (entry.author !== self && (isOn ? entry.isIgnored : holds(entry)))
+      if (entry.author !== self && (isOn ? entry.isIgnored : isProhibitionInForce(entry)))
         this.#store(entry, { overruled: entry.number, isIgnored: false });
       // Also overrule the suspensions that were deferred because of the quota. Otherwise one of them would
       // take effect in place of those just overruled.
@@ -323,15 +328,18 @@ export class Prohibitions {
   }
 
   /** Signs the next prohibition for the entry, with a number higher than `above`. */
-  #next({ of: type, author, subject, number: last, lifting }: Entry, above: number): Prohibition {
+  #signNextProhibition(
+    { of: type, author, subject, number: last, lifting }: ProhibitionEntry,
+    above: number,
+  ): Prohibition {
     // The number is at least the current time in seconds, so that the numbers of a new state folder are
     // higher than those of a lost one.
     const number = Math.max(last, lifting?.number ?? 0, above, this.#seconds) + 1;
     return this.#sign({ type, author, subject, number });
   }
 
-  #prohibit(entry: Entry, above = 0): void {
-    const prohibition = this.#next(entry, above);
+  #prohibit(entry: ProhibitionEntry, above = 0): void {
+    const prohibition = this.#signNextProhibition(entry, above);
     this.#store(entry, { number: prohibition.number, prohibition, isGivenHere: true });
     this.#listeners.signed(prohibition);
   }
@@ -340,7 +348,7 @@ export class Prohibitions {
    * Overrules, at this party, the prohibitions that the entry's author has relayed. `deferred` contains
    * further ones from that peer that are not stored yet.
    */
-  #overrule(entry: Entry, deferred: readonly ByParty[] = []): void {
+  #overrule(entry: ProhibitionEntry, deferred: readonly PartyStatement[] = []): void {
     const all = [...entry.relayed, ...deferred].slice(-MAX_RELAYED.stored);
     if (all.length > 0)
       this.#store(entry, {
@@ -348,7 +356,7 @@ export class Prohibitions {
       });
   }
 
-  #lift(entry: Entry, upTo = 0): void {
+  #lift(entry: ProhibitionEntry, upTo = 0): void {
     const { of, author, subject } = entry;
     const number = Math.max(entry.number, (entry.lifting?.number ?? 0) + 1, upTo);
     const nonce = toHex(this.#context.random(16));
@@ -361,12 +369,12 @@ export class Prohibitions {
    * Updates the stored entry if `statement` is signed under a newer certificate of its author than the stored
    * statement is.
    */
-  #compareSignatures(statement: Signed): void {
-    const entry = this.#entry(kindOf(statement), statement.subject, statement.author);
+  #compareSignatures(statement: SignedStatement): void {
+    const entry = this.#entry(prohibitionTypeOf(statement), statement.subject, statement.author);
     const { prohibition, lifting } = entry;
-    const isNewerThan = ({ signed }: Signed): boolean =>
+    const isNewerThan = ({ signed }: SignedStatement): boolean =>
       signed.certificate !== statement.signed.certificate && this.#statusOf(statement) === 'current';
-    const isRenewalOf = (stored: Signed | null): boolean =>
+    const isRenewalOf = (stored: SignedStatement | null): boolean =>
       stored !== null && toHex(digestOf(stored)) === toHex(digestOf(statement)) && isNewerThan(stored);
     // The same statement was signed again. Store the new signature, so that it is relayed under the new
     // certificate.
@@ -394,11 +402,11 @@ export class Prohibitions {
     if (status !== 'current' && type === 'operator-freeze' && author === self)
       return this.#takeFormerFreeze(prohibition, sender);
     this.#check(prohibition, status, sender);
-    this.#pace(entry, holds(entry) || entry.isIgnored);
+    this.#rateLimit(entry, isProhibitionInForce(entry) || entry.isIgnored);
     if (type === 'operator-freeze' && author === self) this.#freezeAgain(entry, prohibition, [sender]);
     else this.#store(entry, { number, prohibition });
     if (type === 'operator-freeze' && author !== self) this.frozenByPeer(subject, author);
-    if (type === 'suspension' && holds(entry))
+    if (type === 'suspension' && isProhibitionInForce(entry))
       record({ event: 'suspension', person: subject, by: author, suspended: true });
     return true;
   }
@@ -407,9 +415,9 @@ export class Prohibitions {
    * Accepts an unverifiable suspension as if `sender` had issued it, and counts it against a quota of
    * `sender`. This gives the sender no extra power, because any party can suspend an approver anyway.
    */
-  #takeRelayed(statement: ByParty, sender: PartyName): boolean {
+  #takeRelayed(statement: PartyStatement, sender: PartyName): boolean {
     const { author, subject, number } = statement;
-    const isSame = (other: Relayed): boolean => other.author === author && other.number === number;
+    const isSame = (other: RelayedProhibition): boolean => other.author === author && other.number === number;
     if (
       covers(this.#entry('suspension', subject, author), number) ||
       this.#all('suspension', subject).some(({ relayed }) => relayed.some(isSame)) ||
@@ -418,7 +426,7 @@ export class Prohibitions {
       return false;
     const entry = this.#entry('suspension', subject, sender);
     this.#checkSubject(entry, true);
-    const holding = this.#holdingIn(entry);
+    const holding = this.#relayedInForce(entry);
     if (holding.length >= MAX_RELAYED.holding)
       throw forbidden(`${sender} has relayed too many suspensions of ${subject}`);
     // Use a rate limit that is separate from the one for the sender's own statements, because an honest
@@ -449,7 +457,7 @@ export class Prohibitions {
     )
       throw forbidden(`the freeze is not signed under the certificate of ${author}`);
     this.#checkSubject(entry, isMissing);
-    this.#store(entry, { relayed: [{ author, number: this.#plausible(number), isOverruled: false }] });
+    this.#store(entry, { relayed: [{ author, number: this.#capClaimedNumber(number), isOverruled: false }] });
     this.#restoreFreeze(subject);
     return false;
   }
@@ -457,7 +465,9 @@ export class Prohibitions {
   /** Restores this party's former freezes that peers have relayed, once the key is stored here. */
   #restoreFreeze(key: string): void {
     const { self, store } = this.#context;
-    const claims = this.#all('operator-freeze', key).filter((entry) => this.#holdingIn(entry).length > 0);
+    const claims = this.#all('operator-freeze', key).filter(
+      (entry) => this.#relayedInForce(entry).length > 0,
+    );
     const [listed] = claims.length === 0 ? [] : store.list([fromHex(key)!]);
     if (listed === undefined) return;
     const own = this.#entry('operator-freeze', key, self);
@@ -473,7 +483,10 @@ export class Prohibitions {
     }
     // Use a number above all claimed ones, because peers replace the former freeze only with one that has a
     // higher number.
-    const prohibition = this.#next(own, Math.max(...claims.map(({ relayed }) => relayed[0]!.number)));
+    const prohibition = this.#signNextProhibition(
+      own,
+      Math.max(...claims.map(({ relayed }) => relayed[0]!.number)),
+    );
     this.#freezeAgain(
       own,
       prohibition,
@@ -486,7 +499,7 @@ export class Prohibitions {
    * Freezes the key again after this party lost its state folder. `peers` are the peers that reported the
    * former freeze.
    */
-  #freezeAgain(own: Entry, prohibition: Prohibition, peers: readonly PartyName[]): void {
+  #freezeAgain(own: ProhibitionEntry, prohibition: Prohibition, peers: readonly PartyName[]): void {
     const { keys, clock } = this.#context;
     // Write the file `freezes` before the journal entry. After a crash in between, a journal entry without a
     // freeze in the file would be lifted at the next start.
@@ -512,7 +525,7 @@ export class Prohibitions {
     const isDeferred = status === 'invalid' && !isStored;
     if (!isLatest && !isDeferred && (number <= entry.lifted || status !== 'current')) return false;
     this.#check(lifting, status, sender);
-    this.#pace(entry, entry.number + (entry.lifting?.number ?? 0) > 0);
+    this.#rateLimit(entry, entry.number + (entry.lifting?.number ?? 0) > 0);
     if (entry.isGivenHere && number >= entry.number) this.#prohibit(entry, number);
     const lifted = Math.max(entry.lifted, status === 'current' ? number : 0);
     const latest = entry.lifting !== null && isLater(entry.lifting, lifting) ? entry.lifting : lifting;
@@ -526,7 +539,7 @@ export class Prohibitions {
         event: 'suspension',
         person: subject,
         by: author,
-        suspended: holds(entry),
+        suspended: isProhibitionInForce(entry),
         lifting: idOf(latest),
       });
     return true;
@@ -536,21 +549,21 @@ export class Prohibitions {
    * Verifies the statement's signature. `invalid` covers every signature that cannot be verified, whether it
    * is forged or was made under an earlier CA.
    */
-  #statusOf(statement: Signed): SignatureStatus {
+  #statusOf(statement: SignedStatement): SignatureStatus {
     const { author, signed } = statement;
     const mayHaveSigned = signed.party === author && this.#isMember(author);
     return mayHaveSigned ? this.#context.identity.verify(signed, digestOf(statement)) : 'invalid';
   }
 
   /** Throws `FORBIDDEN` unless the statement can be accepted as issued by its author. */
-  #check(statement: Signed, status: SignatureStatus, sender: PartyName): void {
+  #check(statement: SignedStatement, status: SignatureStatus, sender: PartyName): void {
     const { self, clock } = this.#context;
     const { type, author, subject, number } = statement;
     // Honest numbers are close to the time in seconds. Rejecting numbers above the time in milliseconds
     // ensures that nobody can exhaust a party's numbers.
     if (number > clock.now().getTime()) throw forbidden(`the number of the ${type} is too high`);
     if (status === 'invalid') throw forbidden(`the signature of ${author} on the ${type} cannot be checked`);
-    const of = kindOf(statement);
+    const of = prohibitionTypeOf(statement);
     const mayComeLater = of === 'suspension' ? approverField.safeParse(subject).success : author === self;
     this.#checkSubject(this.#entry(of, subject, author), mayComeLater);
     // A thief with this party's former TLS key could suspend approvers in its name again and again, and the
@@ -564,7 +577,7 @@ export class Prohibitions {
    * `mayComeLater` is true. This is needed because a removed approver may be added again, and a lost key may
    * be recovered.
    */
-  #checkSubject({ of, subject, author }: Entry, mayComeLater: boolean): void {
+  #checkSubject({ of, subject, author }: ProhibitionEntry, mayComeLater: boolean): void {
     const isKnown =
       of === 'suspension' ? this.#isNamed(subject) : holdersOfKey(this.#context, subject).includes(author);
     const hasQuota = (): boolean =>
@@ -579,7 +592,7 @@ export class Prohibitions {
    * Counts a change against the rate limit of the entry's author. The limit can delay a change only if
    * `mayWait` is true, which callers set only for a lifting or a repeated prohibition.
    */
-  #pace({ of, author, subject }: Entry, mayWait: boolean): void {
+  #rateLimit({ of, author, subject }: ProhibitionEntry, mayWait: boolean): void {
     this.#count(of === 'suspension' ? author : `${author} ${subject}`, author, mayWait);
   }
 
@@ -624,7 +637,7 @@ export class Prohibitions {
    * Returns the unverifiable suspensions of the approver that `sender` has relayed, and that were deferred
    * because they exceed its quota.
    */
-  #deferredClaims(person: string, sender: PartyName): ByParty[] {
+  #deferredClaims(person: string, sender: PartyName): PartyStatement[] {
     return (this.#listeners.deferred(person).get(sender) ?? []).flatMap((each) =>
       each.type === 'relayed-suspension' || (each.type === 'suspension' && this.#statusOf(each) === 'invalid')
         ? each
@@ -636,7 +649,7 @@ export class Prohibitions {
    * Returns the unverifiable prohibitions that the entry's author has relayed and that are still in force,
    * that is, not overruled, lifted or superseded.
    */
-  #holdingIn({ of, subject, relayed }: Entry): Relayed[] {
+  #relayedInForce({ of, subject, relayed }: ProhibitionEntry): RelayedProhibition[] {
     return relayed.filter(
       ({ author, number, isOverruled }) => !isOverruled && !covers(this.#entry(of, subject, author), number),
     );
@@ -646,9 +659,9 @@ export class Prohibitions {
    * Returns the entry's suspensions that are in force here but have no stored signature, as
    * `relayed-suspension` statements.
    */
-  #unsignedIn(entry: Entry): StatementOf<'relayed-suspension'>[] {
-    const own = entry.prohibition === null && holds(entry) ? [entry] : [];
-    return [...own, ...this.#holdingIn(entry)].map(({ author, number }) => ({
+  #unsignedIn(entry: ProhibitionEntry): StatementOf<'relayed-suspension'>[] {
+    const own = entry.prohibition === null && isProhibitionInForce(entry) ? [entry] : [];
+    return [...own, ...this.#relayedInForce(entry)].map(({ author, number }) => ({
       type: 'relayed-suspension',
       author,
       subject: entry.subject,
@@ -656,8 +669,8 @@ export class Prohibitions {
     }));
   }
 
-  #suspends(entry: Entry): boolean {
-    return holds(entry) || this.#holdingIn(entry).length > 0;
+  #suspends(entry: ProhibitionEntry): boolean {
+    return isProhibitionInForce(entry) || this.#relayedInForce(entry).length > 0;
   }
 
   get #seconds(): number {
@@ -665,11 +678,11 @@ export class Prohibitions {
   }
 
   /** Caps an unverified number from a peer, so that the peer cannot exhaust this party's numbers. */
-  #plausible(number: number): number {
+  #capClaimedNumber(number: number): number {
     return Math.min(number, 2 * this.#seconds);
   }
 
-  #sign<const S extends Unsigned>(statement: S): S & Pick<Signed, 'signed'> {
+  #sign<const S extends UnsignedStatement>(statement: S): S & Pick<SignedStatement, 'signed'> {
     return { ...statement, signed: this.#context.identity.sign(digestOf(statement)) };
   }
 
@@ -685,21 +698,21 @@ export class Prohibitions {
     return this.#entry('suspension', person, party).isIgnored;
   }
 
-  #all(of: Entry['of'], subject?: string): Entry[] {
+  #all(of: ProhibitionEntry['of'], subject?: string): ProhibitionEntry[] {
     const subjects = subject === undefined ? [...this.#entries[of].keys()] : [subject];
     return subjects.flatMap((each) => [...(this.#entries[of].get(each)?.values() ?? [])]);
   }
 
-  #entry(of: Entry['of'], subject: string, author: PartyName): Entry {
+  #entry(of: ProhibitionEntry['of'], subject: string, author: PartyName): ProhibitionEntry {
     return this.#entries[of].get(subject)?.get(author) ?? emptyEntry(of, subject, author);
   }
 
-  #store(entry: Entry, changes: Partial<Entry>): void {
+  #store(entry: ProhibitionEntry, changes: Partial<ProhibitionEntry>): void {
     this.#index(Object.assign(entry, changes));
     this.#table.put(`${entry.of} ${entry.subject} ${entry.author}`, entry);
   }
 
-  #index(entry: Entry): void {
+  #index(entry: ProhibitionEntry): void {
     const { of, subject, author } = entry;
     this.#entries[of].set(subject, (this.#entries[of].get(subject) ?? new Map()).set(author, entry));
     if (of === 'suspension') this.#update(subject);

@@ -4,7 +4,7 @@
  */
 import { partiesOf } from '../../config/cluster.js';
 import { MpcError } from '../../core/errors.js';
-import { rejectionReason } from '../approvals/why-not.js';
+import { rejectionReason } from '../approvals/refusal.js';
 import type { DaemonContext } from '../context.js';
 import type { Daemon } from '../daemon.js';
 import { holdersOf, identityOf } from '../requests/validate-request.js';

@@ -43,7 +43,7 @@ export const MAX_DEFERRED_BYTES = 1024 * 1024;
 const MESSAGE_BYTES = 128 * 1024;
 const sizeOf = (statement: Statement): number => JSON.stringify(statement).length;
 
-interface Peer {
+interface PeerStatements {
   /** The peer's deferred statements, keyed first by subject, and then by type and slot. */
   readonly deferred: Map<string, Map<string, Statement>>;
   bytes: number;
@@ -57,7 +57,7 @@ interface Peer {
   hasLostProhibition: boolean;
 }
 
-interface Options {
+interface StatementsOptions {
   readonly requests: DecidedRequests;
   readonly logger: TransportLogger;
   readonly fatal: (error: MpcError) => void;
@@ -74,10 +74,10 @@ export class Statements {
    */
   changes = 0;
   readonly #context: StatementsContext;
-  readonly #options: Options;
+  readonly #options: StatementsOptions;
   readonly #freezes: ApproverFreezes;
   readonly #rules: Record<Statement['type'], StatementRules<Statement>>;
-  readonly #peers = new Map<PartyName, Peer>();
+  readonly #peers = new Map<PartyName, PeerStatements>();
   #timer: Disposable | undefined;
   /**
    * The subjects whose deferred statements are retried once the current statement has been added. An
@@ -86,7 +86,7 @@ export class Statements {
   readonly #due = new Set<string | undefined>();
   #isAdding = false;
 
-  constructor(context: StatementsContext, options: Options) {
+  constructor(context: StatementsContext, options: StatementsOptions) {
     this.#context = context;
     this.#options = options;
     this.prohibitions = new Prohibitions(context, {
@@ -162,7 +162,7 @@ export class Statements {
   }
 
   /** Sends `peer` the approvals of a request. */
-  share(peer: PartyName, id: string): void {
+  sendApprovals(peer: PartyName, id: string): void {
     this.send(peer, this.decisions.approvals([id]));
   }
 
@@ -211,7 +211,7 @@ export class Statements {
   /** Handles a request from `peer` for all statements. They are sent at most once a minute. */
   wanted(peer: PartyName): void {
     this.#peer(peer).wantsAll = true;
-    this.#plan();
+    this.#scheduleRetry();
   }
 
   policyChanged(): void {
@@ -307,7 +307,7 @@ export class Statements {
     return [rules.subject(statement), `${statement.type} ${rules.slot(statement)}`];
   }
 
-  #defer(peer: Peer, statement: Statement): void {
+  #defer(peer: PeerStatements, statement: Statement): void {
     const [subject, slot] = this.#subjectAndSlotOf(statement);
     const slots = peer.deferred.get(subject) ?? new Map<string, Statement>();
     const bytes = peer.bytes + sizeOf(statement) - (slots.has(slot) ? sizeOf(slots.get(slot)!) : 0);
@@ -323,17 +323,17 @@ export class Statements {
       peer.bytes = bytes;
       peer.deferred.set(subject, slots.set(slot, statement));
     }
-    this.#plan();
+    this.#scheduleRetry();
   }
 
-  #undefer(peer: Peer, subject: string): readonly Statement[] {
+  #undefer(peer: PeerStatements, subject: string): readonly Statement[] {
     const statements = [...(peer.deferred.get(subject)?.values() ?? [])];
     peer.deferred.delete(subject);
     for (const statement of statements) peer.bytes -= sizeOf(statement);
     return statements;
   }
 
-  #peer(name: PartyName): Peer {
+  #peer(name: PartyName): PeerStatements {
     if (!this.#peers.has(name))
       this.#peers.set(name, {
         deferred: new Map(),
@@ -345,7 +345,7 @@ export class Statements {
     return this.#peers.get(name)!;
   }
 
-  #plan(): void {
+  #scheduleRetry(): void {
     const { clock, signal, isUp, post } = this.#context;
     this.#timer ??= clock.after(RETRY_MILLIS, () => {
       this.#timer = undefined;

@@ -9,12 +9,12 @@ import { peersIn, type StatementsContext } from './context.js';
 import type { Prohibitions } from './prohibitions.js';
 import { MAX_REPORTED } from './statement.js';
 
-type Report = ControlBody<'suspended'>;
+type SuspensionReport = ControlBody<'suspended'>;
 
 export class SuspensionReports {
   readonly #context: StatementsContext;
   readonly #prohibitions: Prohibitions;
-  readonly #received = new Map<PartyName, Report>();
+  readonly #received = new Map<PartyName, SuspensionReport>();
   /** The last report that was sent to each peer, as JSON. */
   readonly #sent = new Map<PartyName, string>();
 
@@ -36,7 +36,7 @@ export class SuspensionReports {
     for (const peer of peersIn(this.#context).filter(this.#context.isUp)) this.#sendReport(peer);
   }
 
-  received(peer: PartyName, report: Report): void {
+  received(peer: PartyName, report: SuspensionReport): void {
     this.#received.set(peer, report);
   }
 
@@ -61,14 +61,14 @@ export class SuspensionReports {
     return peersIn(this.#context).filter((peer) => this.#reportOf(peer) === undefined);
   }
 
-  #reportOf(peer: PartyName): Report | undefined {
+  #reportOf(peer: PartyName): SuspensionReport | undefined {
     return this.#context.isUp(peer) ? this.#received.get(peer) : undefined;
   }
 
   #sendReport(peer: PartyName): void {
     const prohibitions = this.#prohibitions;
     const people = [...prohibitions.suspended, ...prohibitions.unnamed];
-    const report: Report = { byReceiver: [], byOthers: [] };
+    const report: SuspensionReport = { byReceiver: [], byOthers: [] };
     for (const person of [...new Set(people)].slice(0, MAX_REPORTED)) {
       const isByPeer = prohibitions.authorsOf(person).every((author) => author === peer);
       (isByPeer ? report.byReceiver : report.byOthers).push(person);

@@ -3,7 +3,7 @@
  * cannot hide the requests of another by making many.
  */
 
-import type { AnyRequest } from '../../daemon/requests/validate-request.js';
+import type { ReceivedRequest } from '../../daemon/requests/validate-request.js';
 import type { ListedRequest } from '../../service/open-requests.js';
 import { searchForm } from './escapes.js';
 
@@ -31,7 +31,7 @@ export interface Page {
  * The levels of interleaving. Requests alternate between parties, within a party between its clients and its
  * operator, and within those between operations and keys.
  */
-const LEVELS: readonly ((request: AnyRequest) => string | undefined)[] = [
+const LEVELS: readonly ((request: ReceivedRequest) => string | undefined)[] = [
   ({ from }) => from,
   ({ facts }) => facts.client,
   ({ operation, facts }) => `${operation.name} ${facts.key}`,

@@ -9,7 +9,7 @@
 import { quoted } from '../../core/untrusted.js';
 import { usualHex } from '../../crypto/signatures/described.js';
 import { MAX_REQUEST_BYTES } from '../../daemon/control-messages.js';
-import type { AnyRequest } from '../../daemon/requests/validate-request.js';
+import type { ReceivedRequest } from '../../daemon/requests/validate-request.js';
 import { hashFields, messageFields, SignatureEventBuilder } from '../../party/one-message.js';
 import { isOperation, type OperationName } from '../../party/operations/table.js';
 import { isCommand } from '../../service/commands.js';
@@ -98,7 +98,7 @@ async function signMessage(
 }
 
 /** Returns open requests by id: only the request `id` if that is a string, otherwise all of them. */
-function openRequests({ daemon, context }: Service, id: unknown): ReadonlyMap<string, AnyRequest> {
+function openRequests({ daemon, context }: Service, id: unknown): ReadonlyMap<string, ReceivedRequest> {
   const listed =
     typeof id === 'string'
       ? [findRequest(daemon, context.self, id) ?? []].flat()
@@ -112,7 +112,7 @@ function openRequests({ daemon, context }: Service, id: unknown): ReadonlyMap<st
  * is marked `shortened`.
  */
 function withMessages(
-  open: ReadonlyMap<string, AnyRequest>,
+  open: ReadonlyMap<string, ReceivedRequest>,
   requests: readonly RequestDescription[],
 ): RequestDescription[] {
   let remainingBytes = MAX_REQUEST_BYTES;

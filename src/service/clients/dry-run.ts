@@ -3,7 +3,7 @@
  * counted or recorded.
  */
 import { MpcError } from '../../core/errors.js';
-import { whyNot } from '../../daemon/approvals/why-not.js';
+import { whyNot } from '../../daemon/approvals/refusal.js';
 import { approvalRequest } from '../../daemon/requests/validate-request.js';
 import type { Service } from '../service.js';
 import type { CallParams, Client } from './clients.js';

@@ -185,7 +185,7 @@ test('a change that operators approved reaches only the parties whose own operat
   const { context, daemon } = await daemons.start(charlie.self);
   context.policyApprovals.isInForce = false;
   await until(
-    () => daemon.exchange.otherAt().includes('alice') && !daemon.exchange.isBehind('alice'),
+    () => daemon.exchange.peersWithOtherPolicy().includes('alice') && !daemon.exchange.isBehind('alice'),
     'the refusal',
   );
   assert.equal(recordsOf(daemons, 'charlie', 'approval-policy').length, 1);

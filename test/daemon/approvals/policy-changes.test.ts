@@ -281,7 +281,10 @@ test('records a policy that was installed by hand in the audit log, and announce
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
   const text = policyWith(TWO_PEOPLE);
   alice.context.policyApprovals.install(text);
-  await until(() => bob.daemon.exchange.otherAt().includes('alice'), 'bob knows that alice has another file');
+  await until(
+    () => bob.daemon.exchange.peersWithOtherPolicy().includes('alice'),
+    'bob knows that alice has another file',
+  );
   const texts = recordsOf(daemons, 'alice', 'approval-policy').map((line) => JSON.parse(line).text);
   assert.deepEqual(texts, [FIRST, text]);
 });
@@ -295,7 +298,7 @@ test('reports a peer whose console URL differs from the approval policy', async 
   ] as const) {
     const greeting = encodeControl('greeting', { ...BODIES.greeting, console });
     await bob.daemon.receive('alice', 'greeting', greeting);
-    assert.deepEqual(bob.daemon.exchange.consolesElsewhere(), elsewhere);
+    assert.deepEqual(bob.daemon.exchange.partiesWithWrongConsole(), elsewhere);
   }
 });
 

@@ -6,7 +6,7 @@ import { after, test } from 'node:test';
 import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
-import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
+import { type ControlBody, type ControlSubject, encodeControl } from '#src/daemon/control-messages.js';
 import { describeRequest, identityOf } from '#src/daemon/requests/validate-request.js';
 import { MAX_RELAYED } from '#src/daemon/statements/decisions.js';
 import type { StatementOf } from '#src/daemon/statements/statement.js';
@@ -36,8 +36,12 @@ after(() => shared[Symbol.dispose]());
 const policy = policyWith(TWO_PEOPLE);
 const ANY = { receiver: 'alice' };
 
-const send = <S extends Subject>(from: PartyName, { daemon }: TestDaemon, subject: S, body: ControlBody<S>) =>
-  daemon.receive(from, subject, encodeControl(subject, body));
+const send = <S extends ControlSubject>(
+  from: PartyName,
+  { daemon }: TestDaemon,
+  subject: S,
+  body: ControlBody<S>,
+) => daemon.receive(from, subject, encodeControl(subject, body));
 
 const rejectionAt = (daemon: TestDaemon, id: string, more: Partial<PasskeyApproval> = {}) =>
   decisionAt(daemon, 'cleo', id, { decision: 'rejected', ...more });

@@ -8,9 +8,9 @@ import { fromHex } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import {
   type ControlBody,
+  type ControlSubject,
   encodeControl,
   MAX_APPROVALS,
-  type Subject,
 } from '#src/daemon/control-messages.js';
 import { AttemptGate } from '#src/daemon/requests/gate.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
@@ -75,8 +75,12 @@ const rejectionAt = (daemon: TestDaemon, id: string, more: Partial<PasskeyApprov
 const rejectAt = (daemon: TestDaemon, id: string, more?: Partial<PasskeyApproval>) =>
   giveApproval(daemon, { id, approval: rejectionAt(daemon, id, more) });
 
-const send = <S extends Subject>(from: PartyName, { daemon }: TestDaemon, subject: S, body: ControlBody<S>) =>
-  daemon.receive(from, subject, encodeControl(subject, body));
+const send = <S extends ControlSubject>(
+  from: PartyName,
+  { daemon }: TestDaemon,
+  subject: S,
+  body: ControlBody<S>,
+) => daemon.receive(from, subject, encodeControl(subject, body));
 
 /** Drops all control messages that this daemon sends. Returns a function that lists their subjects. */
 function silence(context: TestContext, daemon: TestDaemon): () => string[] {

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { MAX_LIFTINGS } from '#src/approvals/assertion.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
-import type { Unsigned } from '#src/daemon/statements/prohibition-entry.js';
+import type { UnsignedStatement } from '#src/daemon/statements/prohibition-entry.js';
 import { MAX_UNKNOWN } from '#src/daemon/statements/prohibitions.js';
 import { challengeFor } from '#src/endpoints/console/challenge.js';
 import { approvals } from '#src/party/operations/approvals.js';
@@ -91,7 +91,7 @@ async function bobAlone() {
   const clock = new TestClock();
   const { daemons } = await shared.make();
   const bob = await daemons.start('bob', { policy: FIRST, clock });
-  const say = (statement: Unsigned, signer = testIdentity(statement.author)): void =>
+  const say = (statement: UnsignedStatement, signer = testIdentity(statement.author)): void =>
     relay('charlie', daemons.at('bob'), signedBy(signer, statement));
   return { daemons, bob, clock, say };
 }

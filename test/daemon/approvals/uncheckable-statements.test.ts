@@ -4,7 +4,7 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { MAX_LIFTINGS } from '#src/approvals/assertion.js';
-import { idOf, type Lifting, type Unsigned } from '#src/daemon/statements/prohibition-entry.js';
+import { idOf, type Lifting, type UnsignedStatement } from '#src/daemon/statements/prohibition-entry.js';
 import { MAX_RELAYED, MAX_UNKNOWN } from '#src/daemon/statements/prohibitions.js';
 import type { Statement } from '#src/daemon/statements/statement.js';
 import { recoveryStateOf } from '#src/party/backups/losses.js';
@@ -75,7 +75,7 @@ const suspendedBy = ({ context }: TestDaemon): string =>
   context.statements.prohibitions.describe('cleo').suspendedBy.join();
 
 /** Signs a statement with a signature that no party can verify. */
-const invented = (statement: Unsigned): Statement =>
+const invented = (statement: UnsignedStatement): Statement =>
   signedBy(testIdentity(statement.author, new Map([[AUTHORITY, 'another']])), statement);
 const suspension = (number: number, author = 'dave', subject = 'cleo') =>
   ({ type: 'suspension', author, subject, number }) as const;
@@ -124,7 +124,7 @@ test('a lifting by a party that has left invalidates no approval, and is not rel
   relay('bob', alice, invented(lifting(1, 'charlie')));
   assert.deepEqual(alice.context.statements.prohibitions.liftings(), []);
   assert.equal(
-    context.statements.prohibitions.whyVoid(decisionAt(alice, 'cleo', 'ab'.repeat(32))),
+    context.statements.prohibitions.whyApprovalInvalid(decisionAt(alice, 'cleo', 'ab'.repeat(32))),
     undefined,
   );
 });
@@ -183,7 +183,7 @@ test('an approver can approve at a new machine that cannot verify the lifting of
 
 test('a lifting that has become unverifiable does not end a later suspension with a lower number', async () => {
   const { daemons, bob } = await started(['bob']);
-  const say = (statement: Unsigned): void =>
+  const say = (statement: UnsignedStatement): void =>
     relay('charlie', bob, signedBy(testIdentity('alice', daemons.certificates), statement));
   say(lifting(100));
   daemons.certificates.set('alice', 'second');

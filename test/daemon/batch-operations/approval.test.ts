@@ -9,7 +9,7 @@ import { fromHex, randomBytes } from '#src/core/bytes.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import type { Approval, ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import { entryOf } from '#src/daemon/batch-operations/entry-of.js';
+import { entryOf } from '#src/daemon/batch-operations/expected-entry.js';
 import { decodeControl, encodeControl } from '#src/daemon/control-messages.js';
 import { AttemptGate } from '#src/daemon/requests/gate.js';
 import { MAX_BATCH_OPERATION_KEYS } from '#src/party/batch-operations/entry.js';

@@ -11,7 +11,7 @@ import type { DaemonContext } from '#src/daemon/context.js';
 import { lostSpendTotalsOf, SPEND_TOTALS_MILLIS } from '#src/daemon/keys/lost-spend-totals.js';
 import { Recovery } from '#src/daemon/keys/recovery.js';
 import { reportFor } from '#src/daemon/keys/recovery-report.js';
-import type { Report } from '#src/daemon/keys/recovery-step.js';
+import type { RecoveryReport } from '#src/daemon/keys/recovery-step.js';
 import { RecoveryState, recoveryStateOf } from '#src/party/backups/losses.js';
 import { checkNoPayment } from '#src/party/backups/recovered-attributes.js';
 import { NO_LOG } from '#src/party/key-log.js';
@@ -25,7 +25,7 @@ const THREE = ['alice', 'bob', 'charlie'];
 const POLICY = parsePolicy({ threshold: 2, of: THREE }, THREE);
 const LOST_AT = new Date('2030-01-01');
 
-type Held = Report['held'];
+type Held = RecoveryReport['held'];
 
 const heldWith = (attributes: Partial<KeyAttributes>): Held => ({
   terms: { ...DEFAULT_ATTRIBUTES, ...attributes },
@@ -85,7 +85,8 @@ test('sends spend totals only to a peer that shares a key', () => {
 test("accepts a peer's spend totals once, only on request, and for at most a day", () => {
   const { store, recovery } = recovered();
   const entry = { rule: 'pay', amount: '1', until: LOST_AT.getTime() };
-  const tell = (...spendTotals: (typeof entry)[]): void => recovery.remembered('bob', { sums: spendTotals });
+  const tell = (...spendTotals: (typeof entry)[]): void =>
+    recovery.spendTotalsReceived('bob', { sums: spendTotals });
   tell();
   recovery.linkUp('bob');
   tell(entry, { ...entry, until: entry.until + SPEND_TOTALS_MILLIS + 1 });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock as clock } from '#src/core/clock.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
-import { nextStep, type Report, type Step } from '#src/daemon/keys/recovery-step.js';
+import { nextStep, type RecoveryReport, type RecoveryStep } from '#src/daemon/keys/recovery-step.js';
 import type { RecoveryStage } from '#src/party/backups/losses.js';
 import { DEFAULT_ATTRIBUTES, highestNumber, type KeyAttributes } from '#src/storage/keystore/attributes.js';
 import type { SharingInfo } from '#src/storage/keystore/keystore.js';
@@ -24,7 +24,7 @@ const unconfirmed = (epoch: number, threshold = 2, size = 3): SharingInfo =>
   stored(threshold, size, epoch, { confirmed: false });
 
 /** A report, described by how it differs from the report of a healthy holder. */
-type Says = Partial<KeyAttributes> & Partial<Report>;
+type Says = Partial<KeyAttributes> & Partial<RecoveryReport>;
 const NONE: Says = { held: 'none', sharings: [] };
 const holding = (...all: SharingInfo[]): Says => ({ sharings: all.map(({ sharing }) => sharing.shid) });
 
@@ -32,10 +32,10 @@ function stepOf(
   all: SharingInfo | SharingInfo[],
   said: Record<string, Says>,
   { stage = 'unverified' as RecoveryStage, trusted = [] as string[], terms: attributes = OWN } = {},
-): Step {
+): RecoveryStep {
   const sharings = [all].flat();
   const { keyId, curve, shid } = sharings.at(-1)!.sharing;
-  const reports = new Map<string, Report>();
+  const reports = new Map<string, RecoveryReport>();
   for (const [peer, says] of Object.entries(said)) {
     const { held, sharings = [shid], confirmed = null, unverified = false, ...changed } = says;
     reports.set(peer, {
@@ -48,12 +48,12 @@ function stepOf(
   const own = { keyId, curve, terms: attributes, sharings, successors: [], backups: [] };
   return nextStep({ self: 'alice', key: own, stage, reports, trusted, clock });
 }
-const released = (step: Step): void => assert.deepEqual(step, { do: 'release' });
-const waits = (step: Step, reason: RegExp): void =>
+const released = (step: RecoveryStep): void => assert.deepEqual(step, { do: 'release' });
+const waits = (step: RecoveryStep, reason: RegExp): void =>
   assert.match(step.do === 'wait' ? step.reason : step.do, reason);
-const takes = (step: Step, changed: Partial<KeyAttributes>, ...parties: string[]): void =>
+const takes = (step: RecoveryStep, changed: Partial<KeyAttributes>, ...parties: string[]): void =>
   assert.deepEqual(step, { do: 'take', terms: { ...OWN, ...changed }, parties });
-const uses = (step: Step, { sharing }: SharingInfo): void =>
+const uses = (step: RecoveryStep, { sharing }: SharingInfo): void =>
   assert.ok(step.do === 'use' && step.sharing === sharing, step.do);
 
 test('releases a key after reports from all other holders, from a quorum of them, or from the trusted ones', () => {
@@ -135,7 +135,7 @@ for (const [what, dave, reason] of [
   });
 
 test('without attributes, only a key from a single backup file can sign, and only if its holders allow that', () => {
-  const after = (stage: RecoveryStage, says: Says): Step =>
+  const after = (stage: RecoveryStage, says: Says): RecoveryStep =>
     stepOf(allThree, { bob: says, charlie: says }, { stage, terms: DEFAULT_ATTRIBUTES });
   for (const stage of ['unknown', 'usable'] as const)
     waits(after(stage, { held: 'lost' }), /keys terms KEY --name/);

@@ -3,7 +3,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
 import { Semaphore } from '#src/core/condition.js';
-import { Demand, LEAST_SIZE, MOST_EXTRA, MOST_SIZE } from '#src/daemon/presignatures/demand.js';
+import {
+  MAX_EXTRA_PRESIGNATURES,
+  MAX_POOL_SIZE,
+  MIN_POOL_SIZE,
+  PoolDemand,
+} from '#src/daemon/presignatures/demand.js';
 import { BATCH, PipelineDepth } from '#src/daemon/presignatures/pipeline-depth.js';
 import { PresignaturePool } from '#src/daemon/presignatures/pool.js';
 import { TestClock } from '../../support/daemons/clock.js';
@@ -11,11 +16,11 @@ import { TestClock } from '../../support/daemons/clock.js';
 const quorum = ['alice', 'bob'];
 
 test('rare signatures keep a pool small, and a steady load keeps it large', () => {
-  const demand = new Demand();
+  const demand = new PoolDemand();
   let now = 0;
   const load = (count: number, pause: number): number => {
     for (const end = now + 600_000; now < end; now += pause) {
-      demand.add(count, now, MOST_SIZE.ot);
+      demand.add(count, now, MAX_POOL_SIZE.ot);
       demand.shrink(now);
     }
     return demand.size;
@@ -29,14 +34,14 @@ test('a hundred busy keys share the capacity of a few large pools, and idle pool
   const kinds = Array.from({ length: 100 }, () => ({ keyId: randomBytes(16), quorum }));
   for (const kind of kinds) {
     pool.want(kind);
-    pool.used(kind, 500, MOST_SIZE.ot);
+    pool.used(kind, 500, MAX_POOL_SIZE.ot);
   }
   const sizes = pool.levels().map(({ wanted }) => wanted);
-  assert.ok(sizes.reduce((sum, size) => sum + size) <= 100 * LEAST_SIZE + MOST_EXTRA);
+  assert.ok(sizes.reduce((sum, size) => sum + size) <= 100 * MIN_POOL_SIZE + MAX_EXTRA_PRESIGNATURES);
   assert.deepEqual([sizes[0], sizes[99]], [128, 4]);
   clock.pass(60_000);
   pool.shrink(() => {});
-  pool.used(kinds[99]!, 500, MOST_SIZE.ot);
+  pool.used(kinds[99]!, 500, MAX_POOL_SIZE.ot);
   assert.deepEqual([pool.size(kinds[0]!, undefined), pool.size(kinds[99]!, undefined)], [64, 128]);
 });
 

@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 import { fromHex, randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
-import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
+import { type ControlBody, type ControlSubject, encodeControl } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import { newNonce } from '#src/party/operations/fields.js';
 import type { OperationRequest } from '#src/party/operations/table.js';
@@ -36,8 +36,11 @@ const DAY = 24 * 3_600_000;
 const ANY = { receiver: 'alice' };
 const byOperator: Approval = async () => ({ decision: 'approved', by: 'user' });
 
-const send = <S extends Subject>({ daemon }: TestDaemon, subject: S, body: ControlBody<S>): Promise<void> =>
-  daemon.receive('alice', subject, encodeControl(subject, body));
+const send = <S extends ControlSubject>(
+  { daemon }: TestDaemon,
+  subject: S,
+  body: ControlBody<S>,
+): Promise<void> => daemon.receive('alice', subject, encodeControl(subject, body));
 
 const lastOf = (daemons: Daemons, self: PartyName, event: string): Record<string, unknown> | undefined =>
   recordsOf(daemons, self, event)

@@ -8,7 +8,12 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { fromHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
-import { Catalogue, type Entry, entryOf, labelOf } from '#src/daemon/requests/durable/catalogue.js';
+import {
+  type CatalogueEntry,
+  DurableCatalogue,
+  entryOf,
+  journalKeyOf,
+} from '#src/daemon/requests/durable/catalogue.js';
 import { DurableRequests } from '#src/daemon/requests/durable/durable-requests.js';
 import { handleCall } from '#src/endpoints/control/calls.js';
 import { Clients } from '#src/service/clients/clients.js';
@@ -293,12 +298,12 @@ test('each owner may store as much as remains free, and quota is freed when resu
     [{ count: 8, bytes: 1_000 }, 4],
     [{ count: 1_000, bytes: 80 }, 4],
   ] as const) {
-    const catalogue = new Catalogue([], () => now, { open, kept: { count: 12, bytes: 1_000 } });
-    const fill = (owner: string | undefined, count: number, full: RegExp): Entry[] => {
+    const catalogue = new DurableCatalogue([], () => now, { open, kept: { count: 12, bytes: 1_000 } });
+    const fill = (owner: string | undefined, count: number, full: RegExp): CatalogueEntry[] => {
       const entries = Array.from({ length: count }, () => {
         catalogue.checkQuota(owner, 10);
         const number = catalogue.nextNumber;
-        const entry: Entry = {
+        const entry: CatalogueEntry = {
           id: `${number}`,
           owner,
           number,
@@ -308,7 +313,7 @@ test('each owner may store as much as remains free, and quota is freed when resu
           bytes: 10,
           until: undefined,
         };
-        assert.deepEqual(entryOf(labelOf(entry)), entry);
+        assert.deepEqual(entryOf(journalKeyOf(entry)), entry);
         catalogue.set(entry);
         return entry;
       });
@@ -338,9 +343,9 @@ test('a shorter keepResults frees quota at once, also for 0.3 results, but drops
     `new  ${6 * DAY + 2}   done 1 ${13 * DAY} ${6 * DAY}`,
     `open  ${6 * DAY + 3}   waiting 1 `,
   ];
-  assert.deepEqual(labels.map(entryOf).map(labelOf), labels);
+  assert.deepEqual(labels.map(entryOf).map(journalKeyOf), labels);
   const limit = { count: 8, bytes: 1_000 };
-  const catalogue = new Catalogue(
+  const catalogue = new DurableCatalogue(
     labels.map(entryOf),
     () => certain,
     { open: limit, kept: limit },

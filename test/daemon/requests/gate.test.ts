@@ -3,7 +3,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { cutOff } from '#src/daemon/assemble.js';
+import { recordsForInterruptedRequests } from '#src/daemon/assemble.js';
 import { gated } from '#src/party/operations/gate.js';
 import { type OperationRequest, operationOf } from '#src/party/operations/table.js';
 import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
@@ -84,7 +84,11 @@ for (const name of NAMES) {
         () => initiator.refuse(id, decisionAt(alice, 'cleo', id, { decision: 'rejected' })),
         /too late/,
       );
-      assert.equal(cutOff('alice', alice.audit.unfinished())[0]?.event, 'undecided', 'after a crash');
+      assert.equal(
+        recordsForInterruptedRequests('alice', alice.audit.unfinished())[0]?.event,
+        'undecided',
+        'after a crash',
+      );
     });
     afterGate(bob, () => assert.throws(() => bob.daemon.participant.withdraw(id), /too late/));
     await Promise.all([alice.daemon.run(own), approveAt(alice, bob)]);

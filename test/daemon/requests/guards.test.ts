@@ -8,10 +8,10 @@ import { MpcError, type PartyName } from '#src/core/errors.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import {
   type ControlBody,
+  type ControlSubject,
   encodeControl,
   MAX_APPROVALS,
   MAX_OPEN_BYTES,
-  type Subject,
 } from '#src/daemon/control-messages.js';
 import { PeerRequests } from '#src/daemon/requests/peer-requests.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
@@ -43,8 +43,12 @@ after(() => {
 const ANY = { receiver: 'alice' };
 const byOperator: Approval = async () => ({ decision: 'approved', by: 'user' });
 
-const send = <S extends Subject>(from: PartyName, { daemon }: TestDaemon, subject: S, body: ControlBody<S>) =>
-  daemon.receive(from, subject, encodeControl(subject, body));
+const send = <S extends ControlSubject>(
+  from: PartyName,
+  { daemon }: TestDaemon,
+  subject: S,
+  body: ControlBody<S>,
+) => daemon.receive(from, subject, encodeControl(subject, body));
 
 const idOf = (content: OperationRequest): string => describeRequest('alice', content).id;
 const bytesOf = (content: OperationRequest): Uint8Array => fromHex(idOf(content))!;

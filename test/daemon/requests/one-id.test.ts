@@ -7,7 +7,7 @@ import { fromHex, randomBytes } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import type { PartyName } from '#src/core/errors.js';
 import type { Approval, ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
-import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
+import { type ControlBody, type ControlSubject, encodeControl } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { PartyEvent } from '#src/party/events.js';
 import { approvals } from '#src/party/operations/approvals.js';
@@ -45,8 +45,11 @@ after(async () => {
 const policy = policyWith(TWO_PEOPLE);
 const ANY = { receiver: 'alice' };
 
-const send = <S extends Subject>({ daemon }: TestDaemon, subject: S, body: ControlBody<S>): Promise<void> =>
-  daemon.receive('alice', subject, encodeControl(subject, body));
+const send = <S extends ControlSubject>(
+  { daemon }: TestDaemon,
+  subject: S,
+  body: ControlBody<S>,
+): Promise<void> => daemon.receive('alice', subject, encodeControl(subject, body));
 
 const read = (daemons: Daemons, self: PartyName, event: string): Record<string, unknown>[] =>
   recordsOf(daemons, self, event).map((line) => JSON.parse(line));

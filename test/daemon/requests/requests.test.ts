@@ -9,7 +9,7 @@ import { after, describe, test } from 'node:test';
 import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
-import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
+import { type ControlBody, type ControlSubject, encodeControl } from '#src/daemon/control-messages.js';
 import type { PeerRequest } from '#src/daemon/requests/peer-request.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { DecodedItem } from '#src/party/operations/operation.js';
@@ -410,7 +410,7 @@ describe('a request that its initiator ends early', () => {
     const { daemon, context, faults } = bob;
     const content = signContent(sharing);
     const id = fromHex(describeRequest('alice', content).id)!;
-    const say = <S extends Subject>(subject: S, body: ControlBody<S>): void =>
+    const say = <S extends ControlSubject>(subject: S, body: ControlBody<S>): void =>
       void daemon.receive('alice', subject, encodeControl(subject, body));
     return {
       request: () => say('request', { content }),

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
-import type { Caller } from '#src/daemon/requests/own-request.js';
+import type { RequestCaller } from '#src/daemon/requests/own-request.js';
 import type { RunContext } from '#src/party/operations/operation.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';
 import { printId, type Sharing } from '#src/protocol/key-share.js';
@@ -67,7 +67,7 @@ async function askTogether(alice: TestDaemon, sharing: Sharing, count: number): 
     const message = randomBytes(20);
     const user = new AbortController();
     const content = signContent(sharing, { items: [itemOf(message)] });
-    const caller: Caller = {
+    const caller: RequestCaller = {
       signal: user.signal,
       emit: (event) => {
         if (event.event === 'request') asked.id = event.id;

@@ -9,10 +9,10 @@ import { ERROR_CODES, type PartyName } from '#src/core/errors.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import {
   type ControlBody,
+  type ControlSubject,
   encodeControl,
   fitsQuota,
   MAX_OPEN,
-  type Subject,
 } from '#src/daemon/control-messages.js';
 import type { PeerRequest } from '#src/daemon/requests/peer-request.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
@@ -61,7 +61,7 @@ const idOf = (from: PartyName, content: OperationRequest): Uint8Array =>
   fromHex(describeRequest(from, content).id)!;
 
 /** Delivers a control message from `from` to the daemon. */
-function receive<S extends Subject>(
+function receive<S extends ControlSubject>(
   { daemon }: TestDaemon,
   from: PartyName,
   subject: S,

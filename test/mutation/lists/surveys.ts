@@ -4,7 +4,7 @@ import type { Edit, Mutant } from '../mutant.js';
 type Row = readonly [name: string, file: string, edit: Edit, named: string];
 
 const HOLDINGS = 'daemon/batch-operations/holdings';
-const LEFTOVERS = 'daemon/batch-operations/leftovers';
+const LEFTOVERS = 'daemon/batch-operations/unprocessed-keys';
 const SCHEDULE = 'daemon/keys/refresh-schedule';
 
 const REMOVAL: readonly Row[] = [

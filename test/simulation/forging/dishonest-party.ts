@@ -10,7 +10,7 @@ import { decodeAs, encode, encodeAs, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { allOf, type Policy, parsePolicy, policyBytes } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { CONTROL_SCHEMAS, encodeRequest, type Subject } from '#src/daemon/control-messages.js';
+import { CONTROL_SCHEMAS, type ControlSubject, encodeRequest } from '#src/daemon/control-messages.js';
 import { AttemptGate } from '#src/daemon/requests/gate.js';
 import { runOperation } from '#src/daemon/requests/run-operation.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
@@ -29,7 +29,7 @@ import { type Conduct, HONEST, type Plan } from './plan.js';
 import { Proofs } from './proofs.js';
 import { encodedIn, type Fields, plainOf, Seen } from './seen.js';
 
-export const SUBJECTS = Object.keys(CONTROL_SCHEMAS) as Subject[];
+export const SUBJECTS = Object.keys(CONTROL_SCHEMAS) as ControlSubject[];
 
 /** Another name or version would only keep the liar out of the session, and any nonce is right. */
 const HELLO = header.options[0].omit({ kind: true, operation: true, version: true, nonce: true });
@@ -118,7 +118,7 @@ export class DishonestParty implements Distortion {
       this.#tell(() => `changes its message to ${to} in ${place}`);
       return [withOtherContent(frame)];
     }
-    const subject = frame.subject as Subject;
+    const subject = frame.subject as ControlSubject;
     if (subject === 'certificate' && plan.keepsConfirmations) return [];
     if (!this.#conduct.meddles || !world.dice.oneIn(4)) return [sent];
     const forged = this.#frame(to, subject, this.#forgeBody(to, subject, plainOf(frame.body)));
@@ -165,7 +165,7 @@ export class DishonestParty implements Distortion {
   }
 
   /** A message that was seen and is changed, or one that is made up. */
-  forge(to: PartyName, subject: Subject): PlainData {
+  forge(to: PartyName, subject: ControlSubject): PlainData {
     const { dice } = this.#around.world;
     const schema = CONTROL_SCHEMAS[subject];
     const seen =
@@ -180,7 +180,7 @@ export class DishonestParty implements Distortion {
     return this.#around.world.dice.oneIn(4) ? () => true : passes;
   }
 
-  #forgeBody(to: PartyName, subject: Subject, body: PlainData): PlainData {
+  #forgeBody(to: PartyName, subject: ControlSubject, body: PlainData): PlainData {
     const isAwaited = subject === 'certificate' && this.requesters.has(to);
     const found = isAwaited ? this.#falseConfirmation(to, body) : undefined;
     return found ?? this.forger.change(CONTROL_SCHEMAS[subject], body, subject);
@@ -205,12 +205,12 @@ export class DishonestParty implements Distortion {
     return undefined;
   }
 
-  #frame(to: PartyName, subject: Subject, body: PlainData): Uint8Array {
+  #frame(to: PartyName, subject: ControlSubject, body: PlainData): Uint8Array {
     this.#tell(() => `tells ${to} ${subject} ${show(body)}`);
     return encodeFrame({ kind: 'control', subject, body: encode(body) });
   }
 
-  #send(to: PartyName, subject: Subject, body: PlainData): void {
+  #send(to: PartyName, subject: ControlSubject, body: PlainData): void {
     const { wires, plan } = this.#around;
     if (fits(CONTROL_SCHEMAS[subject], body)) this.#seen.note(subject, body);
     wires.sendUndistorted(plan.liar, to, this.#frame(to, subject, body));
@@ -220,7 +220,7 @@ export class DishonestParty implements Distortion {
   async ask(honest: OperationRequest, isForged: boolean): Promise<void> {
     const { context } = this.#around.machine.life!;
     const { self, clock, signal } = context;
-    const tellAll = (subject: Subject, body: PlainData): void => {
+    const tellAll = (subject: ControlSubject, body: PlainData): void => {
       for (const peer of this.#peers) this.#send(peer, subject, body);
     };
     const operation = operationOf(honest.operation);
@@ -352,7 +352,7 @@ export class DishonestParty implements Distortion {
 }
 
 /** The holders that a message proves, if it is a confirmation that verifies. */
-function provedHolders(subject: Subject, body: PlainData): readonly PartyName[] | undefined {
+function provedHolders(subject: ControlSubject, body: PlainData): readonly PartyName[] | undefined {
   const told =
     subject === 'certificate' ? unlessRefused(() => CONTROL_SCHEMAS.certificate.parse(body)) : undefined;
   return told && verifyConfirmation(told.sharing, told.certificate) ? told.sharing.parties : undefined;

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { z } from 'zod';
 import { encode, type PlainData } from '#src/core/codec.js';
-import { CONTROL_SCHEMAS, type Subject } from '#src/daemon/control-messages.js';
+import { CONTROL_SCHEMAS, type ControlSubject } from '#src/daemon/control-messages.js';
 import { Recorder } from '#src/daemon/recorder.js';
 import { refused } from '#src/party/operations/fields.js';
 import { reshare } from '#src/party/operations/reshare.js';
@@ -88,7 +88,7 @@ describe('the forger', () => {
         for (let tries = 0; left.size > 0 && tries < 50_000; tries += 1)
           for (const [path, value] of fieldsOf(
             new Forger(dice, seen, (changed) => changed).vary(
-              CONTROL_SCHEMAS[subject as Subject],
+              CONTROL_SCHEMAS[subject as ControlSubject],
               message,
               subject,
             ),

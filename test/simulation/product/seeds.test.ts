@@ -87,10 +87,10 @@ describe('random seeds find', () => {
   });
   finds('approvals of suspended approvers that count', 'G3 rules', 'suspend', (mock) => {
     mock.getter(Statements.prototype, 'suspended', () => new Set());
-    mock.method(Prohibitions.prototype, 'whyVoid', nothing);
+    mock.method(Prohibitions.prototype, 'whyApprovalInvalid', nothing);
   });
   finds('approvals that count again after a lifting', 'G3 voided approval', 'suspend', (mock) =>
-    mock.method(Prohibitions.prototype, 'whyVoid', nothing),
+    mock.method(Prohibitions.prototype, 'whyApprovalInvalid', nothing),
   );
   /** Drops the statements of a type that peers bring, or all of them. */
   const dropping =

@@ -2,7 +2,7 @@
 import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import type { ApproverFreeze } from '#src/approvals/freeze.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
-import { digestOf, type Unsigned } from '#src/daemon/statements/prohibition-entry.js';
+import { digestOf, type UnsignedStatement } from '#src/daemon/statements/prohibition-entry.js';
 import type { Statement } from '#src/daemon/statements/statement.js';
 import type { TestDaemon } from '../daemons/daemons.js';
 
@@ -32,7 +32,10 @@ export const relayDecisions = (
 export const giveFreeze = ({ context }: TestDaemon, freeze: ApproverFreeze): void =>
   context.statements.add({ type: 'freeze', freeze });
 
-export const signedBy = (identity: TestDaemon['context']['identity'], statement: Unsigned): Statement => ({
+export const signedBy = (
+  identity: TestDaemon['context']['identity'],
+  statement: UnsignedStatement,
+): Statement => ({
   ...statement,
   signed: identity.sign(digestOf(statement)),
 });

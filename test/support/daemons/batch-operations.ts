@@ -1,7 +1,7 @@
 /** Lots at daemons in memory: as the operator orders them, and as a dishonest initiator might use them. */
 import { join } from 'node:path';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
-import { entryOf } from '#src/daemon/batch-operations/entry-of.js';
+import { entryOf } from '#src/daemon/batch-operations/expected-entry.js';
 import type { OwnRequest } from '#src/daemon/requests/own-request.js';
 import type { BatchEntry } from '#src/party/batch-operations/entry.js';
 import type { PartyEvent } from '#src/party/events.js';

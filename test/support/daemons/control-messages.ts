@@ -4,7 +4,7 @@ import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import type { Passkey } from '#src/approvals/policy.js';
 import { randomBytes } from '#src/core/bytes.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
-import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
+import { type ControlBody, type ControlSubject, encodeControl } from '#src/daemon/control-messages.js';
 import type { Statement, StatementOf } from '#src/daemon/statements/statement.js';
 import type { OperationName, OperationRequest } from '#src/party/operations/table.js';
 import { DEFAULT_ATTRIBUTES } from '#src/storage/keystore/attributes.js';
@@ -142,7 +142,7 @@ export const STATEMENTS: { readonly [T in Statement['type']]: StatementOf<T> } =
   },
 };
 
-export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
+export const BODIES: { readonly [S in ControlSubject]: ControlBody<S> } = {
   time: { time: 1_800_000_000_000, wantsAnswer: true },
   greeting: { version: '0.2.0', policy: null, console: null },
   request: { content: REQUESTS.sign, lasts: true, toAll: true },
@@ -199,10 +199,10 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   discard: { presignatures: [id] },
 };
 
-export const SUBJECTS = Object.keys(BODIES) as Subject[];
+export const SUBJECTS = Object.keys(BODIES) as ControlSubject[];
 
 /** All of them, encoded. */
-export const MESSAGES: readonly (readonly [subject: Subject, bytes: Uint8Array])[] = [
+export const MESSAGES: readonly (readonly [subject: ControlSubject, bytes: Uint8Array])[] = [
   ...SUBJECTS.map((subject) => [subject, encodeControl(subject, BODIES[subject] as never)] as const),
   ...Object.values(REQUESTS).map((content) => ['request', encodeControl('request', { content })] as const),
 ];

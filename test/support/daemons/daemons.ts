@@ -14,11 +14,11 @@ import { messageDigest } from '#src/crypto/curve/digest.js';
 import { isEcdsa } from '#src/crypto/curve/names.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals, type WaitListener } from '#src/daemon/approvals/manual-approvals.js';
-import { assemble, cutOff } from '#src/daemon/assemble.js';
+import { assemble, recordsForInterruptedRequests } from '#src/daemon/assemble.js';
 import type { DaemonContext } from '#src/daemon/context.js';
 import type { Daemon } from '#src/daemon/daemon.js';
 import { Recorder } from '#src/daemon/recorder.js';
-import type { Caller } from '#src/daemon/requests/own-request.js';
+import type { RequestCaller } from '#src/daemon/requests/own-request.js';
 import type { TransportLogger } from '#src/network/log.js';
 import type { PartyEvent } from '#src/party/events.js';
 import { newNonce } from '#src/party/operations/fields.js';
@@ -137,7 +137,7 @@ export class Daemons {
     const audit = AuditLog.open(homes.folderOf(self), self);
     const { facts = false } = settings;
     audit.append({ event: 'opened', party: self, version: '0.0.0', format: FORMAT_VERSION, facts });
-    for (const ended of cutOff(self, audit.unfinished())) audit.append(ended);
+    for (const ended of recordsForInterruptedRequests(self, audit.unfinished())) audit.append(ended);
     audit.sync();
     const end = new AbortController();
     const events: PartyEvent[] = [];
@@ -312,7 +312,7 @@ export class DaemonsWithKey implements Disposable {
 const curve = curveByName('P-256');
 
 /** A caller who does not listen. */
-export const nobody = (signal: AbortSignal = new AbortController().signal): Caller => ({
+export const nobody = (signal: AbortSignal = new AbortController().signal): RequestCaller => ({
   emit: () => {},
   signal,
 });

@@ -7,7 +7,7 @@ import { keptSchema } from '#src/daemon/history/kept-requests.js';
 import { endedSchema, openSchema } from '#src/daemon/requests/durable/store.js';
 import { entrySchema, givenUpSchema } from '#src/daemon/requests/stored-partials.js';
 import { relayedRejection } from '#src/daemon/statements/decisions.js';
-import { entrySchema as prohibitionEntry } from '#src/daemon/statements/prohibition-entry.js';
+import { prohibitionEntrySchema as prohibitionEntry } from '#src/daemon/statements/prohibition-entry.js';
 import { storedNotification } from '#src/endpoints/notifications/notifications.js';
 import { labelsSchema } from '#src/service/clients/key-labels.js';
 import { storedSchema } from '#src/service/ethereum/transaction-store.js';

@@ -7,7 +7,7 @@ import { MpcError } from '../../../core/errors.js';
 import { type ResourceUsage, usageOfLargestUser } from '../../../core/usage.js';
 import type { RequestState } from '../states.js';
 
-export interface Entry {
+export interface CatalogueEntry {
   readonly id: string;
   /** The access key id of the client that owns the request. Undefined if the operator owns it. */
   readonly owner: string | undefined;
@@ -31,12 +31,22 @@ export interface Entry {
 }
 
 /** Encodes an entry as its key in the journal. */
-export const labelOf = ({ id, owner, number, key, name, state, bytes, until, endedAt }: Entry): string =>
+export const journalKeyOf = ({
+  id,
+  owner,
+  number,
+  key,
+  name,
+  state,
+  bytes,
+  until,
+  endedAt,
+}: CatalogueEntry): string =>
   [id, owner, number, key, name, state, bytes, until].concat(endedAt ?? []).join(' ');
 
-export function entryOf(label: string): Entry {
+export function entryOf(label: string): CatalogueEntry {
   const [id = '', owner, number, key, name, state, bytes, until, endedAt] = label.split(' ');
-  const entry: Entry = {
+  const entry: CatalogueEntry = {
     id,
     owner: owner || undefined,
     number: Number(number),
@@ -49,7 +59,7 @@ export function entryOf(label: string): Entry {
   return endedAt ? Object.assign(entry, { endedAt: Number(endedAt) }) : entry;
 }
 
-interface Use {
+interface StorageUse {
   count: number;
   bytes: number;
 }
@@ -58,16 +68,16 @@ interface Use {
  * The limits for all owners together. `kept` limits the results. It also counts open requests, so that there
  * is always capacity for the result of an open request.
  */
-export type Limits = Readonly<Record<'open' | 'kept', Use>>;
+export type CatalogueLimits = Readonly<Record<'open' | 'kept', StorageUse>>;
 
 const MIB = 1024 * 1024;
 
-const LIMITS: Limits = {
+const LIMITS: CatalogueLimits = {
   open: { count: 40_000, bytes: 256 * MIB },
   kept: { count: 500_000, bytes: 2048 * MIB },
 };
 
-const unused = (): Limits => ({ open: { count: 0, bytes: 0 }, kept: { count: 0, bytes: 0 } });
+const unused = (): CatalogueLimits => ({ open: { count: 0, bytes: 0 }, kept: { count: 0, bytes: 0 } });
 
 const FULL = {
   open: ['open durable requests', 'ask again when some have ended, or cancel some'],
@@ -99,23 +109,23 @@ export interface Retention {
    * entry.
    */
   readonly now: () => number;
-  readonly readEnd: (entry: Entry) => number | undefined;
+  readonly readEnd: (entry: CatalogueEntry) => number | undefined;
 }
 
-export class Catalogue {
+export class DurableCatalogue {
   readonly #retention: Retention;
   /** Expired entries whose quota has been freed, but which have not been dropped yet. */
-  readonly #freed = new WeakSet<Entry>();
-  readonly #readEnds = new WeakMap<Entry, number>();
+  readonly #freed = new WeakSet<CatalogueEntry>();
+  readonly #readEnds = new WeakMap<CatalogueEntry, number>();
   readonly #now: () => number;
   readonly #settled: () => number;
-  readonly #limits: Limits;
-  readonly #byId = new Map<string, Entry>();
-  readonly #byName = new Map<string, Entry>();
+  readonly #limits: CatalogueLimits;
+  readonly #byId = new Map<string, CatalogueEntry>();
+  readonly #byName = new Map<string, CatalogueEntry>();
   /** All entries, sorted by `number`. */
-  #entries: Entry[] = [];
+  #entries: CatalogueEntry[] = [];
   readonly #all = unused();
-  readonly #owners = new Map<string | undefined, Limits>();
+  readonly #owners = new Map<string | undefined, CatalogueLimits>();
   #swept = { at: -Infinity, keepMillis: 0 };
 
   /**
@@ -124,9 +134,9 @@ export class Catalogue {
    * the later one is used.
    */
   constructor(
-    entries: readonly Entry[],
+    entries: readonly CatalogueEntry[],
     now: () => number,
-    limits: Limits = LIMITS,
+    limits: CatalogueLimits = LIMITS,
     settled = now,
     retention?: Retention,
   ) {
@@ -145,17 +155,17 @@ export class Catalogue {
     return Math.max((this.#entries.at(-1)?.number ?? 0) + 1, this.#now());
   }
 
-  get(id: string): Entry | undefined {
+  get(id: string): CatalogueEntry | undefined {
     return this.#unexpired(this.#byId.get(id));
   }
 
   /** Returns the latest entry with this `name`, unless it has expired. */
-  named(name: string): Entry | undefined {
+  named(name: string): CatalogueEntry | undefined {
     return this.#unexpired(this.#byName.get(name));
   }
 
   /** Yields the unexpired entries that come after `last`, oldest first. */
-  *after(last?: Entry): Generator<Entry> {
+  *after(last?: CatalogueEntry): Generator<CatalogueEntry> {
     const [entries, now] = [this.#entries, this.#now()];
     for (let at = last === undefined ? 0 : this.#indexOf(last) + 1; at < entries.length; at += 1)
       if (this.#expiry(entries[at]!) > now) yield entries[at]!;
@@ -171,7 +181,7 @@ export class Catalogue {
     this.#sweep();
     const own = this.#owners.get(owner) ?? unused();
     for (const kind of ['open', 'kept'] as const) {
-      const fits = (by: keyof Use, more: number): boolean =>
+      const fits = (by: keyof StorageUse, more: number): boolean =>
         own[kind][by] + this.#all[kind][by] + 2 * more <= this.#limits[kind][by];
       if (fits('count', 1) && fits('bytes', bytes)) continue;
       const [what, hint] = FULL[kind];
@@ -182,7 +192,7 @@ export class Catalogue {
 
   usage(): Record<string, ResourceUsage> {
     this.#sweep();
-    const of = (kind: keyof Limits, by: keyof Use): ResourceUsage =>
+    const of = (kind: keyof CatalogueLimits, by: keyof StorageUse): ResourceUsage =>
       usageOfLargestUser(
         Array.from(this.#owners.values(), (own) => own[kind][by]),
         this.#limits[kind][by],
@@ -196,7 +206,7 @@ export class Catalogue {
   }
 
   /** Adds an entry with {@link nextNumber}, or replaces the entry of the same id and number. */
-  set(entry: Entry): void {
+  set(entry: CatalogueEntry): void {
     const { id, name } = entry;
     const old = this.#byId.get(id);
     if (old === undefined) this.#entries.push(entry);
@@ -210,16 +220,16 @@ export class Catalogue {
     this.#count(entry, 1);
   }
 
-  delete(entry: Entry): void {
+  delete(entry: CatalogueEntry): void {
     this.#entries.splice(this.#indexOf(entry), 1);
     this.#forget(entry);
   }
 
-  #unexpired(entry: Entry | undefined): Entry | undefined {
+  #unexpired(entry: CatalogueEntry | undefined): CatalogueEntry | undefined {
     return entry === undefined || this.#expiry(entry) <= this.#now() ? undefined : entry;
   }
 
-  #indexOf({ number }: Entry): number {
+  #indexOf({ number }: CatalogueEntry): number {
     let [low, high] = [0, this.#entries.length - 1];
     while (low < high) {
       const middle = (low + high) >> 1;
@@ -229,7 +239,7 @@ export class Catalogue {
     return low;
   }
 
-  #expiry(entry: Entry): number {
+  #expiry(entry: CatalogueEntry): number {
     const endedAt = entry.endedAt ?? this.#readEnds.get(entry) ?? Infinity;
     return Math.min(entry.until ?? Infinity, endedAt + this.#retention.keepMillis());
   }
@@ -261,13 +271,13 @@ export class Catalogue {
     });
   }
 
-  #forget(entry: Entry): void {
+  #forget(entry: CatalogueEntry): void {
     this.#byId.delete(entry.id);
     if (entry.name !== undefined && this.#byName.get(entry.name) === entry) this.#byName.delete(entry.name);
     this.#count(entry, -1);
   }
 
-  #count(entry: Entry, sign: 1 | -1): void {
+  #count(entry: CatalogueEntry, sign: 1 | -1): void {
     if (this.#freed.has(entry)) return;
     const { owner, bytes, until } = entry;
     const own = this.#owners.get(owner) ?? unused();

@@ -4,7 +4,7 @@
  * either event to a user must first await `context.synced()`.
  *
  * This folder stores durable requests and their results, and resumes them after a restart. `store.ts` has the
- * journal tables, `catalogue.ts` the in-memory index and the quotas, `healing.ts` the repairs after a crash,
+ * journal tables, `catalogue.ts` the in-memory index and the quotas, `reconcile.ts` the repairs after a crash,
  * and `resuming.ts` reopens the stored requests.
  */
 
@@ -19,34 +19,34 @@ import { riskFlagsIn } from '../../approvals/approval-request.js';
 import type { DaemonContext } from '../../context.js';
 import { encodeRequest } from '../../control-messages.js';
 import { tooLateTo } from '../open-request.js';
-import type { Caller, OwnRequest, RequestEnd } from '../own-request.js';
+import type { OwnRequest, RequestCaller, RequestEnd } from '../own-request.js';
 import { afterStorageFailure, cancelled } from '../request-errors.js';
 import type { RequestState } from '../states.js';
 import { mayHaveTakenEffect } from '../states.js';
 import type { ValidRequest } from '../validate-request.js';
-import type { Entry, Limits } from './catalogue.js';
-import { type Failure, lostEnd, missingRecord } from './healing.js';
-import { type Asking, Resuming } from './resuming.js';
+import type { CatalogueEntry, CatalogueLimits } from './catalogue.js';
+import { failureFromAuditLog, missingRecord, type RequestFailure } from './reconcile.js';
+import { RequestResumer, type RequestRunner } from './resuming.js';
 import {
   type DurableRequest,
   DurableStore,
   nameOf,
-  type Repetition,
+  type RepetitionKey,
   type StoredEnd,
-  type StoredOpen,
+  type StoredOpenRequest,
 } from './store.js';
 
 /** The details of the API call that are stored with a durable request. */
-export interface DurableOptions extends Pick<StoredOpen, 'timeout' | 'backup'> {
+export interface DurableOptions extends Pick<StoredOpenRequest, 'timeout' | 'backup'> {
   /** The access key id of the client. Missing if the caller is the operator. */
   readonly owner?: string | undefined;
-  readonly repetition?: Repetition | undefined;
+  readonly repetition?: RepetitionKey | undefined;
   /** The hashes of all variants of the API call that count as a repetition of it. */
   readonly orders?: readonly string[] | undefined;
 }
 
 /** Access to the clients of a daemon, by their access key ids. */
-export interface Owners<Client> {
+export interface ClientDirectory<Client> {
   withId(accessKeyId: string): Client | undefined;
   makerFor(client: Client): NewKeyListener;
   onRemoved: (accessKeyId: string) => void;
@@ -56,11 +56,12 @@ export interface Owners<Client> {
  * Whether a request for this operation may be durable. A request that carries a private key may not, because
  * that key would have to be stored.
  */
-export const mayLast = (operation: OperationName): boolean => operationOf(operation).privateKey === undefined;
+export const mayBeDurable = (operation: OperationName): boolean =>
+  operationOf(operation).privateKey === undefined;
 
 export class DurableRequests {
   readonly #context: DaemonContext;
-  readonly #daemon: Asking;
+  readonly #daemon: RequestRunner;
   readonly #store: DurableStore;
   readonly #listeners: ((ended: DurableRequest) => void)[] = [];
   /** The callbacks that wait for a request to end, by request id. */
@@ -68,11 +69,11 @@ export class DurableRequests {
   /** The locks of {@link turnOf}, by the hash that identifies a repeated API call. */
   readonly #turns = new Map<string, Semaphore>();
   /** When each repeatable request ended, by the monotonic clock. */
-  readonly #endedAt = new WeakMap<Entry, number>();
-  #resuming: Resuming | undefined;
+  readonly #endedAt = new WeakMap<CatalogueEntry, number>();
+  #resuming: RequestResumer | undefined;
 
   /** Loads the index of all stored requests. The requests themselves continue only after {@link resume}. */
-  constructor(context: DaemonContext, daemon: Asking, limits?: Limits) {
+  constructor(context: DaemonContext, daemon: RequestRunner, limits?: CatalogueLimits) {
     this.#context = context;
     this.#daemon = daemon;
     this.#store = new DurableStore(context, limits);
@@ -95,10 +96,10 @@ export class DurableRequests {
    * requests. If `clients` is given, the requests of removed clients are cancelled. Resolves after a short
    * time, even if many requests have not been resumed yet.
    */
-  resume<Client>(clients?: Owners<Client>): Promise<void> {
+  resume<Client>(clients?: ClientDirectory<Client>): Promise<void> {
     invariant(this.#resuming === undefined, 'lasting requests were resumed twice');
     const clientOf = (owner: string): Client | undefined => clients?.withId(owner);
-    this.#resuming = new Resuming({
+    this.#resuming = new RequestResumer({
       context: this.#context,
       daemon: this.#daemon,
       store: this.#store,
@@ -108,7 +109,7 @@ export class DurableRequests {
         return client === undefined ? undefined : clients?.makerFor(client);
       },
     });
-    this.#heal();
+    this.#reconcile();
     const open = this.#openEntries();
     if (clients !== undefined) {
       clients.onRemoved = (owner) => this.#endAllOf(owner);
@@ -119,11 +120,11 @@ export class DurableRequests {
   }
 
   /**
-   * Opens a request that is durable from the start. See {@link Asking.open}. Throws `UNREACHABLE` if the
+   * Opens a request that is durable from the start. See {@link RequestRunner.open}. Throws `UNREACHABLE` if the
    * owner's quota is used up.
    */
-  open(request: ValidRequest, caller: Caller, durableOptions: DurableOptions = {}): OwnRequest {
-    invariant(mayLast(request.operation.name), 'a request with a private key was to last');
+  open(request: ValidRequest, caller: RequestCaller, durableOptions: DurableOptions = {}): OwnRequest {
+    invariant(mayBeDurable(request.operation.name), 'a request with a private key was to last');
     caller.signal.throwIfAborted();
     const entry = this.#add(request, durableOptions);
     try {
@@ -151,7 +152,7 @@ export class DurableRequests {
     const { id, operation } = own.request;
     if (own.isDurable) return true;
     if (own.hasEnded || own.ending !== undefined) return false;
-    if (!mayLast(operation.name)) return true;
+    if (!mayBeDurable(operation.name)) return true;
     try {
       this.#add(own.request, durableOptions);
     } catch (error) {
@@ -168,16 +169,16 @@ export class DurableRequests {
    * result if the request is durable, and wakes the callers that wait for it.
    */
   ended({ id, operation }: ValidRequest, end: RequestEnd): void {
-    if (end.state !== 'done') this.#keepEnd(id, end.state, failedEnd(end.error, end.isByRules));
+    if (end.state !== 'done') this.#storeEnd(id, end.state, failedEnd(end.error, end.isByRules));
     else if (this.isOpen(id)) {
       const result = JSON.stringify(operationOf(operation.name).result.describe(end.outcome));
-      this.#keepEnd(id, 'done', { parties: [...end.parties], result });
+      this.#storeEnd(id, 'done', { parties: [...end.parties], result });
     }
     this.#wake(id);
   }
 
   /** Returns the index entry of a durable request, without reading the disk. */
-  entry(id: string): Entry | undefined {
+  entry(id: string): CatalogueEntry | undefined {
     return this.#store.catalogue.get(id);
   }
 
@@ -200,12 +201,12 @@ export class DurableRequests {
     return entry !== undefined && entry.until === undefined;
   }
 
-  stateOf({ id, state }: Entry): RequestState {
+  stateOf({ id, state }: CatalogueEntry): RequestState {
     return state === 'waiting' && this.#daemon.initiator.find(id)?.state === 'running' ? 'running' : state;
   }
 
   /** Returns the entries that come after `last`, oldest first. */
-  after(last?: Entry): Iterable<Entry> {
+  after(last?: CatalogueEntry): Iterable<CatalogueEntry> {
     return this.#store.catalogue.after(last);
   }
 
@@ -220,7 +221,7 @@ export class DurableRequests {
    * Reads the latest request of `owner` that has the same idempotency key or the same API call. Throws
    * `UNDECIDED` if that request exists but cannot be read.
    */
-  repeated(owner: string | undefined, repetition: Repetition): DurableRequest | undefined {
+  repeated(owner: string | undefined, repetition: RepetitionKey): DurableRequest | undefined {
     const id = this.idOf(owner, repetition);
     try {
       return id === undefined ? undefined : this.find(id);
@@ -230,7 +231,7 @@ export class DurableRequests {
   }
 
   /** Returns the id of the request that {@link repeated} would return, without reading the disk. */
-  idOf(owner: string | undefined, repetition: Repetition): string | undefined {
+  idOf(owner: string | undefined, repetition: RepetitionKey): string | undefined {
     return this.#store.catalogue.named(nameOf(owner, repetition))?.id;
   }
 
@@ -239,7 +240,11 @@ export class DurableRequests {
    * until its request is open, so that two identical calls cannot both create a request. Rejects with the
    * signal's reason.
    */
-  async turnOf(owner: string | undefined, repetition: Repetition, signal: AbortSignal): Promise<Disposable> {
+  async turnOf(
+    owner: string | undefined,
+    repetition: RepetitionKey,
+    signal: AbortSignal,
+  ): Promise<Disposable> {
     signal.throwIfAborted();
     const name = nameOf(owner, repetition);
     const turn = this.#turns.get(name) ?? new Semaphore(1);
@@ -254,11 +259,11 @@ export class DurableRequests {
   }
 
   /**
-   * Waits until the request has ended, and returns it. Returns it while it is still open if `patience.millis`
-   * have passed, `patience.signal` is aborted, or the daemon exits.
+   * Waits until the request has ended, and returns it. Returns it while it is still open if `limits.millis`
+   * have passed, `limits.signal` is aborted, or the daemon exits.
    */
-  async wait(id: string, patience: Patience = {}): Promise<DurableRequest | undefined> {
-    if (this.isOpen(id)) await this.#untilEnded(id, patience);
+  async wait(id: string, limits: WaitLimits = {}): Promise<DurableRequest | undefined> {
+    if (this.isOpen(id)) await this.#untilEnded(id, limits);
     return this.find(id);
   }
 
@@ -289,14 +294,14 @@ export class DurableRequests {
     this.#resuming?.stop();
   }
 
-  #heal(): void {
+  #reconcile(): void {
     const { self, audit, record } = this.#context;
     for (const open of this.#store.leftOver) this.#notifyAndClose(open, this.find(open.id));
     for (const { id } of this.#openEntries()) {
       const end = audit.unfinished().has(id) ? undefined : audit.begun(self).endOf(id);
       if (end === undefined) continue;
-      const { state, error } = lostEnd(id, this.find(id)!.facts.operation, end);
-      this.#keepEnd(id, state, failedEnd(error));
+      const { state, error } = failureFromAuditLog(id, this.find(id)!.facts.operation, end);
+      this.#storeEnd(id, state, failedEnd(error));
     }
     for (const [id, logged] of [...audit.unfinished()])
       if (logged.request.from === self && logged.isDurable && !this.isOpen(id))
@@ -310,16 +315,19 @@ export class DurableRequests {
       if (entry.owner === owner) this.#end(entry.id, { state: 'cancelled', error });
   }
 
-  #openEntries(): readonly Entry[] {
+  #openEntries(): readonly CatalogueEntry[] {
     return [...this.after()].filter(({ until }) => until === undefined);
   }
 
-  #read(entry: Entry | undefined): DurableRequest | undefined {
+  #read(entry: CatalogueEntry | undefined): DurableRequest | undefined {
     const request = entry && this.#store.read(entry);
     return request && { ...request, state: this.stateOf(request) };
   }
 
-  #add(request: ValidRequest, { owner, repetition, orders = [], timeout, backup }: DurableOptions): Entry {
+  #add(
+    request: ValidRequest,
+    { owner, repetition, orders = [], timeout, backup }: DurableOptions,
+  ): CatalogueEntry {
     const { id, made, content, operation } = request;
     const { summary, client, note, key } = request.facts;
     const idempotencyKey =
@@ -345,24 +353,24 @@ export class DurableRequests {
    * Ends an open request. If the request has not been resumed yet, the initiator does not have it and will
    * not call {@link ended}, so its final state is stored here.
    */
-  #end(id: string, { state, error }: Failure): void {
+  #end(id: string, { state, error }: RequestFailure): void {
     const { initiator } = this.#daemon;
     if (!this.isOpen(id)) return;
     if (initiator.find(id) === undefined) {
       const logged = this.#context.audit.unfinished().get(id);
       if (logged?.isCommitted)
-        this.#keepEnd(
+        this.#storeEnd(
           id,
           'undecided',
           failedEnd(logged.hasBegun ? afterPartial(error) : mayHaveTakenEffect(error)),
         );
-      else this.#keepEnd(id, state, failedEnd(error));
+      else this.#storeEnd(id, state, failedEnd(error));
       this.#wake(id);
     }
     initiator.giveUp(id, error, state);
   }
 
-  #keepEnd(id: string, state: RequestState, end: Omit<StoredEnd, 'at'>): void {
+  #storeEnd(id: string, state: RequestState, end: Omit<StoredEnd, 'at'>): void {
     const { clock, settings } = this.#context;
     const open = this.entry(id);
     if (open === undefined || open.until !== undefined) return;
@@ -380,12 +388,12 @@ export class DurableRequests {
    * Notifies the listeners, and only then deletes the open entry from the journal. If that entry still exists
    * at the next start, the listeners may have missed the result, and are notified again.
    */
-  #notifyAndClose(open: Entry, ended: DurableRequest | undefined): void {
+  #notifyAndClose(open: CatalogueEntry, ended: DurableRequest | undefined): void {
     if (ended !== undefined) for (const listener of this.#listeners) listener(ended);
     this.#store.close(open);
   }
 
-  #untilEnded(id: string, { signal, millis }: Patience): Promise<void> {
+  #untilEnded(id: string, { signal, millis }: WaitLimits): Promise<void> {
     const { clock, signal: ending } = this.#context;
     if (millis === 0 || signal?.aborted || ending.aborted) return Promise.resolve();
     const waiting = this.#waiting.get(id) ?? new Set();
@@ -409,7 +417,7 @@ export class DurableRequests {
 }
 
 /** The limits on a wait for a request to end. */
-interface Patience {
+interface WaitLimits {
   readonly signal?: AbortSignal | undefined;
   readonly millis?: number | undefined;
 }

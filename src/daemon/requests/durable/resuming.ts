@@ -15,19 +15,19 @@ import type { OperationRequest } from '../../../party/operations/table.js';
 import { isTransient } from '../../../storage/files/files.js';
 import type { DaemonContext } from '../../context.js';
 import type { Initiator } from '../initiator.js';
-import { at, DOUBT_MILLIS, expiryOf, isPastInDoubt } from '../open-request.js';
-import type { Caller, OwnRequest } from '../own-request.js';
+import { callAtTime, DOUBT_MILLIS, expiryOf, isPastInDoubt } from '../open-request.js';
+import type { OwnRequest, RequestCaller } from '../own-request.js';
 import { notDone, timedOut } from '../request-errors.js';
 import type { ValidRequest } from '../validate-request.js';
-import type { Entry } from './catalogue.js';
-import { type Failure, lostEnd } from './healing.js';
+import type { CatalogueEntry } from './catalogue.js';
+import { failureFromAuditLog, type RequestFailure } from './reconcile.js';
 import { contentOf, type DurableStore } from './store.js';
 
 /** The part of the daemon that opens and runs this party's requests. */
-export interface Asking {
+export interface RequestRunner {
   readonly initiator: Initiator;
   validate(content: OperationRequest): Promise<ValidRequest>;
-  open(request: ValidRequest, caller: Caller): OwnRequest;
+  open(request: ValidRequest, caller: RequestCaller): OwnRequest;
   run(own: OwnRequest): Promise<OperationOutcome>;
 }
 
@@ -40,25 +40,25 @@ const AWAITED_MILLIS = 500;
 const RETRY_MILLIS = 1_000;
 
 /** Starts the timer for the caller's own time limit. Undefined if there is no such limit. */
-type Deadline = (() => Disposable) | undefined;
+type DeadlineStarter = (() => Disposable) | undefined;
 
-export interface ResumingOptions {
+export interface RequestResumerOptions {
   readonly context: DaemonContext;
-  readonly daemon: Asking;
+  readonly daemon: RequestRunner;
   readonly store: DurableStore;
   /** Ends a durable request, whether it has been resumed or not. */
-  readonly end: (id: string, failure: Failure) => void;
+  readonly end: (id: string, failure: RequestFailure) => void;
   /** Returns the callbacks that give a client access to a key which it has asked to create. */
   readonly makerOf: (owner: string) => NewKeyListener | undefined;
 }
 
-export class Resuming {
-  readonly #options: ResumingOptions;
+export class RequestResumer {
+  readonly #options: RequestResumerOptions;
   /** Signalled whenever a peer connects. */
   readonly #links = new Condition();
   readonly #stop = new AbortController();
 
-  constructor(options: ResumingOptions) {
+  constructor(options: RequestResumerOptions) {
     this.#options = options;
   }
 
@@ -66,7 +66,7 @@ export class Resuming {
    * Starts to resume the requests. Resolves when all are resumed, or after {@link AWAITED_MILLIS}, in which
    * case the rest follow in the background. Never rejects.
    */
-  begin(entries: readonly Entry[]): Promise<void> {
+  begin(entries: readonly CatalogueEntry[]): Promise<void> {
     const { clock } = this.#options.context;
     const start = clock.millis();
     return new Promise((resolve) => {
@@ -98,7 +98,7 @@ export class Resuming {
   /**
    * Resumes one request and runs it until it ends. Calls `next` as soon as the next request may be resumed.
    */
-  async #resume(entry: Entry, next: () => void): Promise<void> {
+  async #resume(entry: CatalogueEntry, next: () => void): Promise<void> {
     const { context, daemon, store, end } = this.#options;
     const isOpen = (): boolean => !this.#isOver && store.catalogue.get(entry.id) === entry;
     if (!isOpen()) return;
@@ -111,7 +111,7 @@ export class Resuming {
         next();
         await pause(context.clock, DOUBT_MILLIS, this.#stop.signal);
       }
-      await this.#linked(entry.id, content, next, deadline);
+      await this.#waitForNewHolders(entry.id, content, next, deadline);
       const request = await daemon.validate(content);
       if (!isOpen()) return;
       invariant(request.id === entry.id, 'a stored request has another id');
@@ -119,7 +119,7 @@ export class Resuming {
       // ended the request since startup.
       const { self, audit } = context;
       const ended = audit.unfinished().has(entry.id) ? undefined : audit.begun(self).endOf(entry.id);
-      if (ended !== undefined) return end(entry.id, lostEnd(entry.id, content.operation, ended));
+      if (ended !== undefined) return end(entry.id, failureFromAuditLog(entry.id, content.operation, ended));
       const own = daemon.open(request, caller);
       using _deadline = deadline?.();
       next();
@@ -133,14 +133,19 @@ export class Resuming {
     }
   }
 
-  #read(entry: Entry): { content: OperationRequest; caller: Caller; deadline: Deadline; limit?: number } {
+  #read(entry: CatalogueEntry): {
+    content: OperationRequest;
+    caller: RequestCaller;
+    deadline: DeadlineStarter;
+    limit?: number;
+  } {
     const { context, daemon, store, makerOf } = this.#options;
     const { id, owner } = entry;
     const stored = store.read(entry);
     invariant(stored?.content, 'an open request has no content');
     const { backup, timeout, facts } = stored;
     const content = contentOf(stored.content);
-    const caller: Caller = {
+    const caller: RequestCaller = {
       emit: () => {},
       signal: context.signal,
       isResumed: true,
@@ -160,7 +165,12 @@ export class Resuming {
    * For a resharing, waits until all new holders are connected. The request names their certificates, so it
    * can be validated only while they are connected.
    */
-  async #linked(id: string, content: OperationRequest, next: () => void, deadline: Deadline): Promise<void> {
+  async #waitForNewHolders(
+    id: string,
+    content: OperationRequest,
+    next: () => void,
+    deadline: DeadlineStarter,
+  ): Promise<void> {
     if (content.operation !== 'reshare') return;
     const { context } = this.#options;
     const missing = (): string[] =>
@@ -183,7 +193,7 @@ export class Resuming {
     };
     // Expire the request now if its time is already over. Otherwise it could begin before the timer fires.
     if (time <= context.clock.now().getTime()) expire();
-    return at(context.clock, time, MAX_DURATION_MILLIS, expire);
+    return callAtTime(context.clock, time, MAX_DURATION_MILLIS, expire);
   }
 
   /**

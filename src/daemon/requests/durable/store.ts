@@ -10,7 +10,13 @@ import { type OperationRequest, requestSchema } from '../../../party/operations/
 import type { JournalTable } from '../../../storage/journal/journal.js';
 import type { DaemonContext } from '../../context.js';
 import type { RequestState } from '../states.js';
-import { Catalogue, type Entry, entryOf, type Limits, labelOf } from './catalogue.js';
+import {
+  type CatalogueEntry,
+  type CatalogueLimits,
+  DurableCatalogue,
+  entryOf,
+  journalKeyOf,
+} from './catalogue.js';
 
 const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
 
@@ -72,11 +78,11 @@ export const endedSchema = z.strictObject({
   end: endSchema,
 });
 
-export type StoredOpen = z.output<typeof openSchema>;
+export type StoredOpenRequest = z.output<typeof openSchema>;
 export type StoredEnd = z.output<typeof endSchema>;
 
 /** A durable request, open or ended. */
-export interface DurableRequest extends Entry, Omit<StoredOpen, 'content'> {
+export interface DurableRequest extends CatalogueEntry, Omit<StoredOpenRequest, 'content'> {
   readonly content?: Uint8Array | undefined;
   readonly end?: StoredEnd;
 }
@@ -85,9 +91,9 @@ export interface DurableRequest extends Entry, Omit<StoredOpen, 'content'> {
  * Identifies the repetitions of an API call: by its idempotency key, or by the hash of the call if it has
  * none.
  */
-export type Repetition = { readonly idempotencyKey: string } | { readonly order: string };
+export type RepetitionKey = { readonly idempotencyKey: string } | { readonly order: string };
 
-export const nameOf = (owner: string | undefined, repetition: Repetition): string => {
+export const nameOf = (owner: string | undefined, repetition: RepetitionKey): string => {
   const by = 'order' in repetition ? ['order', repetition.order] : ['key', repetition.idempotencyKey];
   return toHex(hash('lasting', [owner ?? '', ...by]).subarray(0, 16));
 };
@@ -99,21 +105,21 @@ export const errorOf = ({ error }: StoredEnd): MpcError | undefined =>
   error && new MpcError(error.code, error.message, error);
 
 export class DurableStore {
-  readonly catalogue: Catalogue;
+  readonly catalogue: DurableCatalogue;
   /**
    * Open entries of requests that also have a stored result. They remain if the daemon crashed between
    * {@link end} and {@link close}.
    */
-  readonly leftOver: readonly Entry[];
-  readonly #open: JournalTable<StoredOpen>;
+  readonly leftOver: readonly CatalogueEntry[];
+  readonly #open: JournalTable<StoredOpenRequest>;
   readonly #ended: JournalTable<z.output<typeof endedSchema>>;
 
-  constructor(context: Pick<DaemonContext, 'journal' | 'clock' | 'settings'>, limits?: Limits) {
+  constructor(context: Pick<DaemonContext, 'journal' | 'clock' | 'settings'>, limits?: CatalogueLimits) {
     const { journal, clock } = context;
     this.#open = journal.table('lasting-open', openSchema);
     this.#ended = journal.table('lasting-ended', endedSchema);
     const [open, ended] = [this.#open.keys().map(entryOf), this.#ended.keys().map(entryOf)];
-    this.catalogue = new Catalogue(
+    this.catalogue = new DurableCatalogue(
       [...open, ...ended],
       () => boundsOf(clock).earliest,
       limits,
@@ -121,31 +127,34 @@ export class DurableStore {
       {
         keepMillis: () => context.settings.keepResultsMillis,
         now: () => clock.now().getTime(),
-        readEnd: (entry) => this.#ended.getIfIntact(labelOf(entry))?.end.at,
+        readEnd: (entry) => this.#ended.getIfIntact(journalKeyOf(entry))?.end.at,
       },
     );
     this.leftOver = open.filter((entry) => this.catalogue.get(entry.id) !== entry);
   }
 
   /** Reads a request from disk. Throws `FILE` if it is damaged. */
-  read(entry: Entry): DurableRequest | undefined {
-    const stored = (entry.until === undefined ? this.#open : this.#ended).get(labelOf(entry));
+  read(entry: CatalogueEntry): DurableRequest | undefined {
+    const stored = (entry.until === undefined ? this.#open : this.#ended).get(journalKeyOf(entry));
     return stored && { ...entry, ...stored };
   }
 
   /** Stores a new open request. Throws `UNREACHABLE` if it exceeds the owner's quota. */
-  add(asked: Pick<Entry, 'id' | 'owner' | 'key' | 'name'>, stored: StoredOpen): Entry {
+  add(
+    asked: Pick<CatalogueEntry, 'id' | 'owner' | 'key' | 'name'>,
+    stored: StoredOpenRequest,
+  ): CatalogueEntry {
     const { catalogue } = this;
     const bytes = stored.content.length;
     catalogue.checkQuota(asked.owner, bytes);
-    const entry: Entry = {
+    const entry: CatalogueEntry = {
       number: catalogue.nextNumber,
       ...asked,
       state: 'waiting',
       bytes,
       until: undefined,
     };
-    this.#open.put(labelOf(entry), stored);
+    this.#open.put(journalKeyOf(entry), stored);
     catalogue.set(entry);
     return entry;
   }
@@ -154,7 +163,7 @@ export class DurableStore {
    * Deletes an open request without storing a result. Use this only if no caller or peer has learned of the
    * request.
    */
-  remove(open: Entry): void {
+  remove(open: CatalogueEntry): void {
     this.close(open);
     this.catalogue.delete(open);
   }
@@ -163,9 +172,15 @@ export class DurableStore {
    * Stores the result of an open request, to be kept until the time `until`. The caller must then
    * {@link close} the open entry.
    */
-  end(open: Entry, state: RequestState, end: StoredEnd, until: number, endedAt = end.at): DurableRequest {
+  end(
+    open: CatalogueEntry,
+    state: RequestState,
+    end: StoredEnd,
+    until: number,
+    endedAt = end.at,
+  ): DurableRequest {
     // Tolerate a damaged request, because it must be possible to end it, too.
-    const asked = this.#open.getIfIntact(labelOf(open));
+    const asked = this.#open.getIfIntact(journalKeyOf(open));
     const facts = asked?.facts ?? {
       operation: 'unknown',
       summary: 'a damaged request',
@@ -174,13 +189,13 @@ export class DurableStore {
     };
     const content = open.owner === undefined && facts.operation === 'sign' ? asked?.content : undefined;
     const bytes = (content?.length ?? 0) + (end.result ?? end.error?.message ?? '').length;
-    const entry: Entry = { ...open, state, bytes, until, endedAt };
-    this.#ended.put(labelOf(entry), { facts, content, end }, until);
+    const entry: CatalogueEntry = { ...open, state, bytes, until, endedAt };
+    this.#ended.put(journalKeyOf(entry), { facts, content, end }, until);
     this.catalogue.set(entry);
     return { ...entry, facts, content, end };
   }
 
-  close(open: Entry): void {
-    this.#open.delete(labelOf(open));
+  close(open: CatalogueEntry): void {
+    this.#open.delete(journalKeyOf(open));
   }
 }

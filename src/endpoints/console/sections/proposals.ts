@@ -12,7 +12,7 @@ import { parseJson } from '../../../config/json-file.js';
 import type { DecodedMessage, DisplayField } from '../../../content/message-type.js';
 import { MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
-import { whyNot } from '../../../daemon/approvals/why-not.js';
+import { whyNot } from '../../../daemon/approvals/refusal.js';
 import type { PublicContext } from '../../../daemon/context.js';
 import { parse } from '../../../service/parse.js';
 import type { Service } from '../../../service/service.js';

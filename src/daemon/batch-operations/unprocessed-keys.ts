@@ -3,8 +3,8 @@ import { partiesOf } from '../../config/cluster.js';
 import { MpcError } from '../../core/errors.js';
 import { batchKeyOf } from '../../party/batch-operations/tally.js';
 import { printId } from '../../protocol/key-share.js';
-import type { Removal } from './holdings.js';
-import type { Planning } from './plan.js';
+import type { PartyRemoval } from './holdings.js';
+import type { PlanningContext } from './plan.js';
 import { prefixOf } from './survey-messages.js';
 
 /** The maximum number of keys that are listed because of one peer's unverified report. */
@@ -14,9 +14,9 @@ const MAX_FOREIGN = 100;
  * Marks a key as not processed if a remaining peer lists this party as a holder, but no share is stored here.
  * Reports from a party that is being removed are ignored.
  */
-export function leaveUnheld(
-  { context: { self, cluster }, daemon: { epochs }, tally }: Planning,
-  removal: Removal,
+export function reportKeysWithoutLocalShare(
+  { context: { self, cluster }, daemon: { epochs }, tally }: PlanningContext,
+  removal: PartyRemoval,
 ): void {
   const staying = partiesOf(cluster).filter((name) => !removal.parties.includes(name));
   for (const { key, party, epoch, message, hint } of epochs.stale(Number.POSITIVE_INFINITY))
@@ -29,9 +29,9 @@ export function leaveUnheld(
  * keys of which they got a share while the batch was running, and the keys that only peers hold. `except`
  * contains key ids or id prefixes to leave out.
  */
-export function leaveStillHeld(
-  { context: { self, store }, params, tally }: Planning,
-  removal: Removal,
+export function reportKeysStillHeld(
+  { context: { self, store }, params, tally }: PlanningContext,
+  removal: PartyRemoval,
   except: readonly string[],
 ): void {
   const handled = new Set([...tally.handled, ...except].map(prefixOf));

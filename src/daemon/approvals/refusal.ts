@@ -132,7 +132,7 @@ function rulesText({ key, rules }: Denial): string {
 }
 
 /** A refused request, as its initiator decoded it. */
-interface Refused {
+interface RefusedRequest {
   readonly from: PartyName;
   readonly facts: { readonly key?: string | undefined };
   readonly messages: readonly Pick<DecodedItem, 'facts' | 'calls'>[];
@@ -143,7 +143,7 @@ interface Refused {
  * the approval policy rejected the request, that claim is not proven, so the message attributes the refusal
  * to the peer.
  */
-export function refusalError(party: PartyName, refusal: Refusal, request: Refused): MpcError {
+export function refusalError(party: PartyName, refusal: Refusal, request: RefusedRequest): MpcError {
   const text = legible(textOf(refusal), 2 * MAX_TEXT) || 'no reason is given';
   const isProven = (refusal.type === 'person' || refusal.type === 'policy') && party === request.from;
   return new MpcError('REJECTED', isProven ? text : `${party} refused the request: ${text}`, {
@@ -152,7 +152,11 @@ export function refusalError(party: PartyName, refusal: Refusal, request: Refuse
   });
 }
 
-function hintOf(party: PartyName, refusal: Refusal, { from, facts: { key }, messages }: Refused): string {
+function hintOf(
+  party: PartyName,
+  refusal: Refusal,
+  { from, facts: { key }, messages }: RefusedRequest,
+): string {
   const ask = `ask the operator of ${party}`;
   if (refusal.type === 'person' && party === from)
     return refusal.reason === ''

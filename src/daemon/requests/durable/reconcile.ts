@@ -14,7 +14,7 @@ import { failureRecord } from '../validate-request.js';
 import { type DurableRequest, errorOf } from './store.js';
 
 /** The final state and error of a request that has no result. */
-export interface Failure {
+export interface RequestFailure {
   readonly state: Exclude<EndState, 'done'>;
   readonly error: MpcError;
 }
@@ -25,7 +25,7 @@ const auditHint = (id: string): string => `see \`ecdsa-mpc audit show --request 
  * Returns the final state and error for a request that is open in the journal, although the audit log shows
  * that it has ended and must not run again.
  */
-export function lostEnd(id: string, operation: string, end: FinalEnd): Failure {
+export function failureFromAuditLog(id: string, operation: string, end: FinalEnd): RequestFailure {
   const hint = `${auditHint(id)}; the journal may be an old copy`;
   if (end === 'done' || end === 'signing')
     return {
@@ -64,9 +64,10 @@ export function missingRecord(
   return failureRecord(id, error, logged.isCommitted ? 'undecided' : state);
 }
 
-function failureOf(stored: DurableRequest | undefined): Failure {
+function failureOf(stored: DurableRequest | undefined): RequestFailure {
   const error = stored?.end && errorOf(stored.end);
-  if (stored !== undefined && error !== undefined) return { state: stored.state as Failure['state'], error };
+  if (stored !== undefined && error !== undefined)
+    return { state: stored.state as RequestFailure['state'], error };
   if (stored === undefined)
     return { state: 'failed', error: new MpcError('FILE', 'the journal has lost the request') };
   // The audit log does not accept a `done` record for a request whose approval or `signing` record it lacks,
