@@ -8,7 +8,7 @@ import { MAX_BYTES as MAX_SPENDING_BYTES, SPENDING_FILE } from '../approvals/spe
 import type { ResourceUsage } from '../core/usage.js';
 import { FREEZE_LIMITS, freezesOf } from '../party/freezes/freezes.js';
 import { MAX_INTERRUPTED_REFRESHES } from '../party/operations/refresh.js';
-import { MAX_CLIENTS, MAX_MADE } from '../service/clients/clients-file.js';
+import { MAX_CLIENTS, MAX_CREATED_KEYS } from '../service/clients/clients-file.js';
 import type { PublicParts } from '../service/parts.js';
 import { descriptorUsage, folderUsage } from '../storage/files/usage.js';
 import { SEALED_MAX_BYTES } from '../storage/keystore/sealed.js';
@@ -40,7 +40,7 @@ export async function capacityOf({
     clients: { used: clients.all.length, limit: MAX_CLIENTS },
     client_keys: largest(
       clients.all.map(({ made, begun }) => made.length + begun.length),
-      MAX_MADE,
+      MAX_CREATED_KEYS,
     ),
     freezes: { used: freezesOf(store).size, limit: FREEZE_LIMITS.inAll },
     unfinished_refreshes: largest(

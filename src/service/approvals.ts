@@ -13,7 +13,7 @@ import { clampedDate } from '../storage/audit/fields.js';
 import { findRequest, notOpen } from './open-requests.js';
 import type { CommandParams, CommandResult } from './schemas.js';
 
-interface Target {
+interface ApprovalCommandParts {
   readonly context: PublicContext;
   readonly daemon: Daemon;
 }
@@ -23,7 +23,7 @@ const unlessEmpty = <T>(list: T[]): T[] | undefined => (list.length > 0 ? list :
 export function describeApprovalPolicy({
   context: { self, cluster, policyApprovals, statements },
   daemon,
-}: Target): CommandResult<'approval-policy'> {
+}: ApprovalCommandParts): CommandResult<'approval-policy'> {
   const { file, people } = policyApprovals;
   const { policy } = file;
   const enrolmentsFor = (rpId: string | undefined): CommandResult<'approval-policy'>['enrolments'] =>
@@ -87,7 +87,7 @@ function openRequest(daemon: Daemon, self: PartyName, id: string): ApprovalReque
 }
 
 export function explain(
-  { context: { self, policyApprovals, statements, earlierRejections }, daemon }: Target,
+  { context: { self, policyApprovals, statements, earlierRejections }, daemon }: ApprovalCommandParts,
   { id }: CommandParams<'explain'>,
 ): CommandResult<'explain'> {
   const { decision, verdicts, people } = policyApprovals.judge(openRequest(daemon, self, id));
@@ -119,7 +119,7 @@ export function explain(
 }
 
 export function giveApproval(
-  { context: { self, policyApprovals, statements }, daemon }: Target,
+  { context: { self, policyApprovals, statements }, daemon }: ApprovalCommandParts,
   { id, approval }: CommandParams<'give-approval'>,
 ): CommandResult<'give-approval'> {
   // A rejection needs no open request. An approver can also reject a request that this party has not decoded
@@ -143,7 +143,7 @@ export function giveApproval(
  * command, so the enrolment counts as invited.
  */
 export function enrol(
-  { context: { self }, daemon }: Target,
+  { context: { self }, daemon }: ApprovalCommandParts,
   params: CommandParams<'enrol'>,
 ): CommandResult<'enrol'> {
   const fingerprint = daemon.exchange.enrol({ ...params, invited: true });
@@ -151,7 +151,7 @@ export function enrol(
 }
 
 export function installApprovals(
-  { context: { self, policyApprovals, statements } }: Target,
+  { context: { self, policyApprovals, statements } }: ApprovalCommandParts,
   { text }: CommandParams<'install-approvals'>,
 ): CommandResult<'install-approvals'> {
   const previous = policyApprovals.file.policy?.hash;
@@ -161,7 +161,7 @@ export function installApprovals(
 }
 
 export function suspend(
-  { context: { self, cluster, statements } }: Target,
+  { context: { self, cluster, statements } }: ApprovalCommandParts,
   { person, on, ignore = [] }: CommandParams<'suspend'>,
 ): CommandResult<'suspend'> {
   if (on && ignore.length > 0)

@@ -9,14 +9,14 @@ import { MpcError } from '../core/errors.js';
 import { mayBeDurable } from '../daemon/requests/durable/durable-requests.js';
 import type { EventSink } from '../party/events.js';
 import type { OperationName } from '../party/operations/table.js';
-import { splitParams } from './asking.js';
-import { resultOfDurable, undecided } from './durable.js';
+import { splitParams } from './call-fields.js';
+import { resultOfDurable, rethrowAsUndecided } from './durable.js';
 import { recognise } from './idempotency.js';
-import type { Asked, Requester, ServiceParts } from './parts.js';
+import type { Requester, ServiceParts, SubmittedRequest } from './parts.js';
 import type { OperationResult } from './schemas.js';
 
 /** Whether the call asks for a durable request. The two fields are validated later. */
-export const isToLast = (params: object): boolean =>
+export const wantsDurableRequest = (params: object): boolean =>
   ('idempotencyKey' in params && params.idempotencyKey !== undefined) ||
   ('detach' in params && params.detach === true);
 
@@ -32,8 +32,8 @@ export async function askDurable<N extends OperationName>(
   name: N,
   sent: object,
   requester: Requester,
-  ask: (requester: Requester) => Promise<Pick<Asked<N>, 'id'>>,
-): Promise<Asked<N>> {
+  ask: (requester: Requester) => Promise<Pick<SubmittedRequest<N>, 'id'>>,
+): Promise<SubmittedRequest<N>> {
   const { context, daemon } = parts;
   const { owner, signal } = requester;
   const { asking, fields } = splitParams(sent);
@@ -50,7 +50,7 @@ export async function askDurable<N extends OperationName>(
   const events = relayTo(requester.emit);
   const { id } =
     'id' in found ? found : await ask({ ...requester, emit: events.emit, repetition, durable: found });
-  await context.synced().catch(undecided(id));
+  await context.synced().catch(rethrowAsUndecided(id));
   if (asking.detach) events.close();
 
   // The `timeout` of the first call ends the request itself. The `timeout` of a repeated call only limits how

@@ -15,7 +15,7 @@ import { printId } from '../protocol/key-share.js';
 import type { ServiceParts, User } from './parts.js';
 import type { CommandParams, CommandResult } from './schemas.js';
 
-type Result = CommandResult<'backup-all'>;
+type BackupAllReport = CommandResult<'backup-all'>;
 
 /**
  * Runs `backup-all` in a daemon. Throws `CONFIG` unless the daemon is configured with the given recovery key
@@ -25,7 +25,7 @@ export async function backUpAllAtDaemon(
   { context, daemon }: ServiceParts,
   { recipient, folder }: CommandParams<'backup-all'>,
   { signal, emit }: User,
-): Promise<Result> {
+): Promise<BackupAllReport> {
   const { auto, before: beforeBackup } = context.backups;
   if (auto?.fingerprint !== recipient || auto.folder !== folder)
     throw new MpcError('CONFIG', 'the daemon reads other settings', {
@@ -60,15 +60,15 @@ export async function backUpAll(
   context: BackupContext,
   emit: EventSink,
   done?: (keyId: Uint8Array) => void,
-): Promise<Result> {
+): Promise<BackupAllReport> {
   const { store, signal } = context;
   const recipient = auto.fingerprint;
   for (const noted of recoveryStateOf(store).recoveryKeys)
     if (noted !== recipient) emit({ event: 'recovery-key-overruled', party: store.party, noted, recipient });
   recoveryStateOf(store).acceptRecoveryKey();
   const keys = store.list();
-  const backedUp: Result['backedUp'] = [];
-  const left: Result['left'] = store.faults.map((problem) => ({ reason: withHint(problem) }));
+  const backedUp: BackupAllReport['backedUp'] = [];
+  const left: BackupAllReport['left'] = store.faults.map((problem) => ({ reason: withHint(problem) }));
   for (const { keyId, terms: attributes } of keys) {
     // Yield to the event loop, so that a daemon can handle requests even while it goes through keys that need
     // no new backup.

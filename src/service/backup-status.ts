@@ -12,7 +12,7 @@ import type { ServiceParts, User } from './parts.js';
 import type { CommandParams, CommandResult } from './schemas.js';
 
 type BackupStatusParams = CommandParams<'backup-status'>;
-type Result = CommandResult<'backup-status'>;
+type BackupStatusResult = CommandResult<'backup-status'>;
 
 /**
  * The polling interval and the longest wait for the backup reports of peers. A peer reports its backup when
@@ -27,7 +27,7 @@ export async function backupStatus(
   parts: ServiceParts,
   params: BackupStatusParams,
   { signal }: User,
-): Promise<Result> {
+): Promise<BackupStatusResult> {
   const { self, store, clock, isUp } = parts.context;
   const { coverage, backups } = parts.daemon;
   const keys = keysOf(store, params);
@@ -45,7 +45,11 @@ export async function backupStatus(
  * The result of `backup-status` without a daemon. It covers only this party's backups, because no peer
  * reports are available.
  */
-export function ownBackupStatus(store: Keystore, params: BackupStatusParams, isConfigured: boolean): Result {
+export function ownBackupStatus(
+  store: Keystore,
+  params: BackupStatusParams,
+  isConfigured: boolean,
+): BackupStatusResult {
   const { party } = store;
   const keys = keysOf(store, params);
   const missing = keys

@@ -1,6 +1,6 @@
 /**
  * Implements the commands that a daemon runs without other parties. For operations on keys, which need other
- * parties, see `way-of-request.ts`.
+ * parties, see `handle-request.ts`.
  */
 
 import type { z } from 'zod';
@@ -38,7 +38,7 @@ import { COMMANDS, type CommandName, type CommandParams, type CommandResult } fr
 import { MAX_IDS } from './waiting-schemas.js';
 import { waitsFor } from './waits-for.js';
 
-type Handler<N extends CommandName> = (
+type CommandHandler<N extends CommandName> = (
   parts: ServiceParts,
   params: CommandParams<N>,
   user: User,
@@ -56,7 +56,7 @@ const NEEDS_DECODED_REQUEST: ReadonlySet<CommandName> = new Set([
   'reject',
 ] as const);
 
-const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
+const HANDLERS: { readonly [N in CommandName]: CommandHandler<N> } = {
   async backup({ context, daemon }, params, { emit, signal }) {
     const key = chooseKey(context.store, params.key);
     const result = await createBackup(params, {

@@ -184,7 +184,7 @@ export function describeKeys(
  * The maximum number of messages that a list shows for one request. Humans read the list, and a peer must not
  * be able to inflate it with large requests.
  */
-const LISTED = 3;
+const MAX_LISTED_MESSAGES = 3;
 /**
  * The maximum length of a message's summary, in characters. The summary of a batch of contract calls with
  * every type of risk is about half as long.
@@ -201,7 +201,7 @@ export const SUMMARY_BUDGET = 256 * 1024;
  * summary ends with `...`.
  */
 function contentsOf({ valid }: ListedRequest, max: number): Pick<RequestDescription, 'contents' | 'cut'> {
-  const messages = valid?.messages.slice(0, LISTED) ?? [];
+  const messages = valid?.messages.slice(0, MAX_LISTED_MESSAGES) ?? [];
   const isCut = ({ summary }: SummaryWithGist): boolean => legible(summary, 2 * max).length > max;
   const textOf = (read: SummaryWithGist): string =>
     read.gist && isCut(read) ? `${read.gist}in ${read.summary}` : read.summary;
@@ -255,7 +255,7 @@ export function describeRequest(listed: ListedRequest): RequestDescription {
     quorum,
     receivers,
     ...contentsOf(listed, MAX_SUMMARY),
-    more: messages.length > LISTED ? messages.length - LISTED : undefined,
+    more: messages.length > MAX_LISTED_MESSAGES ? messages.length - MAX_LISTED_MESSAGES : undefined,
     grave: riskFlagsIn(messages),
     until: until?.toISOString(),
     keyTakenBy,
@@ -349,7 +349,7 @@ export function describeStatus({
     links: partiesOf(cluster)
       .filter((name) => name !== self)
       .map((peer) =>
-        describeLink(
+        describePeerConnection(
           peer,
           daemon.clocks.differenceTo(peer),
           party.peerFacts(peer),
@@ -441,7 +441,7 @@ export const describeBackups = (missing: readonly MissingBackups[], keys: number
   })),
 });
 
-const describeLink = (
+const describePeerConnection = (
   peer: PartyName,
   clockAheadSeconds: number | undefined,
   { up, roundTripMillis, certificate, problem }: PeerConnectionState,

@@ -31,7 +31,7 @@ export const limitsSchema = z.strictObject({
 });
 
 /** The fields that the call of any operation may have. */
-export const askingSchema = limitsSchema.extend({
+export const commonCallFieldsSchema = limitsSchema.extend({
   /** The requester's note for the approvers. */
   note: noteField.optional(),
   /**
@@ -50,7 +50,7 @@ const state = z.enum(REQUEST_STATES);
 
 /** The control socket's response to a call with `detach`. */
 export const detachedSchema = z.strictObject({ event: z.literal('detached'), party, id, state });
-export type Detached = z.output<typeof detachedSchema>;
+export type DetachedResponse = z.output<typeof detachedSchema>;
 
 const durableRequest = z.strictObject({
   id,

@@ -15,7 +15,7 @@ import { afterStorageFailure } from '../daemon/requests/request-errors.js';
 import type { RequestState } from '../daemon/requests/states.js';
 import { chooseKey } from '../party/choose-key.js';
 import { printId } from '../protocol/key-share.js';
-import { INTERNAL } from './clients/client-errors.js';
+import { INTERNAL_ERROR_MESSAGE } from './clients/client-errors.js';
 import { REMEMBERED_MILLIS } from './clients/requests.js';
 import { type DurableDescription, MAX_LISTED } from './durable-schemas.js';
 import { transactionsOf } from './ethereum/transaction-store.js';
@@ -24,7 +24,7 @@ import type { CommandParams, CommandResult, OperationResult } from './schemas.js
 import { withoutOtherKeys } from './stored-texts.js';
 import { cancelWithSuccessors } from './successors.js';
 
-type Parts = Pick<PublicParts, 'context' | 'daemon'>;
+type DurableRequestParts = Pick<PublicParts, 'context' | 'daemon'>;
 
 export interface DescribeDurableOptions {
   /**
@@ -40,7 +40,7 @@ export interface DescribeDurableOptions {
  * Returns an error handler that rethrows its error. If `id` is given, a storage failure is rethrown as
  * `UNDECIDED`, because that request may still take effect.
  */
-export const undecided =
+export const rethrowAsUndecided =
   (id: string | undefined) =>
   (cause: unknown): never => {
     throw afterStorageFailure(cause, id);
@@ -112,7 +112,7 @@ function errorForCaller(
 ): MpcError | undefined {
   const error = end && errorOf(end);
   if (error === undefined) return undefined;
-  if (isForClient && error.code === 'BUG') return new MpcError('BUG', INTERNAL);
+  if (isForClient && error.code === 'BUG') return new MpcError('BUG', INTERNAL_ERROR_MESSAGE);
   const told = isForClient ? withoutOtherKeys(error, end?.isByRules) : error;
   // Do not suggest a new idempotency key if the outcome is unknown. The request may have been signed, so a
   // second request could sign again.
@@ -136,7 +136,7 @@ function withNewKeyHint({ code, message, hint, culprits }: MpcError): MpcError {
  * disconnects, or when the daemon stops.
  */
 export async function resultOfDurable(
-  { context, daemon }: Parts,
+  { context, daemon }: DurableRequestParts,
   id: string,
   {
     client,
@@ -148,8 +148,8 @@ export async function resultOfDurable(
   const request = await daemon.durable
     .wait(id, { signal, millis })
     .finally(context.synced)
-    .catch(undecided(id));
-  if (request === undefined) throw notKept();
+    .catch(rethrowAsUndecided(id));
+  if (request === undefined) throw noDurableRequestError();
   const error = errorForCaller(request, client !== undefined, hasOwnKeys);
   if (error !== undefined) throw error;
   return resultForCaller(context.self, request, client !== undefined);
@@ -161,7 +161,7 @@ export async function resultOfDurable(
  * the rules evaluate the repeated call again.
  */
 export function recentDurable(
-  { context, daemon }: Parts,
+  { context, daemon }: DurableRequestParts,
   owner: string | undefined,
   repetition: RepetitionKey | undefined,
 ): { readonly id: string } | undefined {
@@ -173,24 +173,24 @@ export function recentDurable(
   return isAnswer && daemon.durable.millisSinceEnd(request.id, at) < REMEMBERED_MILLIS ? request : undefined;
 }
 
-export const notKept = (): MpcError =>
+export const noDurableRequestError = (): MpcError =>
   new MpcError('USAGE', 'there is no durable request with that id', {
     hint: 'ask the daemon that created the request; a request is durable if it is detached or has an idempotency key, and its result is kept for keepResults',
   });
 
 export async function requestState(
-  { context, daemon }: Parts,
+  { context, daemon }: DurableRequestParts,
   { id, wait = 0, messages }: CommandParams<'request-state'>,
   { client, signal }: User,
 ): Promise<CommandResult<'request-state'>> {
   const request = await daemon.durable.wait(id, { signal, millis: wait });
-  if (request === undefined) throw notKept();
+  if (request === undefined) throw noDurableRequestError();
   const described = describeDurable(context.self, request, { isForClient: client !== undefined, messages });
   return { ...described, transaction: transactionsOf(context).describe(id) };
 }
 
 export async function cancel(
-  parts: Parts,
+  parts: DurableRequestParts,
   { id, reason }: CommandParams<'cancel'>,
   { client }: User,
 ): Promise<CommandResult<'cancel'>> {
@@ -200,7 +200,7 @@ export async function cancel(
   return { event: 'cancelled', party: parts.context.self, id, state: 'cancelled' };
 }
 
-export interface Listing {
+export interface DurableListFilter {
   readonly transactions?: boolean | undefined;
   /** If set, only the requests of the client with this access key id are listed. */
   readonly owner?: string | undefined;
@@ -215,8 +215,8 @@ export interface Listing {
  * list.
  */
 export function listDurable(
-  { context, daemon: { durable } }: Parts,
-  { owner, state, key, after, transactions = owner !== undefined }: Listing,
+  { context, daemon: { durable } }: DurableRequestParts,
+  { owner, state, key, after, transactions = owner !== undefined }: DurableListFilter,
 ): CommandResult<'lasting-requests'> {
   const last = after === undefined ? undefined : durable.entry(after);
   if (after !== undefined && (last === undefined || (owner !== undefined && last.owner !== owner)))
@@ -244,7 +244,7 @@ export function listDurable(
  * because a key's requests are kept after the key is erased.
  */
 export function listAllDurable(
-  parts: Parts,
+  parts: DurableRequestParts,
   { key, ...params }: CommandParams<'lasting-requests'>,
 ): CommandResult<'lasting-requests'> {
   const isId = key === undefined || /^[0-9a-f]{32}$/.test(key);

@@ -15,13 +15,13 @@ import { KeyTally } from '../party/batch-operations/tally.js';
 import type { BatchOperationName, BatchOperationParams } from '../party/operations/batch-operation.js';
 import { commonFieldsFor } from '../party/operations/fields.js';
 import { operationOf } from '../party/operations/table.js';
-import { splitParams } from './asking.js';
+import { splitParams } from './call-fields.js';
 import { describeOutcome } from './describe.js';
+import { requesterContextOf } from './handle-request.js';
 import { parse } from './parse.js';
 import type { Requester, ServiceParts } from './parts.js';
 import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
-import { requesterContextOf } from './way-of-request.js';
 
 /**
  * Calls `asked` with the id of the batch operation, or with an empty id if no key needs to be processed.

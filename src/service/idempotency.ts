@@ -17,7 +17,7 @@ import type { PublicParts, Requester } from './parts.js';
  * Either the id of the request that already has the idempotency key, or, for a new call, the hashes by which
  * its repetitions will be recognised.
  */
-export type Recognised = { readonly id: string } | { readonly orders: readonly string[] };
+export type IdempotencyLookup = { readonly id: string } | { readonly orders: readonly string[] };
 
 /**
  * Looks up the request that has the idempotency key. `content` is the call without the fields that only
@@ -35,13 +35,13 @@ export function recognise(
   idempotencyKey: string,
   content: CallParams,
   { owner, authorise }: Requester,
-): Recognised {
+): IdempotencyLookup {
   const first = daemon.durable.repeated(owner, { idempotencyKey });
   const asSent = hashOf(name, content);
   if (first?.facts.orders.includes(asSent)) return { id: first.id };
   if (first?.facts.orders.length === 0)
     throw afterStorageFailure(new MpcError('FILE', 'its stored content was damaged'), first.id);
-  const inFull = hashOf(name, spelledOut(name, authorise(content), context.store));
+  const inFull = hashOf(name, canonicalCall(name, authorise(content), context.store));
   if (first === undefined) return { orders: [asSent, inFull] };
   if (first.facts.orders.includes(inFull)) return { id: first.id };
   throw new MpcError(
@@ -57,7 +57,7 @@ export function recognise(
  * Returns the call in canonical form: with the full id of its key, and with the type and the plain bytes of
  * each message.
  */
-function spelledOut(name: OperationName, params: CallParams, store: PublicStore): CallParams {
+function canonicalCall(name: OperationName, params: CallParams, store: PublicStore): CallParams {
   const schema = operationOf(name).params;
   if (!(schema instanceof z.ZodObject && 'key' in schema.shape)) return params;
   const { keyId, terms: attributes } = chooseKey(store, params.key);

@@ -8,7 +8,7 @@ import { OPERATION_NAMES, type OperationName } from '../config/operations.js';
 import { resultHead } from '../party/operations/results.js';
 import { operationOf, type ResultFieldsOf } from '../party/operations/table.js';
 
-type Head = z.output<z.ZodObject<typeof resultHead>>;
+type CommonResultFields = z.output<z.ZodObject<typeof resultHead>>;
 
 type FieldName = { [N in OperationName]: keyof ResultFieldsOf<N> }[OperationName];
 
@@ -16,11 +16,13 @@ type FieldName = { [N in OperationName]: keyof ResultFieldsOf<N> }[OperationName
  * The fields that only other operations have. They are declared as undefined, so that code can access them on
  * the result of any operation.
  */
-type Absent<N extends OperationName> = { [K in Exclude<FieldName, keyof ResultFieldsOf<N>>]?: undefined };
+type AbsentResultFields<N extends OperationName> = {
+  [K in Exclude<FieldName, keyof ResultFieldsOf<N>>]?: undefined;
+};
 
 /** The result of the operation `N`; without `N`, the result of any operation. */
 export type OperationResult<N extends OperationName = OperationName> = {
-  [M in OperationName]: Head & ResultFieldsOf<M> & Absent<M>;
+  [M in OperationName]: CommonResultFields & ResultFieldsOf<M> & AbsentResultFields<M>;
 }[N];
 
 const allFields: z.ZodRawShape = Object.assign(

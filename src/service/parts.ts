@@ -70,7 +70,7 @@ export interface Requester extends User, Pick<RequestCaller, 'maker'> {
 }
 
 /** A request that has been submitted to the parties. */
-export interface Asked<N extends OperationName> {
+export interface SubmittedRequest<N extends OperationName> {
   readonly id: string;
   /**
    * The result of the request. If the request is durable from the start, the wait for the result begins only

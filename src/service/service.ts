@@ -4,7 +4,7 @@
  *
  * - This file has the class through which endpoints call the daemon.
  * - `commands.ts` runs the commands that need no other party. `schemas.ts` defines their input and results.
- * - `way-of-request.ts` runs an operation on keys, and `handle-batch-operation.ts` runs a batch operation.
+ * - `handle-request.ts` runs an operation on keys, and `handle-batch-operation.ts` runs a batch operation.
  * - `ask-durable.ts`, `idempotency.ts` and `durable.ts` handle durable requests.
  * - `describe.ts` builds the descriptions of keys, requests and the daemon's status.
  * - `clients/` handles applications and their permissions, and `ethereum/` fills in and sends transactions.
@@ -19,15 +19,15 @@ import type { EventSink } from '../party/events.js';
 import { sign } from '../party/operations/sign.js';
 import type { OperationName } from '../party/operations/table.js';
 import type { Sharing } from '../protocol/key-share.js';
-import { askDurable, isToLast } from './ask-durable.js';
+import { askDurable, wantsDurableRequest } from './ask-durable.js';
 import { runCommand } from './commands.js';
-import { notKept, undecided } from './durable.js';
-import type { Detached } from './durable-schemas.js';
+import { noDurableRequestError, rethrowAsUndecided } from './durable.js';
+import type { DetachedResponse } from './durable-schemas.js';
 import { handleBatchOperation } from './handle-batch-operation.js';
+import { handleRequest, requesterContextOf } from './handle-request.js';
 import { parse } from './parse.js';
-import type { Asked, OpenCall, PublicParts, Requester, ServiceParts, User } from './parts.js';
+import type { OpenCall, PublicParts, Requester, ServiceParts, SubmittedRequest, User } from './parts.js';
 import type { CommandName, CommandResult } from './schemas.js';
-import { requesterContextOf, wayOfRequest } from './way-of-request.js';
 
 /**
  * The interface through which endpoints use a daemon. The audit log is synced to disk before any result,
@@ -59,21 +59,23 @@ export class Service implements PublicParts {
    * command's errors.
    */
   run<N extends CommandName>(name: N, params: object, user: User): Promise<CommandResult<N>> {
-    const result = this.#onRecord(
+    const result = this.#afterRecordsSynced(
       runCommand(this.#parts, name, params, { ...user, emit: this.#afterSync(user.emit) }),
     );
     // A caller would mistake an error of these two commands for the end of the request. So a storage failure
     // is reported as `UNDECIDED`.
     const isOfRequest = (name === 'request-state' || name === 'cancel') && 'id' in params;
-    return isOfRequest ? result.catch(undecided(this.daemon.durable.entry(String(params.id))?.id)) : result;
+    return isOfRequest
+      ? result.catch(rethrowAsUndecided(this.daemon.durable.entry(String(params.id))?.id))
+      : result;
   }
 
   /**
    * Requests an operation on keys from the parties. Rejects only with errors that occur before the request is
    * submitted. Later errors are reported through `outcome`.
    */
-  ask<N extends OperationName>(name: N, params: object, requester: Requester): Promise<Asked<N>> {
-    if (!isToLast(params)) return this.#ask(name, params, requester);
+  ask<N extends OperationName>(name: N, params: object, requester: Requester): Promise<SubmittedRequest<N>> {
+    if (!wantsDurableRequest(params)) return this.#ask(name, params, requester);
     return askDurable(this.#parts, name, params, requester, (durable) =>
       this.#ask(name, params, durable),
     ).catch((cause: unknown) => {
@@ -88,11 +90,11 @@ export class Service implements PublicParts {
   }
 
   /** Builds the response to a call with `detach`, whose request has the given id. */
-  async detached(id: string): Promise<Detached> {
+  async detached(id: string): Promise<DetachedResponse> {
     const entry = this.daemon.durable.entry(id);
     const state = entry && this.daemon.durable.stateOf(entry);
-    await this.context.synced().catch(undecided(id));
-    if (state === undefined) throw notKept();
+    await this.context.synced().catch(rethrowAsUndecided(id));
+    if (state === undefined) throw noDurableRequestError();
     return { event: 'detached', party: this.context.self, id, state };
   }
 
@@ -114,13 +116,13 @@ export class Service implements PublicParts {
    * Starts the request, and resolves once it is recorded on disk. If `asker.lasting` is set, only the `id` of
    * the return value is meaningful.
    */
-  #ask<N extends OperationName>(name: N, params: object, requester: Requester): Promise<Asked<N>> {
+  #ask<N extends OperationName>(name: N, params: object, requester: Requester): Promise<SubmittedRequest<N>> {
     return new Promise((resolve, reject) => {
-      let survivor = (): string | undefined => undefined;
+      let idIfMayTakeEffect = (): string | undefined => undefined;
       const asked = (id: string, open?: OpenCall): void => {
         // A batch operation has no `open`. It may already have changed some keys, so it always counts as a
         // request that may take effect.
-        survivor = () =>
+        idIfMayTakeEffect = () =>
           open === undefined ||
           open.progress.isCommitted ||
           ['done', 'undecided'].includes(open.progress.state) ||
@@ -128,27 +130,27 @@ export class Service implements PublicParts {
             ? id
             : undefined;
         this.context.synced().then(
-          () => resolve({ id, outcome: outcome as Asked<N>['outcome'], open }),
-          (cause) => reject(afterStorageFailure(cause, survivor())),
+          () => resolve({ id, outcome: outcome as SubmittedRequest<N>['outcome'], open }),
+          (cause) => reject(afterStorageFailure(cause, idIfMayTakeEffect())),
         );
       };
       const emit = this.#afterSync(requester.emit);
-      const outcome = this.#onRecord<unknown>(
+      const outcome = this.#afterRecordsSynced<unknown>(
         isBatchOperation(name)
           ? handleBatchOperation(this.#parts, name, params, { ...requester, emit }, asked)
-          : wayOfRequest(this.#parts, name, params, { ...requester, emit }, asked),
-        () => survivor(),
+          : handleRequest(this.#parts, name, params, { ...requester, emit }, asked),
+        () => idIfMayTakeEffect(),
       );
       outcome.catch(reject);
     });
   }
 
   /**
-   * Waits for `result`, and then for the records to reach the disk. If they cannot be written, `survivor` is
+   * Waits for `result`, and then for the records to reach the disk. If they cannot be written, `idIfMayTakeEffect` is
    * called. It returns the request id if the request may take effect anyway, and the error then becomes
    * `UNDECIDED`.
    */
-  async #onRecord<T>(result: Promise<T>, survivor?: () => string | undefined): Promise<T> {
+  async #afterRecordsSynced<T>(result: Promise<T>, idIfMayTakeEffect?: () => string | undefined): Promise<T> {
     let named: string | undefined;
     try {
       return await result;
@@ -156,7 +158,9 @@ export class Service implements PublicParts {
       named = asMpcError(error).requestId;
       throw error;
     } finally {
-      await this.context.synced().catch((cause: unknown) => undecided(named ?? survivor?.())(cause));
+      await this.context
+        .synced()
+        .catch((cause: unknown) => rethrowAsUndecided(named ?? idIfMayTakeEffect?.())(cause));
     }
   }
 

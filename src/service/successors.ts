@@ -7,13 +7,13 @@ import { asMpcError, MpcError } from '../core/errors.js';
 import { accountOf, holdsNonce, isOpen, isPending, transactionsOf } from './ethereum/transaction-store.js';
 import type { PublicParts } from './parts.js';
 
-type Parts = Pick<PublicParts, 'context' | 'daemon'>;
+type SuccessorParts = Pick<PublicParts, 'context' | 'daemon'>;
 
 /** The idempotency key of the request that replaces the request `id`. */
 export const successorKey = (id: string): string => `in-place-of-${id}`;
 
 /** Returns the id of the request that has replaced the request `id`, if there is one. */
-export function successorOf({ daemon: { durable } }: Parts, id: string): string | undefined {
+export function successorOf({ daemon: { durable } }: SuccessorParts, id: string): string | undefined {
   const owner = durable.entry(id)?.owner;
   return owner === undefined ? undefined : durable.repeated(owner, { idempotencyKey: successorKey(id) })?.id;
 }
@@ -22,21 +22,24 @@ export function successorOf({ daemon: { durable } }: Parts, id: string): string 
  * Takes the lock for cancelling or replacing a client's durable request. Without the lock, a cancellation
  * could arrive after the request is withdrawn but before its successor exists, and would be lost.
  */
-export const turnToEnd = ({ context, daemon }: Parts, owner: string, id: string): Promise<Disposable> =>
-  daemon.durable.turnOf(owner, { order: `end ${id}` }, context.signal);
+export const lockForEnding = (
+  { context, daemon }: SuccessorParts,
+  owner: string,
+  id: string,
+): Promise<Disposable> => daemon.durable.turnOf(owner, { order: `end ${id}` }, context.signal);
 
 /**
  * Cancels the request `id` and its successors. Throws `USAGE` if one of them is unknown, or can no longer be
  * cancelled.
  */
 export async function cancelWithSuccessors(
-  parts: Parts,
+  parts: SuccessorParts,
   id: string,
   reason: string | undefined,
 ): Promise<void> {
   const { durable } = parts.daemon;
   const owner = durable.entry(id)?.owner;
-  using _turn = owner === undefined ? undefined : await turnToEnd(parts, owner, id);
+  using _turn = owner === undefined ? undefined : await lockForEnding(parts, owner, id);
   await durable.cancel(id, reason).catch((cause: unknown) => stopSending(parts, id, asMpcError(cause)));
   const next = successorOf(parts, id);
   if (next !== undefined) await cancelWithSuccessors(parts, next, reason);
@@ -47,7 +50,7 @@ export async function cancelWithSuccessors(
  * transaction. Returns normally only if the signed transaction has never left this daemon, and throws
  * otherwise.
  */
-function stopSending({ context, daemon }: Parts, id: string, tooLate: MpcError): void {
+function stopSending({ context, daemon }: SuccessorParts, id: string, tooLate: MpcError): void {
   const store = transactionsOf(context);
   const ordered = store.ofRequest(id);
   if (tooLate.code !== 'USAGE' || !ordered?.head.sends) throw tooLate;

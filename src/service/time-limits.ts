@@ -9,7 +9,7 @@ import { notDone } from '../daemon/requests/request-errors.js';
 import type { limitsSchema } from './durable-schemas.js';
 import type { ServiceParts } from './parts.js';
 
-type Context = Pick<DaemonContext, 'self' | 'clock' | 'isUp'>;
+type TimeLimitContext = Pick<DaemonContext, 'self' | 'clock' | 'isUp'>;
 
 export class TimeLimits implements Disposable {
   /** Aborted when the caller's signal is aborted, or when a time limit expires. */
@@ -68,7 +68,11 @@ export class TimeLimits implements Disposable {
   }
 }
 
-function unconnected(time: string, own: OwnRequest | undefined, { isUp }: Context): MpcError | undefined {
+function unconnected(
+  time: string,
+  own: OwnRequest | undefined,
+  { isUp }: TimeLimitContext,
+): MpcError | undefined {
   const missing = own?.peers.filter((name) => !isUp(name)) ?? [];
   if (missing.length === 0) return undefined;
   return new MpcError('UNREACHABLE', `no connection to ${missing.join(', ')} within ${time}`, {

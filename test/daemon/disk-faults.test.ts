@@ -187,7 +187,7 @@ test('a storage failure gives UNDECIDED for a request that is made durable, and 
   const session = pair.sessionOf(pair.addClient('shop'));
   const request = await session.ask('sign', paramsOf('pay'));
   breakLog(pair);
-  await assert.rejects(session.answerOrKeep(request, 0), { code: 'UNDECIDED', requestId: request.id });
+  await assert.rejects(session.answerOrMakeDurable(request, 0), { code: 'UNDECIDED', requestId: request.id });
   await restart(pair);
   await pair.alice.context.synced();
   breakLog(pair);

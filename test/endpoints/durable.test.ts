@@ -10,7 +10,7 @@ import { MpcError } from '#src/core/errors.js';
 import { serveApplications } from '#src/endpoints/http/server.js';
 import { printId } from '#src/protocol/key-share.js';
 import { type Client, secretText } from '#src/service/clients/clients.js';
-import { repeatable } from '#src/service/clients/requests.js';
+import { callFingerprint } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import { freePort, HOST } from '../network/node.js';
 import { DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
@@ -283,7 +283,7 @@ test('a repeated call joins a request that version 0.3.0 stored', async () => {
       ...{ emit: () => {}, signal: new AbortController().signal, client: 'shop', owner: shop.accessKeyId },
       authorise: (asked) => asked,
       repetition: {
-        order: repeatable({
+        order: callFingerprint({
           operation: 'sign',
           order: { ...params, items: [{ message: 'aGk=', kind: 'bytes' }] },
         }).hash,

@@ -10,7 +10,7 @@ import { CKR } from '#src/endpoints/pkcs11/constants.js';
 import { Requests } from '#src/endpoints/pkcs11/signing.js';
 import { Token } from '#src/endpoints/pkcs11/token.js';
 import { Frames, MAX_FRAME_BYTES } from '#src/endpoints/pkcs11/wire.js';
-import type { Unnamed } from '#src/service/sign-unnamed.js';
+import type { UntypedPayload } from '#src/service/sign-untyped.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { DaemonsWithKey } from '../support/daemons/daemons.js';
 import { allocatedBy, anythingFor, cases, unlessRefused } from '../support/input/fuzz.js';
@@ -93,7 +93,7 @@ test('every call gets an answer, and only the parts that were accepted are signe
   const property = fc.asyncProperty(
     fc.array(fc.oneof(honest, anythingFor(honest)), { maxLength: 30, size: 'max' }),
     async (bodies) => {
-      const signed: Unnamed[] = [];
+      const signed: UntypedPayload[] = [];
       const requests = new Requests(
         async (_key, each) => new Uint8Array(64).fill(signed.push(each)),
         new TestClock(),

@@ -10,7 +10,7 @@ import { answerKms, describeKmsError } from '#src/endpoints/http/kms.js';
 import { printId } from '#src/protocol/key-share.js';
 import { type Client, Clients, clientsSchema, keyNamed } from '#src/service/clients/clients.js';
 import { newClient } from '#src/service/clients/clients-file.js';
-import { Announcements, ClientRequests, repeatable } from '#src/service/clients/requests.js';
+import { Announcements, ClientRequests, callFingerprint } from '#src/service/clients/requests.js';
 import type { ClientSession } from '#src/service/clients/session.js';
 import type { OperationResult } from '#src/service/schemas.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
@@ -40,17 +40,17 @@ test('a repeated call gets the first answer for ten minutes, but not if another 
   const clock = new TestClock();
   const requests = new ClientRequests(clock);
   const { act, begun } = operation('1', Promise.resolve(SIGNED));
-  const first = await requests.ask('shop', repeatable({ message: 'a' }), act);
-  assert.equal(await requests.ask('shop', repeatable({ message: 'a' }), act), first);
+  const first = await requests.ask('shop', callFingerprint({ message: 'a' }), act);
+  assert.equal(await requests.ask('shop', callFingerprint({ message: 'a' }), act), first);
   assert.equal(requests.find('shop', '1'), first);
   assert.equal(requests.find('bank', '1'), undefined);
   assert.equal(begun.length, 1);
-  await requests.ask('bank', repeatable({ message: 'a' }), act);
+  await requests.ask('bank', callFingerprint({ message: 'a' }), act);
   assert.equal(begun.length, 2);
   await turn();
   clock.pass(TEN_MINUTES);
   assert.equal(requests.find('bank', '1'), undefined);
-  await requests.ask('shop', repeatable({ message: 'a' }), act);
+  await requests.ask('shop', callFingerprint({ message: 'a' }), act);
   assert.equal(begun.length, 3);
 });
 
@@ -63,7 +63,7 @@ test('a repeated call gets the earlier rejection, but runs again after a peer wa
     const requests = new ClientRequests(clock);
     const { act, begun } = operation('1', Promise.reject(new MpcError(code, 'no')));
     for (let asked = 0; asked < 2; asked += 1) {
-      const { outcome } = await requests.ask('shop', repeatable({}), act);
+      const { outcome } = await requests.ask('shop', callFingerprint({}), act);
       await assert.rejects(outcome, { code });
       await turn();
       clock.pass(0);
@@ -78,13 +78,15 @@ test('limits the open requests and announced messages of each client', async () 
   const large = 'x'.repeat(20 * 1024 * 1024);
   let end = (_result: OperationResult): void => {};
   const open = operation('1', new Promise((resolve) => (end = resolve)));
-  await requests.ask('shop', repeatable({ large }), open.act);
+  await requests.ask('shop', callFingerprint({ large }), open.act);
   const next = operation('2', Promise.resolve(SIGNED));
-  await assert.rejects(requests.ask('shop', repeatable({ large, n: 2 }), next.act), { code: 'UNREACHABLE' });
-  await requests.ask('bank', repeatable({ large }), next.act);
+  await assert.rejects(requests.ask('shop', callFingerprint({ large, n: 2 }), next.act), {
+    code: 'UNREACHABLE',
+  });
+  await requests.ask('bank', callFingerprint({ large }), next.act);
   end(SIGNED);
   await turn();
-  await requests.ask('shop', repeatable({ large, n: 2 }), next.act);
+  await requests.ask('shop', callFingerprint({ large, n: 2 }), next.act);
 
   const announcements = new Announcements(clock);
   const announced = { item: { message: large }, index: 0 };

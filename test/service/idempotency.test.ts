@@ -130,7 +130,7 @@ test('without an idempotency key, a request whose id was returned is durable and
   const shop = pair.addClient('shop');
   const ask = (message: string) => pair.sessionOf(shop).ask('sign', paramsOf(message));
   const [told, untold] = [await ask('told'), await ask('untold')];
-  assert.equal(await pair.sessionOf(shop).answerOrKeep(told, 0), undefined);
+  assert.equal(await pair.sessionOf(shop).answerOrMakeDurable(told, 0), undefined);
   await pair.restart();
   assert.equal(pair.sessionOf(shop).request(untold.id), undefined);
   const repeated = await ask('told');
@@ -153,7 +153,7 @@ test('a client over its quota gets an error instead of an id, and its request en
   });
   await assert.rejects(session.ask('sign', paramsOf('1', { detach: true })), full);
   assert.equal(pair.made, 0);
-  await assert.rejects(session.answerOrKeep(await session.ask('sign', paramsOf('2')), 0), {
+  await assert.rejects(session.answerOrMakeDurable(await session.ask('sign', paramsOf('2')), 0), {
     message: 'no room',
   });
   await hasRequests(pair.bob, 0);

@@ -10,7 +10,7 @@ import { MpcError } from '#src/core/errors.js';
 import type { OperationName } from '#src/party/operations/table.js';
 import { printId } from '#src/protocol/key-share.js';
 import { type Client, Clients, kindsOf } from '#src/service/clients/clients.js';
-import { MAX_MADE, writeClients } from '#src/service/clients/clients-file.js';
+import { MAX_CREATED_KEYS, writeClients } from '#src/service/clients/clients-file.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import type { ServiceParts } from '#src/service/parts.js';
@@ -132,7 +132,7 @@ test('the message types of a client in file format 1 restrict all its keys', () 
 
 test("erased keys do not count towards a client's limit, and a client at the limit is refused immediately", (t) => {
   const { store } = daemons.at('alice').context;
-  const full = { ...add('full'), made: new Array<Uint8Array>(MAX_MADE).fill(randomBytes(16)) };
+  const full = { ...add('full'), made: new Array<Uint8Array>(MAX_CREATED_KEYS).fill(randomBytes(16)) };
   writeClients(store, [full]);
   const clients = new Clients(store);
   const client = clients.withId(full.accessKeyId)!;
@@ -145,7 +145,7 @@ test("erased keys do not count towards a client's limit, and a client at the lim
 
 test('refuses to write a clients file that would be too large to read again', () => {
   const { store } = daemons.at('alice').context;
-  const full = { ...add('large'), made: new Array<Uint8Array>(MAX_MADE).fill(randomBytes(16)) };
+  const full = { ...add('large'), made: new Array<Uint8Array>(MAX_CREATED_KEYS).fill(randomBytes(16)) };
   assert.throws(() => writeClients(store, new Array(10).fill(full)), {
     code: 'USAGE',
     message: /too many keys/,

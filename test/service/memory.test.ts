@@ -6,7 +6,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { MpcError } from '#src/core/errors.js';
 import { Lines } from '#src/endpoints/control/lines.js';
 import { Quota } from '#src/service/clients/quota.js';
-import { Announcements, ClientRequests, repeatable } from '#src/service/clients/requests.js';
+import { Announcements, ClientRequests, callFingerprint } from '#src/service/clients/requests.js';
 import type { OperationResult } from '#src/service/schemas.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { countHeld, heapBytes } from '../support/secrets/collected.js';
@@ -24,7 +24,7 @@ const ask = (
   id: string,
   act: () => Promise<OperationResult>,
   params = {},
-) => requests.ask(client, repeatable({ id, order: params }), async () => ({ id, outcome: act() }));
+) => requests.ask(client, callFingerprint({ id, order: params }), async () => ({ id, outcome: act() }));
 
 test('an ended request keeps its answer in memory, but nothing of its call', async () => {
   const requests = new ClientRequests(new TestClock());

@@ -16,7 +16,7 @@ import { answerKms } from '#src/endpoints/http/kms.js';
 import { Token } from '#src/endpoints/pkcs11/token.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
-import { Accounts } from '#src/service/ethereum/accounts.js';
+import { EthereumAccounts } from '#src/service/ethereum/accounts.js';
 import type { ServiceParts } from '#src/service/parts.js';
 import { COMMANDS } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
@@ -86,7 +86,7 @@ test('KMS, PKCS#11, JWKS and Ethereum do not offer the key', async () => {
   assert.deepEqual(new Token(bob.context.store, { keys: ['vault'] }, assert.fail).find([]), []);
   const answer = await client.run('public-key', {});
   assert.throws(() => jwksOf(answer), /no keys on BIP-340/);
-  await assert.rejects(new Accounts().list(client, { keys: [], paths: [] }), /[Ee]thereum/);
+  await assert.rejects(new EthereumAccounts().list(client, { keys: [], paths: [] }), /[Ee]thereum/);
 });
 
 test("the key's page in the console has its address and the data for a watch-only wallet", async () => {

@@ -13,7 +13,7 @@ import type { ReceivedRequest } from '../../daemon/requests/validate-request.js'
 import { hashFields, messageFields, SignatureEventBuilder } from '../../party/one-message.js';
 import { isOperation, type OperationName } from '../../party/operations/table.js';
 import { isCommand } from '../../service/commands.js';
-import type { Detached } from '../../service/durable-schemas.js';
+import type { DetachedResponse } from '../../service/durable-schemas.js';
 import { findRequest, listRequests } from '../../service/open-requests.js';
 import { notUnderstood } from '../../service/parse.js';
 import type { User } from '../../service/parts.js';
@@ -52,7 +52,7 @@ async function operate<N extends OperationName>(
   name: N,
   params: CallParams,
   user: User,
-): Promise<OperationResult<N> | Detached> {
+): Promise<OperationResult<N> | DetachedResponse> {
   // No permission check is needed: only the operator can open the control socket, and the operator may run
   // every operation.
   const asked = await service.ask(name, params, { ...user, authorise: (whole) => whole });

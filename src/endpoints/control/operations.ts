@@ -5,7 +5,7 @@ import { MpcError } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import { signParams, signResult } from '../../party/operations/sign-schemas.js';
 import type { OperationName, ParamsOf } from '../../party/operations/table.js';
-import { type Detached, detachedSchema } from '../../service/durable-schemas.js';
+import { type DetachedResponse, detachedSchema } from '../../service/durable-schemas.js';
 import type { OperationResult } from '../../service/schemas.js';
 import { ask, type ClientOptions } from './client.js';
 
@@ -49,7 +49,7 @@ export async function detachOperation<N extends OperationName>(
   name: N,
   params: ParamsOf<N>,
   asking: Asking = {},
-): Promise<Detached> {
+): Promise<DetachedResponse> {
   return await ask(options, { ...(await lineOf(name, params)), ...asking, detach: true }, detachedSchema);
 }
 

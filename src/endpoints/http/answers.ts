@@ -2,7 +2,7 @@
 
 import { asMpcError, type ErrorCode } from '../../core/errors.js';
 import { isEnd } from '../../daemon/requests/states.js';
-import { INTERNAL } from '../../service/clients/client-errors.js';
+import { INTERNAL_ERROR_MESSAGE } from '../../service/clients/client-errors.js';
 import type { ClientRequest } from '../../service/clients/requests.js';
 import { AuthenticationError } from './authenticate.js';
 import { type Call, type Ended, fail } from './call.js';
@@ -16,7 +16,7 @@ export const requestOf = (call: Call, id: string): ClientRequest =>
  */
 export async function answer(call: Call, request: ClientRequest, millis?: number): Promise<Response> {
   try {
-    const result = await call.get('session').answerOrKeep(request, millis);
+    const result = await call.get('session').answerOrMakeDurable(request, millis);
     if (result === undefined) return accepted(call, request);
     const transaction = call.get('session').transactionOf(request);
     return call.json(transaction === undefined ? result : { ...result, transaction });
@@ -65,7 +65,7 @@ export function describeHttpError(
 ): { readonly status: number; readonly body: object } {
   const error = asMpcError(cause);
   const { code, message, hint, culprits, requestId: request } = error;
-  if (code === 'BUG') return { status: 500, body: { code, message: INTERNAL, ...ended } };
+  if (code === 'BUG') return { status: 500, body: { code, message: INTERNAL_ERROR_MESSAGE, ...ended } };
   // A cancelled request gets 409. The usual status for `INTERRUPTED`, 503, would tell the client to retry a
   // request that it has cancelled.
   const isWithdrawn = ended?.state === 'cancelled' && code === 'INTERRUPTED';

@@ -12,7 +12,7 @@ import { asMpcError, MpcError } from '../../core/errors.js';
 import { quoted } from '../../core/untrusted.js';
 import { Quota, type QuotaLimits } from '../../service/clients/quota.js';
 import type { ClientSession, ClientsContext } from '../../service/clients/session.js';
-import { Accounts, type Choice } from '../../service/ethereum/accounts.js';
+import { type AccountSelection, EthereumAccounts } from '../../service/ethereum/accounts.js';
 import { RequestError } from '../../service/ethereum/signing.js';
 import { transactionsOf } from '../../service/ethereum/transaction-store.js';
 import { Transactions } from '../../service/ethereum/transactions.js';
@@ -55,7 +55,7 @@ export interface Posted extends HttpBindings {
 export class EthereumEndpoint {
   readonly #options: EthereumOptions;
   readonly #nodes: ReadonlyMap<number, HttpNode>;
-  readonly #accounts = new Accounts();
+  readonly #accounts = new EthereumAccounts();
   readonly #transactions: Transactions;
   readonly #answers = new Quota(ANSWERS);
 
@@ -178,7 +178,7 @@ const invalidUrl = (what: string, hint: string): MpcError => new MpcError('USAGE
  */
 function parseUrl({ chain, query, incoming: { headers } }: Posted): {
   readonly chain: number;
-  readonly choice: Choice;
+  readonly choice: AccountSelection;
   readonly signed: Scene['signed'];
   readonly millis: number | undefined;
 } {

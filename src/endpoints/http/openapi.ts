@@ -6,7 +6,7 @@ import { keyField } from '../../party/operations/fields.js';
 import { itemParams } from '../../party/operations/sign.js';
 import { operationOf } from '../../party/operations/table.js';
 import { clientBackupField, clientBackupParams } from '../../service/clients/backups.js';
-import { askingSchema, idempotencyKeyField } from '../../service/durable-schemas.js';
+import { commonCallFieldsSchema, idempotencyKeyField } from '../../service/durable-schemas.js';
 import { operationResult } from '../../service/operation-result.js';
 import { COMMANDS, type CommandName } from '../../service/schemas.js';
 import { transactionField } from '../../storage/audit/fields.js';
@@ -183,7 +183,7 @@ export function openApi(version: string): object {
   const result = named('Result');
   const operations = Object.entries(OPERATIONS).map(([name, summary]) => {
     const own = (PARAMS[name] ?? operationOf(name as keyof typeof OPERATIONS).params) as z.ZodObject;
-    const requestBody = body(schemaOf(own.extend(askingSchema.shape), 'input'));
+    const requestBody = body(schemaOf(own.extend(commonCallFieldsSchema.shape), 'input'));
     const responses = { 200: answer(result), 202: waiting, default: failed };
     const post = { operationId: name, summary, parameters: [idempotencyKey], requestBody, responses };
     return [`/v1/${name}`, { post }];

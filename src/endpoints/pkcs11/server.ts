@@ -14,7 +14,7 @@ import { UndecodableError } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import type { Service } from '../../service/service.js';
-import { signUnnamed } from '../../service/sign-unnamed.js';
+import { signUntyped } from '../../service/sign-untyped.js';
 import type { Notice } from '../control/server.js';
 import { listenAlone } from '../control/socket.js';
 import { Connections } from '../ssh/connections.js';
@@ -133,7 +133,7 @@ export class Pkcs11Server {
     this.#waiting += 1;
     this.#waitingBytes += bytes;
     try {
-      return await signUnnamed(this.#service, key, signed, { client: PKCS11, signal });
+      return await signUntyped(this.#service, key, signed, { client: PKCS11, signal });
     } finally {
       this.#waiting -= 1;
       this.#waitingBytes -= bytes;

@@ -8,7 +8,7 @@ import { CollectedBytes } from '../../core/collected-bytes.js';
 import { asMpcError, type ErrorCode, MpcError } from '../../core/errors.js';
 import { withHint } from '../../core/with-hint.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
-import { signsDigests, type Unnamed } from '../../service/sign-unnamed.js';
+import { signsDigests, type UntypedPayload } from '../../service/sign-untyped.js';
 import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { CallError, CKM, CKR } from './constants.js';
@@ -25,7 +25,7 @@ const MAX_FAILURES = 64;
 const DIGEST_SIZES = [32, 48, 64];
 
 /** Submits one signing request and returns the signature as r ‖ s. If the request fails, throws its error. */
-export type Sign = (key: ListedKey, signed: Unnamed, signal: AbortSignal) => Promise<Uint8Array>;
+export type Sign = (key: ListedKey, signed: UntypedPayload, signal: AbortSignal) => Promise<Uint8Array>;
 
 export class Signing {
   readonly handle: number;
@@ -79,7 +79,7 @@ export class Signing {
    * Removes and returns the collected message or digest. Throws {@link CallError} if a digest has the wrong
    * size.
    */
-  take(): Unnamed {
+  take(): UntypedPayload {
     this.state = 'asked';
     const data = this.#data.take();
     if (!this.#isDigest) return { message: data };
@@ -121,7 +121,7 @@ export class Requests {
   }
 
   /** Requests a signature and returns it. Throws {@link CallError} if the request fails. */
-  async ask(key: ListedKey, signed: Unnamed, signal: AbortSignal): Promise<Uint8Array> {
+  async ask(key: ListedKey, signed: UntypedPayload, signal: AbortSignal): Promise<Uint8Array> {
     const name = toHex(key.keyId) + toHex('digest' in signed ? signed.digest : messageDigest(signed.message));
     const earlier = this.#failures.get(name);
     if (earlier !== undefined && this.#clock.millis() - earlier.at < REPETITION_MILLIS)

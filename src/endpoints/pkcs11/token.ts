@@ -9,7 +9,7 @@ import { equalBytes, toHex } from '../../core/bytes.js';
 import { asMpcError } from '../../core/errors.js';
 import { publicKeyPem } from '../../crypto/curve/pem.js';
 import { inForce, isPending, newestOf } from '../../party/sharings.js';
-import { signsDigests, signsSha256 } from '../../service/sign-unnamed.js';
+import { signsDigests, signsSha256 } from '../../service/sign-untyped.js';
 import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey, PublicStore, StoredKey } from '../../storage/keystore/keystore.js';
 import {

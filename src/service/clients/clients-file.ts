@@ -32,7 +32,7 @@ export const MAX_KEYS = 1_000;
 /**
  * The maximum number of keys that one client can create. Only keys that are still stored at this party count.
  */
-export const MAX_MADE = 100_000;
+export const MAX_CREATED_KEYS = 100_000;
 /** The length of a client's secret. In base64url it has 40 characters. */
 export const SECRET_BYTES = 30;
 
@@ -57,9 +57,9 @@ const clientSchema = clientOfFormat1.extend({
    */
   keys: keyIds.max(MAX_KEYS),
   /** The keys that the client has created. */
-  made: keyIds.max(MAX_MADE),
+  made: keyIds.max(MAX_CREATED_KEYS),
   /** The keys that the client has started to create but has not completed. The client cannot use them. */
-  begun: keyIds.max(MAX_MADE),
+  begun: keyIds.max(MAX_CREATED_KEYS),
   /** Whether the restriction to `kinds` also applies to the keys that the client has created. */
   limitsMade: z.boolean(),
   webhook: webhookSchema.nullable().default(null),

@@ -26,8 +26,8 @@ import type { Keystore, ListedKey, PublicStore, StoredKey } from '../../storage/
 import {
   type Client,
   MAX_CLIENTS,
+  MAX_CREATED_KEYS,
   MAX_KEYS,
-  MAX_MADE,
   type newClient,
   readClients,
   SECRET_BYTES,
@@ -196,7 +196,7 @@ export class Clients implements Disposable {
    * removed from the client's lists.
    */
   #checkKeyQuota(client: Client): void {
-    const isFull = (): boolean => client.made.length + client.begun.length >= MAX_MADE;
+    const isFull = (): boolean => client.made.length + client.begun.length >= MAX_CREATED_KEYS;
     // Do not prune while any key is damaged. The store does not list a damaged key, so the client would lose
     // a key that may still be repaired.
     if (isFull() && this.#store.faults.length === 0) {
@@ -204,7 +204,7 @@ export class Clients implements Disposable {
       this.#change(client, { made: stored(client.made), begun: stored(client.begun) });
     }
     if (isFull())
-      throw new MpcError('USAGE', `a client can create at most ${MAX_MADE} keys`, {
+      throw new MpcError('USAGE', `a client can create at most ${MAX_CREATED_KEYS} keys`, {
         hint: 'delete keys that are not used, or add another client',
       });
   }
@@ -247,7 +247,7 @@ const has = (ids: readonly Uint8Array[], keyId: Uint8Array): boolean =>
 /** The ids of the keys that `client` was granted or has created. */
 export const keyIdsOf = ({ keys, made }: Client): readonly Uint8Array[] => keys.concat(made);
 
-export const hasMade = ({ made }: Client, keyId: Uint8Array): boolean => has(made, keyId);
+export const hasCreatedKey = ({ made }: Client, keyId: Uint8Array): boolean => has(made, keyId);
 
 /** Returns the list entries of the client's keys that are stored at this party. */
 export const keysOf = (client: Client, store: PublicStore): readonly ListedKey[] =>
@@ -259,7 +259,7 @@ export const keysOf = (client: Client, store: PublicStore): readonly ListedKey[]
  */
 export function keyNamed(client: Client, store: PublicStore, wanted: string): StoredKey | undefined {
   const keyId = isKeyName(wanted) ? idOfName(store, wanted) : fromHex(wanted);
-  return keyId && (has(client.keys, keyId) || hasMade(client, keyId)) ? store.key(keyId) : undefined;
+  return keyId && (has(client.keys, keyId) || hasCreatedKey(client, keyId)) ? store.key(keyId) : undefined;
 }
 
 /**
@@ -281,7 +281,7 @@ export const kindsOf = (client: Client, { keyId, terms: attributes }: StoredKey)
 
 /** Whether `client` has permission to sign the message type `kind` with its key `keyId`. */
 export const allowsKind = (client: Client, keyId: Uint8Array, kind: string): boolean =>
-  client.kinds.some((own) => own === kind) || (!client.limitsMade && hasMade(client, keyId));
+  client.kinds.some((own) => own === kind) || (!client.limitsMade && hasCreatedKey(client, keyId));
 
 /** The fields of a call that the permission checks need. All other fields pass through unchecked. */
 export const paramsSchema = z.looseObject({

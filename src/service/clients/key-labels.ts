@@ -9,23 +9,23 @@ export const labelsSchema = z.strictObject({
   description: z.string().nullable(),
   tags: z.array(z.strictObject({ TagKey: z.string(), TagValue: z.string() })),
 });
-export type Labels = z.output<typeof labelsSchema>;
+export type KmsLabels = z.output<typeof labelsSchema>;
 
 export class KeyLabels {
   readonly #context: PublicParts['context'];
-  readonly #table: JournalTable<Labels>;
+  readonly #table: JournalTable<KmsLabels>;
 
   constructor(context: PublicParts['context']) {
     this.#context = context;
     this.#table = context.journal.table('key labels', labelsSchema);
   }
 
-  of({ keyId }: ListedKey): Labels | undefined {
+  of({ keyId }: ListedKey): KmsLabels | undefined {
     return this.#table.get(toHex(keyId));
   }
 
   /** Resolves when the change has been written to disk. */
-  async change(key: ListedKey, change: Partial<Labels>): Promise<void> {
+  async change(key: ListedKey, change: Partial<KmsLabels>): Promise<void> {
     this.#table.put(toHex(key.keyId), { description: null, tags: [], ...this.of(key), ...change });
     await this.#context.synced();
   }

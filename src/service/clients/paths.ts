@@ -21,12 +21,12 @@ const allowsAllBelow = (client: Client, path: Path): boolean =>
 const keyText = (path: Path): string =>
   path.length === 0 ? 'the key itself' : `the derived key ${pathText(path)}`;
 
-const elsewhere = (client: Client, what: string) =>
+const forbiddenPath = (client: Client, what: string) =>
   forbidden(client, what, `use the derived keys of this client: ${client.path?.join(', ')}`);
 
 /** Throws `FORBIDDEN` unless the client may use the key at `path`. */
 export function checkSigner(client: Client, path: Path): void {
-  if (!allowsPath(client, path)) throw elsewhere(client, `sign with ${keyText(path)}`);
+  if (!allowsPath(client, path)) throw forbiddenPath(client, `sign with ${keyText(path)}`);
 }
 
 /** Throws `FORBIDDEN` unless the client may use every key that signs, and every key that receives change. */
@@ -37,7 +37,7 @@ export function checkPaths(
   for (const { digests, change = [] } of messages) {
     for (const { path } of digests) checkSigner(client, path);
     for (const path of change)
-      if (!allowsPath(client, path)) throw elsewhere(client, `send change to ${keyText(path)}`);
+      if (!allowsPath(client, path)) throw forbiddenPath(client, `send change to ${keyText(path)}`);
   }
 }
 
@@ -52,7 +52,7 @@ export function publicKeyFor(
 ): CommandResult<'public-key'> {
   const steps = whole.path === undefined ? [] : parsePath(whole.path);
   if (client.path === null || allowsAllBelow(client, steps)) return whole;
-  if (!allowsPath(client, steps)) throw elsewhere(client, `see ${keyText(steps)}`);
+  if (!allowsPath(client, steps)) throw forbiddenPath(client, `see ${keyText(steps)}`);
   const { event, party, keyId, curve, publicKey, path, pem, ethereum, bitcoin, network } = whole;
   const taproot = curve === 'BIP-340' && { internalKey: whole.internalKey, outputKey: whole.outputKey };
   return { event, party, keyId, curve, publicKey, path, pem, ethereum, bitcoin, network, ...taproot };

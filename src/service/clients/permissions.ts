@@ -10,7 +10,7 @@ import { notWaiting } from '../../daemon/approvals/manual-approvals.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { isCommand } from '../commands.js';
-import { listDurable, notKept } from '../durable.js';
+import { listDurable, noDurableRequestError } from '../durable.js';
 import type { ListedRequest } from '../open-requests.js';
 import { parse } from '../parse.js';
 import { COMMANDS, type CommandName, type CommandResult } from '../schemas.js';
@@ -20,12 +20,12 @@ import {
   type CallParams,
   type Client,
   forbidden,
-  hasMade,
+  hasCreatedKey,
   kindsOf,
   type Permission,
 } from './clients.js';
 import { checkPaths, publicKeyFor } from './paths.js';
-import type { ClientView, Run } from './view.js';
+import type { ClientView, RunCommand } from './view.js';
 
 /** Marks a command or operation that only the operator can use. */
 const NEVER = undefined;
@@ -43,14 +43,14 @@ interface OperationPermission extends PermissionRule {
   readonly params: (view: ClientView, asked: CallParams) => CallParams;
 }
 
-type RunAny = <N extends CommandName>(name: N, params: object) => Promise<CommandResult<N>>;
+type RunAnyCommand = <N extends CommandName>(name: N, params: object) => Promise<CommandResult<N>>;
 
 interface CommandPermission<N extends CommandName> extends PermissionRule {
   /** Returns the result for the client. Throws if the client may not make the call. */
   readonly answer: (
     view: ClientView,
     asked: CallParams,
-    run: Run<N>,
+    run: RunCommand<N>,
   ) => CommandResult<N> | Promise<CommandResult<N>>;
 }
 
@@ -58,10 +58,10 @@ const OPERATION_PERMISSIONS: { readonly [N in OperationName]?: OperationPermissi
   // The default is `NEVER`. The only key attribute that a client can change is the name of a key that has
   // none yet: see `checkNaming`.
   ...Object.fromEntries(OPERATION_NAMES.map((name) => [name, NEVER])),
-  sign: { needs: 'sign', params: signing },
+  sign: { needs: 'sign', params: authoriseSigning },
   // The new key is assigned to the client: see `Clients.makerFor`.
   keygen: { needs: 'keygen', params: (_view, asked) => asked },
-  refresh: { needs: 'refresh', params: refreshing },
+  refresh: { needs: 'refresh', params: authoriseRefresh },
 };
 
 const COMMAND_PERMISSIONS: { readonly [N in CommandName]: CommandPermission<N> | typeof NEVER } = {
@@ -131,8 +131,11 @@ function granted<R extends PermissionRule>(permission: R | typeof NEVER, client:
  * Authorises a client's call of an operation, and returns the call as it will be executed. Throws `FORBIDDEN`
  * if the client lacks a permission, and `USAGE` if the key is not one of the client's keys.
  */
-export const permitted = (view: ClientView, operation: OperationName, asked: CallParams): CallParams =>
-  granted(OPERATION_PERMISSIONS[operation], view.client, operation).params(view, asked);
+export const authoriseOperation = (
+  view: ClientView,
+  operation: OperationName,
+  asked: CallParams,
+): CallParams => granted(OPERATION_PERMISSIONS[operation], view.client, operation).params(view, asked);
 
 /** Throws `FORBIDDEN` unless the client has the permission for this operation. */
 export const checkPermission = (client: Client, operation: OperationName): void =>
@@ -146,19 +149,19 @@ export const checkPermission = (client: Client, operation: OperationName): void 
 export function checkNaming(client: Client, { keyId, terms: attributes }: ListedKey): void {
   checkPermission(client, 'keygen');
   const hint = 'the operator can name the key: ecdsa-mpc keys terms KEY --name NAME';
-  if (!hasMade(client, keyId)) throw forbidden(client, 'name a key that it has not created', hint);
+  if (!hasCreatedKey(client, keyId)) throw forbidden(client, 'name a key that it has not created', hint);
   if (attributes.name !== null) throw forbidden(client, `give the key ${attributes.name} another name`, hint);
 }
 
 /**
  * Authorises and runs a client's command, and returns the part of the result that the client may see. Throws
- * like {@link permitted}.
+ * like {@link authoriseOperation}.
  */
 export async function answerCommand(
   view: ClientView,
   command: string,
   asked: CallParams,
-  run: RunAny,
+  run: RunAnyCommand,
 ): Promise<object> {
   const { client } = view;
   if (!isCommand(command))
@@ -179,7 +182,7 @@ const onOwnKey = (view: ClientView, asked: CallParams): CallParams => ({
  * Authorises a signing call. Fills in the full key id and the type of each message, and throws `FORBIDDEN`
  * for a type that the client may not sign.
  */
-function signing(view: ClientView, asked: CallParams): CallParams {
+function authoriseSigning(view: ClientView, asked: CallParams): CallParams {
   const key = view.key(asked.key);
   const kinds = kindsOf(view.client, key);
   const items = asked.items?.map(({ kind = kinds.length === 1 ? kinds[0]! : 'bytes', ...item }) => {
@@ -195,7 +198,7 @@ function signing(view: ClientView, asked: CallParams): CallParams {
  * Authorises a refresh. The field `backup` is checked and then dropped, because the daemon backs up every
  * refreshed share to its configured folder anyway.
  */
-function refreshing(view: ClientView, { backup, ...asked }: CallParams): CallParams {
+function authoriseRefresh(view: ClientView, { backup, ...asked }: CallParams): CallParams {
   if (backup !== undefined) {
     granted(COMMAND_PERMISSIONS.backup, view.client, 'backup');
     checkBackup(view, backup);
@@ -223,10 +226,10 @@ const isOwnDurable = ({ service, client }: ClientView, id: string): boolean =>
 function ownRequestState(
   view: ClientView,
   asked: CallParams,
-  run: Run<'request-state'>,
+  run: RunCommand<'request-state'>,
 ): Promise<CommandResult<'request-state'>> {
   const { id, wait = 0, messages } = parse(COMMANDS['request-state'].params, asked);
-  if (!isOwnDurable(view, id)) throw notKept();
+  if (!isOwnDurable(view, id)) throw noDurableRequestError();
   return run({ id, wait: Math.min(wait, MAX_WAIT_MILLIS), messages });
 }
 
@@ -236,7 +239,7 @@ function ownRequestState(
 function cancelOwn(
   view: ClientView,
   asked: CallParams,
-  run: Run<'cancel'>,
+  run: RunCommand<'cancel'>,
 ): Promise<CommandResult<'cancel'>> {
   const params = parse(COMMANDS.cancel.params, asked);
   const { durable, initiator } = view.service.daemon;
@@ -244,7 +247,7 @@ function cancelOwn(
     durable.entry(params.id) === undefined
       ? initiator.find(params.id)?.request.facts.client === view.client.name
       : isOwnDurable(view, params.id);
-  if (!isOwn) throw notKept();
+  if (!isOwn) throw noDurableRequestError();
   return run(params);
 }
 
@@ -276,7 +279,7 @@ function seenRequest(view: ClientView, id: string): ListedRequest {
 function approve(
   view: ClientView,
   asked: CallParams,
-  run: Run<'approve'>,
+  run: RunCommand<'approve'>,
 ): Promise<CommandResult<'approve'>> {
   const { client, service } = view;
   const { id } = parse(COMMANDS.approve.params, asked);
@@ -298,7 +301,7 @@ function approve(
 async function reject(
   view: ClientView,
   asked: CallParams,
-  run: Run<'reject'>,
+  run: RunCommand<'reject'>,
 ): Promise<CommandResult<'reject'>> {
   const params = parse(COMMANDS.reject.params, asked);
   if ('id' in params) {

@@ -19,16 +19,16 @@ export interface QuotaSlot extends Disposable {
   grow(bytes: number): void;
 }
 
-interface Use {
+interface QuotaUsage {
   count: number;
   bytes: number;
 }
 
 export class Quota {
   readonly #limits: Required<QuotaLimits>;
-  readonly #all: Use = { count: 0, bytes: 0 };
+  readonly #all: QuotaUsage = { count: 0, bytes: 0 };
   /** The usage of each client that holds at least one slot. */
-  readonly #clients = new Map<string, Use>();
+  readonly #clients = new Map<string, QuotaUsage>();
 
   constructor({ count, bytes, ofClient = count }: QuotaLimits) {
     this.#limits = { count, bytes, ofClient };

@@ -11,7 +11,7 @@ import type { Clock } from '../../core/clock.js';
 import { asMpcError, describeError, type ErrorDescription, MpcError } from '../../core/errors.js';
 import type { RequestState } from '../../daemon/requests/states.js';
 import type { OperationName } from '../../party/operations/table.js';
-import type { Asked, OpenCall } from '../parts.js';
+import type { OpenCall, SubmittedRequest } from '../parts.js';
 import type { OperationResult } from '../schemas.js';
 import { Quota, type QuotaLimits } from './quota.js';
 
@@ -25,13 +25,13 @@ export const REMEMBERED_MILLIS = 10 * 60_000;
 const LIMITS: QuotaLimits = { count: 20_000, bytes: 64 * 1024 * 1024 };
 
 /** Creates the request and sends it to the parties. */
-type Act<N extends OperationName> = () => Promise<Asked<N>>;
+type SubmitRequest<N extends OperationName> = () => Promise<SubmittedRequest<N>>;
 
 /**
  * The outcome of a request. An error is kept only as a description, because the error object would keep the
  * whole request in memory through its cause and its stack.
  */
-type End<N extends OperationName = OperationName> =
+type ClientRequestOutcome<N extends OperationName = OperationName> =
   | { readonly result: OperationResult<N> }
   | { readonly error: ErrorDescription };
 
@@ -47,7 +47,7 @@ export interface ClientRequest<N extends OperationName = OperationName> {
 }
 
 /** The hash and size of a call. The hash is used to recognise a repetition of the call. */
-export interface Repeatable {
+export interface CallFingerprint {
   readonly hash: string;
   readonly bytes: number;
   /**
@@ -57,7 +57,7 @@ export interface Repeatable {
   readonly rules?: unknown;
 }
 
-export function repeatable(params: object, rules?: unknown): Repeatable {
+export function callFingerprint(params: object, rules?: unknown): CallFingerprint {
   const text = JSON.stringify(params);
   return { hash: createHash('sha256').update(text).digest('hex'), bytes: text.length, rules };
 }
@@ -65,7 +65,7 @@ export function repeatable(params: object, rules?: unknown): Repeatable {
 /** A request that is still open, or that has ended and whose outcome is still in memory. */
 class RecentRequest<N extends OperationName = OperationName> implements ClientRequest<N> {
   readonly id: string;
-  /** While the request is open, the promise of its result. Afterwards, its {@link End} as JSON. */
+  /** While the request is open, the promise of its result. Afterwards, its {@link ClientRequestOutcome} as JSON. */
   #state: Promise<OperationResult<N>> | string;
   /** While the request is open, its handle in the daemon. Afterwards, only its final state. */
   #open: OpenCall | RequestState | undefined;
@@ -78,7 +78,7 @@ class RecentRequest<N extends OperationName = OperationName> implements ClientRe
      * removed client.
      */
     readonly client: string,
-    { id, outcome, open }: Asked<N>,
+    { id, outcome, open }: SubmittedRequest<N>,
   ) {
     this.id = id;
     this.#state = outcome;
@@ -99,7 +99,7 @@ class RecentRequest<N extends OperationName = OperationName> implements ClientRe
 
   get outcome(): Promise<OperationResult<N>> {
     if (typeof this.#state !== 'string') return this.#state;
-    const end: End<N> = JSON.parse(this.#state);
+    const end: ClientRequestOutcome<N> = JSON.parse(this.#state);
     return 'result' in end
       ? Promise.resolve(end.result)
       : Promise.reject(new MpcError(end.error.code, end.error.message, end.error));
@@ -127,7 +127,7 @@ class RecentRequest<N extends OperationName = OperationName> implements ClientRe
   /**
    * Wakes the waiting callers, and drops all data except `end`. Returns the size of the JSON that is kept.
    */
-  end(end: End): number {
+  end(end: ClientRequestOutcome): number {
     for (const ended of this.#waiting) ended();
     this.#waiting.clear();
     this.#open = this.state;
@@ -137,14 +137,14 @@ class RecentRequest<N extends OperationName = OperationName> implements ClientRe
 }
 
 /** The remembered requests of one client that have ended, oldest first. */
-interface Ended {
+interface EndedRequests {
   /** One function for each request, which removes that request from memory. */
   readonly forgetters: Set<() => void>;
   bytes: number;
 }
 
 /** The request that answers a call and its repetitions. */
-interface Answer {
+interface ReusableAnswer {
   /** The key in `#byCall`: the client and the hash of the call. */
   readonly name: string;
   readonly request: Promise<RecentRequest>;
@@ -160,12 +160,12 @@ export class ClientRequests {
   readonly #clock: Clock;
   readonly #limits: QuotaLimits;
   /** The requests whose answer is reused for a repeated call, by client and hash of the call. */
-  readonly #byCall = new Map<string, Answer>();
+  readonly #byCall = new Map<string, ReusableAnswer>();
   /** The requests that will be durable but are not stored yet, by client and hash of the call. */
   readonly #detaching = new Map<string, Promise<ClientRequest>>();
   readonly #byId = new Map<string, RecentRequest>();
   readonly #open: Quota;
-  readonly #ended = new Map<string, Ended>();
+  readonly #ended = new Map<string, EndedRequests>();
   /** The number and size of the remembered answers of all clients. */
   readonly #remembered = { count: 0, bytes: 0 };
 
@@ -186,7 +186,11 @@ export class ClientRequests {
    * earlier request instead, provided that it is still open or has ended with a signature or a rejection.
    * Errors that occur before the request exists are thrown.
    */
-  ask<N extends OperationName>(client: string, params: Repeatable, act: Act<N>): Promise<ClientRequest<N>> {
+  ask<N extends OperationName>(
+    client: string,
+    params: CallFingerprint,
+    act: SubmitRequest<N>,
+  ): Promise<ClientRequest<N>> {
     // The hash covers the name of the operation, so an equal call has the same result type.
     return this.#ask(client, params, act) as Promise<ClientRequest<N>>;
   }
@@ -197,7 +201,7 @@ export class ClientRequests {
    */
   async detach<N extends OperationName>(
     client: string,
-    { hash, rules }: Repeatable,
+    { hash, rules }: CallFingerprint,
     act: () => Promise<ClientRequest<N>>,
   ): Promise<ClientRequest<N>> {
     const name = `${client} ${hash}`;
@@ -224,14 +228,19 @@ export class ClientRequests {
 
   async #ask(
     client: string,
-    { hash, bytes, rules }: Repeatable,
-    act: Act<OperationName>,
+    { hash, bytes, rules }: CallFingerprint,
+    act: SubmitRequest<OperationName>,
   ): Promise<ClientRequest> {
     const name = `${client} ${hash}`;
     const same = this.#repeated(name, rules);
     if (same !== undefined) return await same;
     const slot = this.#open.take(client, bytes);
-    const answer: Answer = { name, request: this.#begin(client, act), rules, isRefusedByRules: false };
+    const answer: ReusableAnswer = {
+      name,
+      request: this.#begin(client, act),
+      rules,
+      isRefusedByRules: false,
+    };
     this.#byCall.set(name, answer);
     try {
       const request = await answer.request;
@@ -244,15 +253,15 @@ export class ClientRequests {
     }
   }
 
-  async #begin(client: string, act: Act<OperationName>): Promise<RecentRequest> {
+  async #begin(client: string, act: SubmitRequest<OperationName>): Promise<RecentRequest> {
     const request = new RecentRequest(client, await act());
     this.#byId.set(request.id, request);
     return request;
   }
 
   /** Waits until an open request ends, then releases its quota and remembers its outcome. */
-  async #follow(request: RecentRequest, answer: Answer, slot: Disposable): Promise<void> {
-    let end: End;
+  async #follow(request: RecentRequest, answer: ReusableAnswer, slot: Disposable): Promise<void> {
+    let end: ClientRequestOutcome;
     try {
       end = { result: await request.outcome };
     } catch (error) {
@@ -269,7 +278,7 @@ export class ClientRequests {
    * Keeps an ended request and its `answer` for {@link REMEMBERED_MILLIS}, or until the memory is needed for
    * newer answers.
    */
-  #remember({ client, id }: RecentRequest, bytes: number, answer: Answer): void {
+  #remember({ client, id }: RecentRequest, bytes: number, answer: ReusableAnswer): void {
     const own = this.#ended.get(client) ?? { forgetters: new Set(), bytes: 0 };
     const all = this.#remembered;
     const forget = (): void => {
@@ -295,10 +304,10 @@ export class ClientRequests {
    * Evicts the oldest answers until the limits are met. First the client of `own` is cut down to half of the
    * limits. Then answers are evicted from whichever client uses the most.
    */
-  #evictOverLimit(own: Ended): void {
+  #evictOverLimit(own: EndedRequests): void {
     const { count, bytes } = this.#limits;
-    const forgetOldest = ({ forgetters: [oldest] }: Ended): void => oldest!();
-    const largest = (sizeOf: (ended: Ended) => number): Ended =>
+    const forgetOldest = ({ forgetters: [oldest] }: EndedRequests): void => oldest!();
+    const largest = (sizeOf: (ended: EndedRequests) => number): EndedRequests =>
       [...this.#ended.values()].reduce((most, each) => (sizeOf(each) > sizeOf(most) ? each : most));
     while (2 * own.forgetters.size > count || 2 * own.bytes > bytes) forgetOldest(own);
     while (this.#remembered.count > count) forgetOldest(largest((each) => each.forgetters.size));
@@ -307,11 +316,11 @@ export class ClientRequests {
 }
 
 /** A message to sign, in the form in which it appears in a call. */
-type Item = Readonly<Record<string, unknown>> & { readonly kind?: string | undefined };
+type MessageItem = Readonly<Record<string, unknown>> & { readonly kind?: string | undefined };
 
 /** A message to sign, and the index of the digest whose signature the client wants. */
-export interface Announced {
-  readonly item: Item;
+export interface AnnouncedMessage {
+  readonly item: MessageItem;
   readonly index: number;
 }
 
@@ -323,7 +332,7 @@ export class Announcements {
   readonly #clock: Clock;
   readonly #quota: Quota;
   /** The announced messages, by client, key and digest. */
-  readonly #kept = new Map<string, { readonly announced: Announced; readonly forget: () => void }>();
+  readonly #kept = new Map<string, { readonly announced: AnnouncedMessage; readonly forget: () => void }>();
 
   constructor(clock: Clock, limits: QuotaLimits = LIMITS) {
     this.#clock = clock;
@@ -334,7 +343,7 @@ export class Announcements {
    * Stores an announced message. `key` and `digest` are hex. Throws `UNREACHABLE` if the client would exceed
    * its quota.
    */
-  add(client: string, key: string, digest: string, announced: Announced): void {
+  add(client: string, key: string, digest: string, announced: AnnouncedMessage): void {
     const name = `${client} ${key} ${digest}`;
     const slot = this.#quota.take(client, JSON.stringify(announced.item).length);
     this.#kept.get(name)?.forget();
@@ -347,7 +356,7 @@ export class Announcements {
     this.#kept.set(name, { announced, forget });
   }
 
-  find(client: string, key: string, digest: string): Announced | undefined {
+  find(client: string, key: string, digest: string): AnnouncedMessage | undefined {
     return this.#kept.get(`${client} ${key} ${digest}`)?.announced;
   }
 }

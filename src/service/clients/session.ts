@@ -15,13 +15,13 @@ import type { OperationName } from '../../party/operations/table.js';
 import { countRefusal } from '../../party/signing/refusals.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey, PublicStore, StoredKey } from '../../storage/keystore/keystore.js';
-import { splitParams } from '../asking.js';
+import { splitParams } from '../call-fields.js';
 import { describeFrozen } from '../describe-frozen.js';
-import { recentDurable, undecided } from '../durable.js';
+import { recentDurable, rethrowAsUndecided } from '../durable.js';
 import { transactionsOf } from '../ethereum/transaction-store.js';
 import { sorted } from '../idempotency.js';
 import { parse } from '../parse.js';
-import type { Asked, Requester, User } from '../parts.js';
+import type { Requester, SubmittedRequest, User } from '../parts.js';
 import type { DescribedSignature, OperationResult } from '../schemas.js';
 import type { Service } from '../service.js';
 import { successorOf } from '../successors.js';
@@ -31,13 +31,13 @@ import { DurableClientRequest } from './durable-request.js';
 import { identifyKind } from './identify.js';
 import { KeyLabels } from './key-labels.js';
 import { checkPaths } from './paths.js';
-import { answerCommand, checkNaming, checkPermission, permitted } from './permissions.js';
+import { answerCommand, authoriseOperation, checkNaming, checkPermission } from './permissions.js';
 import {
-  type Announced,
+  type AnnouncedMessage,
   type Announcements,
   type ClientRequest,
   type ClientRequests,
-  repeatable,
+  callFingerprint,
 } from './requests.js';
 import { ClientView } from './view.js';
 
@@ -113,14 +113,14 @@ export class ClientSession {
    * Does a dry run: throws the error that would stop this party from requesting a signature of `item` with
    * the key.
    */
-  async checkSigning({ keyId }: StoredKey, { item }: Announced): Promise<void> {
-    const params = permitted(this.#view, 'sign', { key: printId(keyId), items: [item] });
+  async checkSigning({ keyId }: StoredKey, { item }: AnnouncedMessage): Promise<void> {
+    const params = authoriseOperation(this.#view, 'sign', { key: printId(keyId), items: [item] });
     await dryRun(this.#context.service, this.client, params);
   }
 
   /** Requests an operation on keys from all participants. A repeated call joins the earlier request. */
   async ask<N extends OperationName>(operation: N, asked: CallParams): Promise<ClientRequest<N>> {
-    return await this.#ask(operation, asked, (params) => permitted(this.#view, operation, params));
+    return await this.#ask(operation, asked, (params) => authoriseOperation(this.#view, operation, params));
   }
 
   /**
@@ -129,17 +129,17 @@ export class ClientSession {
    */
   async signInPlaceOf(predecessors: string[] | undefined, asked: CallParams): Promise<ClientRequest<'sign'>> {
     return await this.#askDurable('sign', asked, {
-      authorise: (params) => permitted(this.#view, 'sign', params),
+      authorise: (params) => authoriseOperation(this.#view, 'sign', params),
       predecessors,
     });
   }
 
   /** Requests a new key. The call never joins an earlier request, even if an identical one is open. */
-  async make(asked: CallParams): Promise<ClientRequest<'keygen'>> {
+  async createKey(asked: CallParams): Promise<ClientRequest<'keygen'>> {
     return await this.#ask(
       'keygen',
       asked,
-      (params) => permitted(this.#view, 'keygen', params),
+      (params) => authoriseOperation(this.#view, 'keygen', params),
       randomUUID(),
     );
   }
@@ -179,7 +179,7 @@ export class ClientSession {
    * Like {@link answerTo}, for an endpoint that gives the client the request id if there is no result yet.
    * The client will ask again with that id, so the request is first made durable and written to disk.
    */
-  async answerOrKeep<N extends OperationName>(
+  async answerOrMakeDurable<N extends OperationName>(
     request: ClientRequest<N>,
     millis?: number,
   ): Promise<OperationResult<N> | undefined> {
@@ -188,7 +188,7 @@ export class ClientSession {
     const { daemon, context } = this.#context.service;
     if (daemon.durable.entry(request.id) === undefined && !request.makeDurable())
       return await request.outcome;
-    await context.synced().catch(undecided(request.id));
+    await context.synced().catch(rethrowAsUndecided(request.id));
     return undefined;
   }
 
@@ -199,7 +199,7 @@ export class ClientSession {
    */
   async sign(
     { keyId }: StoredKey,
-    { item, index }: Announced,
+    { item, index }: AnnouncedMessage,
     once: (ask: () => Promise<ClientRequest>) => Promise<ClientRequest>,
   ): Promise<DescribedSignature | undefined> {
     const request = await once(() => this.ask('sign', { key: printId(keyId), items: [item] }));
@@ -233,7 +233,7 @@ export class ClientSession {
    */
   async announce({ key: wanted, ...message }: CallParams): Promise<string[]> {
     const params = parse(paramsSchema, { key: wanted, items: [message] });
-    const { key = '', items: [item = message] = [] } = permitted(this.#view, 'sign', params);
+    const { key = '', items: [item = message] = [] } = authoriseOperation(this.#view, 'sign', params);
     const read = await this.#decode(this.#store.key(fromHex(key)!)!, item).catch(countRefusal);
     checkPaths(this.client, [read]);
     const digests = digestsOf(read);
@@ -246,7 +246,7 @@ export class ClientSession {
    * Returns the message to sign for `digest`: the message that the client announced for it, or otherwise the
    * raw digest. Throws `FORBIDDEN` if no message was announced and the client may not sign raw digests.
    */
-  announced(key: StoredKey, digest: Uint8Array): Announced {
+  announced(key: StoredKey, digest: Uint8Array): AnnouncedMessage {
     const announced = this.#context.announcements.find(
       this.client.accessKeyId,
       printId(key.keyId),
@@ -265,7 +265,7 @@ export class ClientSession {
    * raw digests, the item is the hash. Otherwise it is the message with its detected type. Throws `CONTENT`
    * if the message has no type that the key signs.
    */
-  async identify(key: StoredKey, message: Uint8Array): Promise<Announced> {
+  async identify(key: StoredKey, message: Uint8Array): Promise<AnnouncedMessage> {
     checkPermission(this.client, 'sign');
     const { kinds } = key.terms;
     if (kinds.includes('digest'))
@@ -298,14 +298,16 @@ export class ClientSession {
     const params = authorise(asked);
     const { asking, fields } = splitParams(params);
     const content = sorted({ ...fields, note: asking.note || undefined }, 0);
-    const same = repeatable(
+    const same = callFingerprint(
       { operation, order: content, label },
       service.daemon.exchange.rulesNumber + service.context.statements.changes,
     );
     const requester = { authorise, repetition: { order: same.hash } };
     // Version 0.3.0 stored requests under the hash of the call without sorting its fields, so look for that
     // hash too.
-    const asSent = { order: repeatable({ operation, order: { ...params, detach: undefined }, label }).hash };
+    const asSent = {
+      order: callFingerprint({ operation, order: { ...params, detach: undefined }, label }).hash,
+    };
     const durable =
       recentDurable(service, accessKeyId, requester.repetition) ??
       recentDurable(service, accessKeyId, asSent);
@@ -314,7 +316,7 @@ export class ClientSession {
       const request =
         found ??
         (await requests.detach(accessKeyId, same, () => this.#askDurable(operation, params, requester)));
-      await service.context.synced().catch(undecided(request.id));
+      await service.context.synced().catch(rethrowAsUndecided(request.id));
       return request;
     }
     if (found !== undefined) return found;
@@ -344,7 +346,7 @@ export class ClientSession {
     operation: N,
     params: CallParams,
     requester: Requester,
-  ): Promise<Asked<N>> {
+  ): Promise<SubmittedRequest<N>> {
     const { service } = this.#context;
     const maker = operation === 'keygen' ? service.clients.makerFor(this.client) : undefined;
     const checkRead: Requester['checkRead'] = (messages) => checkPaths(this.client, messages);

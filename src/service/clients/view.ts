@@ -16,7 +16,7 @@ import { type Client, keyIdsOf, keyNamed, keysOf } from './clients.js';
 const MAX_KEYS_IN_HINT = 20;
 
 /** Runs the command `N` on behalf of the client. */
-export type Run<N extends CommandName> = (params: object) => Promise<CommandResult<N>>;
+export type RunCommand<N extends CommandName> = (params: object) => Promise<CommandResult<N>>;
 
 export class ClientView {
   constructor(

@@ -18,7 +18,7 @@ import type { CommandResult } from '../schemas.js';
 const KINDS = ['ethereum', 'ethereum-message', 'ethereum-typed-data'] as const;
 export type EthereumKind = (typeof KINDS)[number];
 
-export interface Account {
+export interface EthereumAccount {
   /** The address, with its checksum. */
   readonly address: string;
   /** The full key id. */
@@ -34,7 +34,7 @@ export interface Account {
  * Selects the accounts that a client wants to use. An empty `keys` selects all of the client's keys. An empty
  * `paths` selects the paths that the client is restricted to, or else the keys themselves.
  */
-export interface Choice {
+export interface AccountSelection {
   readonly keys: readonly string[];
   readonly paths: readonly string[];
 }
@@ -44,7 +44,7 @@ export const MAX_ACCOUNTS = 1_000;
 const PER_STAR = 20;
 const MAX_REMEMBERED = 20_000;
 
-export class Accounts {
+export class EthereumAccounts {
   /**
    * A cache of addresses by client, key and path. Entries stay valid, because a client's permissions never
    * change.
@@ -55,7 +55,7 @@ export class Accounts {
    * Lists the selected accounts. Throws `FORBIDDEN` if the client may not sign for Ethereum, and `USAGE` if
    * the selection is invalid.
    */
-  async list(session: ClientSession, choice: Choice): Promise<Account[]> {
+  async list(session: ClientSession, choice: AccountSelection): Promise<EthereumAccount[]> {
     const keys = keysOf(session, choice.keys);
     const patterns = choice.paths.length > 0 ? choice.paths : (session.client.path ?? ['m']);
     const paths = [...new Set(patterns.flatMap(pathsOf))];
@@ -64,7 +64,7 @@ export class Accounts {
         hint: 'choose some: add ?key=NAME or ?path=0/5 to the URL',
       });
     for (const path of paths) checkSigner(session.client, path === undefined ? [] : parsePath(path));
-    const accounts: Account[] = [];
+    const accounts: EthereumAccount[] = [];
     for (const listed of keys)
       for (const path of paths) {
         const key = printId(listed.keyId);
@@ -80,7 +80,12 @@ export class Accounts {
    * Returns the client's account that has `address` and may sign the message type `kind`. Throws `FORBIDDEN`
    * if there is none.
    */
-  async find(session: ClientSession, choice: Choice, address: string, kind: EthereumKind): Promise<Account> {
+  async find(
+    session: ClientSession,
+    choice: AccountSelection,
+    address: string,
+    kind: EthereumKind,
+  ): Promise<EthereumAccount> {
     const all = await this.list(session, choice);
     const same = all.filter((each) => each.address.toLowerCase() === address.toLowerCase());
     const fitting = same.filter(({ kinds }) => kinds.includes(kind));

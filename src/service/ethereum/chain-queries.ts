@@ -42,12 +42,12 @@ export const isDefinite = ({ message }: NodeRefusal): boolean =>
  * The outcome of sending a transaction. `isTaken` says whether the node has it. A node can return an error
  * and still have the transaction.
  */
-export type Attempt =
+export type SendOutcome =
   | { readonly isTaken: true; readonly error?: NodeRefusal }
   | { readonly isTaken: false; readonly error: NodeRefusal };
 
 /** Sends a signed transaction, and finds out whether the node has it. Throws if the node does not respond. */
-export async function send(node: ChainNode, signed: string, hash: string): Promise<Attempt> {
+export async function send(node: ChainNode, signed: string, hash: string): Promise<SendOutcome> {
   try {
     await node.call('eth_sendRawTransaction', signed);
     return { isTaken: true };
@@ -64,7 +64,7 @@ const quantity = z
   .transform(Number);
 const hex = z.string().toLowerCase();
 const logSchema = z.object({ address: hex, topics: z.array(hex), data: hex });
-export type Log = z.output<typeof logSchema>;
+export type ReceiptLog = z.output<typeof logSchema>;
 const receiptSchema = z.object({
   blockNumber: quantity,
   status: quantity,
@@ -111,7 +111,11 @@ export async function receiptOf(
  * Returns the hash of the transaction that used a nonce. Searches for the block in which the account's
  * transaction count passed the nonce, so it succeeds only if the node still has the state before that block.
  */
-export async function userOfNonce(node: ChainNode, from: string, nonce: bigint): Promise<string | undefined> {
+export async function findTransactionWithNonce(
+  node: ChainNode,
+  from: string,
+  nonce: bigint,
+): Promise<string | undefined> {
   // Invariant of the search: the nonce is used as of block `high`. At block `low` it is unused, or the node
   // has no state for that block.
   let [low, high] = [-1, quantity.safeParse(await node.call('eth_blockNumber')).data ?? 0];

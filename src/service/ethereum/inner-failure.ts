@@ -12,15 +12,15 @@ import { MAX_DEPTH, type RawCall } from '../../content/ethereum/raw-call.js';
 import { WRAPPERS } from '../../content/ethereum/wrappers.js';
 import type { DecoderContext } from '../../content/message-type.js';
 import { fromHex } from '../../core/bytes.js';
-import type { Log } from './chain-queries.js';
+import type { ReceiptLog } from './chain-queries.js';
 
-type Outcome = 'success' | 'failure';
+type ExecutionOutcome = 'success' | 'failure';
 
 /** Returns the outcome of the execution that an event reports, or undefined for an unrelated event. */
-type EventDecoder = (log: Log) => Outcome | undefined;
+type EventDecoder = (log: ReceiptLog) => ExecutionOutcome | undefined;
 
 const byTopic =
-  (outcomes: Readonly<Record<string, Outcome>>): EventDecoder =>
+  (outcomes: Readonly<Record<string, ExecutionOutcome>>): EventDecoder =>
   ({ topics: [topic = ''] }) =>
     new Map(Object.entries(outcomes)).get(topic);
 
@@ -52,14 +52,18 @@ const EVENTS: ReadonlyMap<string, EventDecoder> = new Map([
   ['handleOps', operationEvent],
 ]);
 
-interface Execution {
+interface InnerExecution {
   /** The address of the executing contract, in lower case. */
   readonly contract: string;
   readonly outcomeOf: EventDecoder;
 }
 
 /** Whether `logs`, the events of the transaction `signed`, show that one of its inner calls has failed. */
-export async function hasInnerFailure(signed: string, logs: readonly Log[], chain: number): Promise<boolean> {
+export async function hasInnerFailure(
+  signed: string,
+  logs: readonly ReceiptLog[],
+  chain: number,
+): Promise<boolean> {
   const decoders = [...EVENTS.values()];
   if (!logs.some((log) => decoders.some((outcomeOf) => outcomeOf(log) === 'failure'))) return false;
   const library = await loadLibrary();
@@ -79,7 +83,7 @@ export async function hasInnerFailure(signed: string, logs: readonly Log[], chai
   });
 }
 
-function executionsIn(move: RawCall, scene: CallContext, depth: number): Execution[] {
+function executionsIn(move: RawCall, scene: CallContext, depth: number): InnerExecution[] {
   const wrapper = WRAPPERS.get(selectorOf(move.data));
   if (wrapper === undefined || depth === 0) return [];
   const outcomeOf = EVENTS.get(wrapper.signature.name);

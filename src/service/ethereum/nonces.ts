@@ -6,7 +6,7 @@ import { anyOf } from '../../core/abort-signal.js';
 import type { Clock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
 import { type ChainNode, isKnownTo } from './chain-node.js';
-import { type Head, holdsNonce, isOpen, type TrackedTransaction } from './transaction-store.js';
+import { holdsNonce, isOpen, type TrackedTransaction, type TransactionHead } from './transaction-store.js';
 
 /**
  * How long a signed transaction that is not in the outbox keeps its nonce reserved even though the node does
@@ -66,7 +66,7 @@ export function checkUnused(nonce: bigint, next: bigint): void {
  * allowed.
  */
 export function checkReplacement(
-  { owner, payment }: Pick<Head, 'owner' | 'payment'>,
+  { owner, payment }: Pick<TransactionHead, 'owner' | 'payment'>,
   isCancellation: boolean,
   rivals: readonly TrackedTransaction[],
 ): void {

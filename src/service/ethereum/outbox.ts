@@ -20,24 +20,24 @@ import { type ChainNode, isKnownTo, type SharedNode } from './chain-node.js';
 import {
   countOf,
   finalBlock,
+  findTransactionWithNonce,
   isDefinite,
   type Receipt,
   receiptOf,
   send,
-  userOfNonce,
 } from './chain-queries.js';
 import { hasInnerFailure } from './inner-failure.js';
 import { stillQueued } from './signing.js';
 import { lowestOf, stuckText } from './stuck.js';
 import {
   accountOf,
-  type Head,
   holdsNonce,
   isOpen,
   isPending,
-  isUnexplained,
+  isRefusedButMayBeMined,
   isWatched,
   type TrackedTransaction,
+  type TransactionHead,
   type TransactionStore,
   transactionsOf,
 } from './transaction-store.js';
@@ -63,10 +63,10 @@ const [RESEND_TICKS, RESEND_NONCES] = [6, 16n];
 const START_TICKS = 2;
 
 /** The transactions that share one nonce, oldest first. The chain includes at most one of them. */
-type Rivals = readonly TrackedTransaction[];
+type SameNonceTransactions = readonly TrackedTransaction[];
 
 /** The state of the chain as the node reported it in one round. */
-interface View {
+interface ChainView {
   readonly node: ChainNode;
   /**
    * The account's next nonce according to the latest block. `pending` also counts the transactions in the
@@ -90,7 +90,7 @@ export interface NonceUse {
   readonly isSame: boolean;
 }
 
-interface OutboxOptions extends Pick<Head, 'chain' | 'from'> {
+interface TransactionOutboxOptions extends Pick<TransactionHead, 'chain' | 'from'> {
   readonly service: PublicParts;
   readonly node: SharedNode | undefined;
   readonly warn: (error: MpcError) => void;
@@ -104,8 +104,8 @@ const isToSend = (tracked: TrackedTransaction): boolean => isPending(tracked) &&
 const isUnsigned = (tracked: TrackedTransaction): boolean =>
   isOpen(tracked) && tracked.head.state === undefined;
 
-export class Outbox {
-  readonly #options: OutboxOptions;
+export class TransactionOutbox {
+  readonly #options: TransactionOutboxOptions;
   readonly #store: TransactionStore;
   /**
    * The nonces that have node calls in progress. Each nonce is handled separately, so that a hanging call
@@ -140,10 +140,10 @@ export class Outbox {
   /** The transaction that currently blocks the account, and the tick at which it started to do so. */
   #lowest: { readonly ordered: TrackedTransaction | undefined; readonly since: number } | undefined;
 
-  constructor(options: OutboxOptions) {
+  constructor(options: TransactionOutboxOptions) {
     this.#options = options;
     this.#store = transactionsOf(options.service.context);
-    this.#plan();
+    this.#scheduleTick();
   }
 
   /** Starts a round as soon as the current round has finished. */
@@ -176,7 +176,7 @@ export class Outbox {
     const signed = this.#store.signedOf(refused);
     if (signed === undefined || refused.head.stopped || !this.#isPermitted(refused)) return false;
     const { isTaken, error } = await send(node, signed, refused.head.hash!);
-    if (!isUnexplained(refused)) return true;
+    if (!isRefusedButMayBeMined(refused)) return true;
     if (isTaken) this.#store.advance(refused, 'sent', { told: undefined, ended: undefined });
     else if (error.message !== refused.head.refusal)
       this.#store.advance(refused, 'refused', { refusal: error.message });
@@ -191,7 +191,7 @@ export class Outbox {
     return this.#store.activeOf(accountOf(this.#options));
   }
 
-  #plan(): void {
+  #scheduleTick(): void {
     const { clock, signal } = this.#options.service.context;
     clock.after(TICK_MILLIS, () => {
       if (signal.aborted) return;
@@ -208,7 +208,7 @@ export class Outbox {
       // A poll fails only when the daemon stops, so its error can be ignored.
       if (watched.some((each) => isToSend(each) || isOpen(each)) || this.#ticks % IDLE_TICKS === 0)
         this.#poll().catch(() => {});
-      this.#plan();
+      this.#scheduleTick();
     });
   }
 
@@ -235,13 +235,14 @@ export class Outbox {
       // Ignore a failure of this query, because sending does not depend on it.
       isFinalityDue ? finalBlock(node).catch(() => undefined) : undefined,
     ]);
-    const view: View = { node, latest, pending: pooled > latest ? pooled : latest, final, isResendDue };
+    const view: ChainView = { node, latest, pending: pooled > latest ? pooled : latest, final, isResendDue };
     this.#nodeFailure = undefined;
     // Mined transactions need checking only when finality is due, or when the account's count has decreased,
     // as after a reorganisation.
     const due = isFinalityDue || latest < this.#latest ? this.#all : this.#active;
     this.#latest = latest;
-    const rivalsAt = (nonce: bigint): Rivals => this.#store.withNonce(accountOf(this.#options), nonce);
+    const rivalsAt = (nonce: bigint): SameNonceTransactions =>
+      this.#store.withNonce(accountOf(this.#options), nonce);
     for (const nonce of new Set([latest, ...due.map(({ head }) => BigInt(head.nonce))])) {
       const rivals = rivalsAt(nonce);
       if (!rivals.some((each) => isWatched(each) || (nonce < latest && isOpen(each)))) continue;
@@ -263,8 +264,8 @@ export class Outbox {
    */
   async #settle(
     nonce: bigint,
-    rivals: Rivals,
-    { node, final = -1 }: Pick<View, 'node' | 'final'>,
+    rivals: SameNonceTransactions,
+    { node, final = -1 }: Pick<ChainView, 'node' | 'final'>,
   ): Promise<void> {
     if (!rivals.some((each) => isUnsigned(each) || (isWatched(each) && (each.head.block ?? final) <= final)))
       return;
@@ -272,7 +273,7 @@ export class Outbox {
     let receipt = await receiptOf(node, hashesOf(rivals));
     if (receipt === undefined && !this.#searched.has(nonce)) {
       this.#searched.add(nonce);
-      receipt = await receiptOf(node, [await userOfNonce(node, this.#options.from, nonce)]);
+      receipt = await receiptOf(node, [await findTransactionWithNonce(node, this.#options.from, nonce)]);
     }
     if (receipt === undefined) return await this.#settleUnknown(nonce, rivals, node);
     const { hash, blockNumber: block } = receipt;
@@ -303,7 +304,7 @@ export class Outbox {
   }
 
   /** Handles a nonce that the chain has used when the node cannot say which transaction used it. */
-  async #settleUnknown(nonce: bigint, rivals: Rivals, node: ChainNode): Promise<void> {
+  async #settleUnknown(nonce: bigint, rivals: SameNonceTransactions, node: ChainNode): Promise<void> {
     for (const each of rivals) {
       const { state, hash, offered } = each.head;
       const hasOriginal = rivals.some(
@@ -320,7 +321,7 @@ export class Outbox {
       } else if (!isWatched(each)) continue;
       // A transaction that was never sent cannot have used the nonce, so another transaction has replaced it.
       else if (!offered && !hasOriginal) this.#store.advance(each, 'replaced', { final: true });
-      else if (state === 'queued' && (await isKnownTo(node, hash!))) this.#taken(each);
+      else if (state === 'queued' && (await isKnownTo(node, hash!))) this.#markSent(each);
       else {
         this.#delayed(each, 'the node does not say which transaction has that nonce');
         this.#store.abandonIfOld(each);
@@ -332,8 +333,14 @@ export class Outbox {
    * Handles a nonce that the chain has not used: makes sure that the node has the newest transaction with
    * that nonce.
    */
-  async #deliver(nonce: bigint, rivals: Rivals, { node, latest, pending, isResendDue }: View): Promise<void> {
-    const undone = rivals.filter((each) => isWatched(each) && !isPending(each) && !isUnexplained(each));
+  async #deliver(
+    nonce: bigint,
+    rivals: SameNonceTransactions,
+    { node, latest, pending, isResendDue }: ChainView,
+  ): Promise<void> {
+    const undone = rivals.filter(
+      (each) => isWatched(each) && !isPending(each) && !isRefusedButMayBeMined(each),
+    );
     // The `undone` transactions were settled by a block, yet the node counts their nonce as unused. If a
     // receipt still exists, the count came from a lagging node. Otherwise the chain was reorganised, and
     // their state is reset below.
@@ -357,7 +364,7 @@ export class Outbox {
       const isDue = state === 'queued' ? nonce <= pending : nonce === pending || nonce === latest;
       if (!isForced && (!isDue || this.#resent.has(nonce))) return;
       this.#resent.add(nonce);
-      if (!isForced && (await isKnownTo(node, hash!))) return this.#taken(newest);
+      if (!isForced && (await isKnownTo(node, hash!))) return this.#markSent(newest);
     }
     await this.#offer(newest, node, nonce <= pending);
   }
@@ -378,7 +385,7 @@ export class Outbox {
     const { isTaken, error } = await send(node, signed, tracked.head.hash!);
     tracked.nodeError = error?.message;
     if (!isPending(tracked) || (isTaken && tracked.head.state === 'sent')) return;
-    if (isTaken) this.#taken(tracked);
+    if (isTaken) this.#markSent(tracked);
     else if (isFirst && isDefinite(error))
       this.#store.advance(tracked, 'refused', { refusal: error.message });
     // Give the caller only the error code. If the message contained the node's own wording, ethers and viem
@@ -392,7 +399,7 @@ export class Outbox {
    * Records that the node has the transaction. Only a queued transaction changes state, because a repeated
    * call may have found it in a block while this node call was in progress.
    */
-  #taken(tracked: TrackedTransaction): void {
+  #markSent(tracked: TrackedTransaction): void {
     if (tracked.head.state === 'queued') this.#store.advance(tracked, 'sent');
   }
 
@@ -480,7 +487,11 @@ export class Outbox {
  * clients can submit equal payments and be assigned the same nonce one after the other. So the client must be
  * the same, or the later transaction must have named the nonce explicitly.
  */
-function isSamePayment(one: TrackedTransaction, other: TrackedTransaction, rivals: Rivals): boolean {
+function isSamePayment(
+  one: TrackedTransaction,
+  other: TrackedTransaction,
+  rivals: SameNonceTransactions,
+): boolean {
   const { payment, owner } = one.head;
   const later = rivals.findLast((each) => each === one || each === other)!;
   return (
@@ -494,5 +505,5 @@ function isSamePayment(one: TrackedTransaction, other: TrackedTransaction, rival
  * Returns the hashes that may have used the nonce. The newest comes first, because it is usually the one that
  * is mined.
  */
-const hashesOf = (rivals: Rivals): (string | undefined)[] =>
+const hashesOf = (rivals: SameNonceTransactions): (string | undefined)[] =>
   rivals.toReversed().flatMap(({ head }) => [head.replacedBy, head.hash]);

@@ -9,7 +9,7 @@ import { signatureOf } from '../../crypto/signatures/described.js';
 import type { CallParams } from '../clients/clients.js';
 import { resultOfDurable } from '../durable.js';
 import type { PublicParts } from '../parts.js';
-import type { Account, EthereumKind } from './accounts.js';
+import type { EthereumAccount, EthereumKind } from './accounts.js';
 
 /** An error that carries the id of the request that it concerns. */
 export class RequestError extends MpcError {
@@ -55,12 +55,12 @@ export const stillQueued = (
   );
 
 export const signCallParams = (
-  { key, path }: Pick<Account, 'key' | 'path'>,
+  { key, path }: Pick<EthereumAccount, 'key' | 'path'>,
   kind: EthereumKind,
   message: Uint8Array,
 ): CallParams => ({ key, items: [{ kind, message: Buffer.from(message).toString('base64'), path }] });
 
-export interface Signing {
+export interface EthereumSigningRequest {
   /** The id of the request, and the name of its client. */
   readonly request: string;
   readonly client: string;
@@ -74,7 +74,7 @@ export interface Signing {
  */
 export async function signedBy(
   parts: PublicParts,
-  { request, client, kind, message }: Signing,
+  { request, client, kind, message }: EthereumSigningRequest,
   signal: AbortSignal,
 ): Promise<string> {
   const result = await resultOfDurable(parts, request, { client, signal, hasOwnKeys: false }).catch(

@@ -2,7 +2,7 @@
 import { behindText } from '../../core/sent-transaction.js';
 import type { TrackedTransaction } from './transaction-store.js';
 
-interface Stuck {
+interface StuckTransaction {
   readonly ordered: TrackedTransaction;
   /**
    * The transactions that are blocked by a nonce gap, which is a lower nonce for which the daemon has nothing
@@ -15,7 +15,7 @@ interface Stuck {
  * Finds the transaction with the lowest nonce after a gap or, if there is no gap, the lowest nonce overall.
  * `unmined` must be sorted oldest first.
  */
-export function lowestOf(unmined: readonly TrackedTransaction[]): Stuck | undefined {
+export function lowestOf(unmined: readonly TrackedTransaction[]): StuckTransaction | undefined {
   // For each nonce consider only the newest transaction, because only that one is sent. If the alert named an
   // older one, speeding it up would undo its replacement.
   const newest = new Map(unmined.map((each) => [Number(each.head.nonce), each]));

@@ -82,7 +82,7 @@ const headSchema = z.strictObject({
   /** Whether the outbox has finished watching the transaction. */
   final: z.boolean().optional(),
 });
-export type Head = z.output<typeof headSchema>;
+export type TransactionHead = z.output<typeof headSchema>;
 
 const bodySchema = z.union([
   z.strictObject({ message: z.custom<Uint8Array>((value) => value instanceof Uint8Array) }),
@@ -101,7 +101,7 @@ const bodySchema = z.union([
  * The large part of an entry: the unsigned transaction while it waits to be signed, and afterwards the result
  * or error.
  */
-export type Body = z.output<typeof bodySchema>;
+export type TransactionBody = z.output<typeof bodySchema>;
 
 export const storedSchema = z.strictObject({
   head: headSchema,
@@ -133,7 +133,7 @@ export class TrackedTransaction {
 
   constructor(
     readonly id: string,
-    public head: Head,
+    public head: TransactionHead,
   ) {}
 
   get request(): string {
@@ -151,16 +151,17 @@ const KEPT_MILLIS = 3 * 3_600_000;
  * Returns the index key of an account. It omits the client, because all transactions of an account share one
  * nonce sequence, whichever client submits them.
  */
-export const accountOf = ({ chain, from }: Pick<Head, 'chain' | 'from'>): string => `${chain} ${from}`;
+export const accountOf = ({ chain, from }: Pick<TransactionHead, 'chain' | 'from'>): string =>
+  `${chain} ${from}`;
 
-const nonceOf = (head: Head): string => `${accountOf(head)} ${head.nonce}`;
+const nonceOf = (head: TransactionHead): string => `${accountOf(head)} ${head.nonce}`;
 
-type PaymentFields = Pick<Head, 'owner' | 'chain' | 'from' | 'payment'>;
+type PaymentFields = Pick<TransactionHead, 'owner' | 'chain' | 'from' | 'payment'>;
 const paymentOf = (head: PaymentFields): string => `${head.owner} ${accountOf(head)} ${head.payment}`;
 
-type Index = Map<string, Set<TrackedTransaction>>;
+type TransactionIndex = Map<string, Set<TrackedTransaction>>;
 
-function setIn(index: Index, key: string, tracked: TrackedTransaction, isMember: boolean): void {
+function setIn(index: TransactionIndex, key: string, tracked: TrackedTransaction, isMember: boolean): void {
   const all = index.get(key) ?? new Set();
   if (isMember) index.set(key, all.add(tracked));
   else if (all.delete(tracked) && all.size === 0) index.delete(key);
@@ -178,11 +179,11 @@ export class TransactionStore {
   readonly #outcomes: JournalTable<SentTransaction>;
   readonly #byName = new Map<string, TrackedTransaction>();
   readonly #byRequest = new Map<string, TrackedTransaction>();
-  readonly #byAccount: Index = new Map();
-  readonly #active: Index = new Map();
-  readonly #byNonce: Index = new Map();
-  readonly #byPayment: Index = new Map();
-  readonly #lateByHash: Index = new Map();
+  readonly #byAccount: TransactionIndex = new Map();
+  readonly #active: TransactionIndex = new Map();
+  readonly #byNonce: TransactionIndex = new Map();
+  readonly #byPayment: TransactionIndex = new Map();
+  readonly #lateByHash: TransactionIndex = new Map();
 
   constructor(context: PublicContext) {
     this.#context = context;
@@ -250,11 +251,11 @@ export class TransactionStore {
   }
 
   /** Reads a transaction's body from the journal. Returns undefined if the entry has expired. */
-  bodyOf({ id }: TrackedTransaction): Body | undefined {
+  bodyOf({ id }: TrackedTransaction): TransactionBody | undefined {
     return this.#table.get(id)?.body;
   }
 
-  add(head: Head, message: Uint8Array): TrackedTransaction {
+  add(head: TransactionHead, message: Uint8Array): TrackedTransaction {
     this.#table.put(head.idempotencyKey, { head, body: { message } });
     return this.#index(new TrackedTransaction(head.idempotencyKey, head));
   }
@@ -269,7 +270,12 @@ export class TransactionStore {
    * supply all of its content. Otherwise a failed read could prevent a newly created signing request from
    * being linked to its transaction.
    */
-  change(tracked: TrackedTransaction, fields: Partial<Head>, body?: Body, signed?: string): void {
+  change(
+    tracked: TrackedTransaction,
+    fields: Partial<TransactionHead>,
+    body?: TransactionBody,
+    signed?: string,
+  ): void {
     const head = { ...tracked.head, ...fields };
     const isComplete = body !== undefined && (signed !== undefined || !isWatched({ head }));
     const stored = isComplete && this.#table.has(tracked.id) ? { body, signed } : this.#table.get(tracked.id);
@@ -292,7 +298,7 @@ export class TransactionStore {
    * Moves a transaction in the outbox to `state`, and stores the hash or error that callers get in that
    * state.
    */
-  advance(tracked: TrackedTransaction, state: TransactionState, fields: Partial<Head> = {}): void {
+  advance(tracked: TrackedTransaction, state: TransactionState, fields: Partial<TransactionHead> = {}): void {
     if (state === tracked.head.state && Object.keys(fields).length === 0) return;
     const { request } = tracked;
     const head = { ...tracked.head, ...fields, state };
@@ -363,7 +369,7 @@ export class TransactionStore {
       this.#active,
       account,
       tracked,
-      isKept && (isOpen(tracked) || isPending(tracked) || isUnexplained(tracked)),
+      isKept && (isOpen(tracked) || isPending(tracked) || isRefusedButMayBeMined(tracked)),
     );
     setIn(this.#byNonce, nonceOf(tracked.head), tracked, isKept);
     setIn(this.#byPayment, paymentOf(tracked.head), tracked, isKept && tracked.head.sends);
@@ -376,7 +382,7 @@ export class TransactionStore {
       if (each !== undefined) setIn(this.#lateByHash, each, tracked, isKept);
   }
 
-  #keptUntil(head: Head): number | undefined {
+  #keptUntil(head: TransactionHead): number | undefined {
     if (head.ended === undefined || isWatched({ head })) return undefined;
     const isUndelivered = head.told === undefined && (head.hash ?? paidBy(head)) !== undefined;
     return (
@@ -421,12 +427,12 @@ export const isWatched = ({ head: { state, final } }: Pick<TrackedTransaction, '
  * Whether the node refused the transaction, and no transaction is known to have used its nonce. The node may
  * have kept the transaction, so it may still be mined.
  */
-export const isUnexplained = ({ head }: TrackedTransaction): boolean =>
+export const isRefusedButMayBeMined = ({ head }: TrackedTransaction): boolean =>
   head.state === 'refused' && !head.final && head.block === undefined;
 
 /** Whether the transaction reserves its nonce, so that other payments do not get it. */
 export const holdsNonce = (tracked: TrackedTransaction): boolean =>
-  isOpen(tracked) || (isWatched(tracked) && !isUnexplained(tracked));
+  isOpen(tracked) || (isWatched(tracked) && !isRefusedButMayBeMined(tracked));
 
 /**
  * Whether the transaction could cause, or could have caused, a payment. That is the case if it is still open,
@@ -439,7 +445,7 @@ export const mayPay = (tracked: TrackedTransaction): boolean =>
  * Returns the hash of the mined transaction that made this payment: either the transaction itself, or the
  * same payment with different fees. Returns undefined if neither is mined.
  */
-export const paidBy = ({ state, hash, spedUp, replacedBy }: Head): string | undefined =>
+export const paidBy = ({ state, hash, spedUp, replacedBy }: TransactionHead): string | undefined =>
   state === 'mined' || state === 'reverted' ? hash : spedUp ? replacedBy : undefined;
 
 /**
@@ -448,20 +454,22 @@ export const paidBy = ({ state, hash, spedUp, replacedBy }: Head): string | unde
  */
 export const transactionsOf = memoized((context: PublicContext) => new TransactionStore(context));
 
-const summaryOf = ({ hash, nonce, state, replacedBy }: Head): SentTransaction => ({
+const summaryOf = ({ hash, nonce, state, replacedBy }: TransactionHead): SentTransaction => ({
   hash: hash!,
   nonce: Number(nonce),
   state: state!,
   replacedBy,
 });
 
-const outcomeOf = (head: Head): SentTransaction => ({
+const outcomeOf = (head: TransactionHead): SentTransaction => ({
   ...summaryOf(head),
   nodeError: head.state === 'refused' ? head.refusal : undefined,
 });
 
 /** Returns the error that callers get instead of the hash, or undefined if they get the hash. */
-export function failureOf(head: Head): { code: ErrorCode; message: string; hint: string } | undefined {
+export function failureOf(
+  head: TransactionHead,
+): { code: ErrorCode; message: string; hint: string } | undefined {
   const { state, hash, nonce, stopped, refusal, replacedBy } = head;
   if (paidBy(head) !== undefined) return undefined;
   // No hint advises the caller to retry with an explicit nonce, because that nonce may belong to another

@@ -9,7 +9,7 @@
  * This folder contains the logic behind the Ethereum JSON-RPC endpoint:
  *
  * - `accounts.ts` maps addresses to keys.
- * - `repeats.ts` distinguishes retries from new payments.
+ * - `retries.ts` distinguishes retries from new payments.
  * - `nonces.ts` and `fill.ts` fill in the nonce, gas and fees.
  * - `signing.ts` waits for the signature.
  * - `outbox.ts` sends signed transactions and watches them, using `stuck.ts` and `inner-failure.ts`.
@@ -25,26 +25,26 @@ import { asMpcError, MpcError } from '../../core/errors.js';
 import { behindText } from '../../core/sent-transaction.js';
 import { afterStorageFailure } from '../../daemon/requests/request-errors.js';
 import { MAX_PREDECESSORS } from '../../storage/audit/fields.js';
-import { INTERNAL } from '../clients/client-errors.js';
+import { INTERNAL_ERROR_MESSAGE } from '../clients/client-errors.js';
 import { ClientSession, type ClientsContext } from '../clients/session.js';
-import { notKept } from '../durable.js';
-import { successorKey, turnToEnd } from '../successors.js';
-import type { Account } from './accounts.js';
+import { noDurableRequestError } from '../durable.js';
+import { lockForEnding, successorKey } from '../successors.js';
+import type { EthereumAccount } from './accounts.js';
 import type { ChainNode, SharedNode } from './chain-node.js';
 import { countOf } from './chain-queries.js';
 import { feesOf, gasOf, nodeFor, type TransactionParams } from './fill.js';
 import { checkReplacement, freeNonce, giveHeadStart } from './nonces.js';
-import { type NonceUse, Outbox, TICK_MILLIS } from './outbox.js';
-import { type Payment, Repeats, type Verdict } from './repeats.js';
+import { type NonceUse, TICK_MILLIS, TransactionOutbox } from './outbox.js';
+import { type PaymentIdentity, type RetryDecision, RetryDetector } from './retries.js';
 import { RequestError, signCallParams, signedBy, stillOpen, stillQueued } from './signing.js';
 import {
   accountOf,
   failureOf,
-  type Head,
   isOpen,
   isPending,
   isWatched,
   type TrackedTransaction,
+  type TransactionHead,
   type TransactionStore,
   transactionsOf,
 } from './transaction-store.js';
@@ -62,7 +62,7 @@ export interface TransactionsOptions {
 }
 
 /** A caller that waits for the result of a transaction. All calls of a JSON-RPC batch share one caller. */
-export interface Caller {
+export interface TransactionCaller {
   readonly session: ClientSession;
   /** Aborting this signal ends the wait, but the transaction continues. */
   readonly signal: AbortSignal;
@@ -72,7 +72,7 @@ export interface Caller {
   readonly whenTold: (act: () => void) => void;
 }
 
-type Asked = Payment & Pick<Head, 'name' | 'key' | 'path' | 'sends'>;
+type SubmittedCall = PaymentIdentity & Pick<TransactionHead, 'name' | 'key' | 'path' | 'sends'>;
 
 function hashOf(fields: readonly unknown[]): string {
   const text = JSON.stringify(fields, (_, value) => (typeof value === 'bigint' ? String(value) : value));
@@ -83,21 +83,21 @@ export class Transactions {
   readonly #options: TransactionsOptions;
   readonly #service: ClientsContext['service'];
   readonly #store: TransactionStore;
-  readonly #repeats: Repeats;
+  readonly #repeats: RetryDetector;
   /** The transactions whose signing request is still being created, by the hash of their call. */
   readonly #beginning = new Map<string, Promise<TrackedTransaction>>();
   /** One lock per account, so that only one transaction at a time chooses a nonce. */
   readonly #turns = new Map<string, Semaphore>();
-  readonly #outboxes = new Map<string, Outbox>();
+  readonly #outboxes = new Map<string, TransactionOutbox>();
   /** For each JSON-RPC batch, the call hashes of its payments that have no nonce. */
-  readonly #batches = new WeakMap<Caller, Set<string>>();
+  readonly #batches = new WeakMap<TransactionCaller, Set<string>>();
 
   /** Resumes the transactions that are stored in the journal. */
   constructor(options: TransactionsOptions) {
     this.#options = options;
     this.#service = options.context.service;
     this.#store = transactionsOf(this.#service.context);
-    this.#repeats = new Repeats(this.#store, this.#service.context.clock, ({ head }, node) =>
+    this.#repeats = new RetryDetector(this.#store, this.#service.context.clock, ({ head }, node) =>
       this.#outboxOf(head).settle(BigInt(head.nonce), node),
     );
     for (const tracked of this.#store.all) this.#resume(tracked);
@@ -127,20 +127,25 @@ export class Transactions {
    * the transaction. Otherwise returns the signed transaction. Once a signing request exists, errors are
    * thrown as {@link RequestError}.
    */
-  async submit(caller: Caller, account: Account, params: TransactionParams, sends: boolean): Promise<string> {
+  async submit(
+    caller: TransactionCaller,
+    account: EthereumAccount,
+    params: TransactionParams,
+    sends: boolean,
+  ): Promise<string> {
     const { accessKeyId: owner } = caller.session.client;
     const [from, { key, path }, { chain }] = [account.address.toLowerCase(), account, params];
     const name = hashOf([owner, from, sends, params]);
     const payment = hashOf([params.to, params.value, params.data, params.authorizationList]);
-    const asked: Asked = { owner, name, chain, from, key, path, sends, payment };
+    const asked: SubmittedCall = { owner, name, chain, from, key, path, sends, payment };
     if (sends && params.nonce === undefined) this.#checkBatch(caller, name);
     try {
-      let same = this.#beginning.get(name) ?? this.#repeats.named(name);
+      let same = this.#beginning.get(name) ?? this.#repeats.findIdentical(name);
       if (same === undefined) {
         same = this.#begin(asked, params, caller.arrived).finally(() => this.#beginning.delete(name));
         this.#beginning.set(name, same);
       }
-      return await this.#endOf(await same, caller);
+      return await this.#waitForResult(await same, caller);
     } catch (cause) {
       const error =
         cause instanceof RequestError
@@ -154,7 +159,7 @@ export class Transactions {
 
   /** Records that the client of `session` has queried the transaction `hash`. */
   askedAbout(session: ClientSession, hash: string): void {
-    this.#repeats.asked(session.client.accessKeyId, hash);
+    this.#repeats.recordHashQuery(session.client.accessKeyId, hash);
   }
 
   /**
@@ -175,7 +180,7 @@ export class Transactions {
    * Rejects a payment without a nonce if its batch already contains an identical one. The two are not retries
    * of each other, but a later retry could not be matched to either of them.
    */
-  #checkBatch(caller: Caller, name: string): void {
+  #checkBatch(caller: TransactionCaller, name: string): void {
     const names = this.#batches.get(caller) ?? new Set<string>();
     if (names.has(name))
       throw new MpcError(
@@ -188,7 +193,10 @@ export class Transactions {
     this.#batches.set(caller, names.add(name));
   }
 
-  async #endOf(tracked: TrackedTransaction, { signal, arrived, whenTold }: Caller): Promise<string> {
+  async #waitForResult(
+    tracked: TrackedTransaction,
+    { signal, arrived, whenTold }: TransactionCaller,
+  ): Promise<string> {
     const { trouble } = tracked;
     const isUndecided = (): boolean => isPending(tracked) && tracked.head.stopped === true;
     await tracked.news
@@ -212,7 +220,7 @@ export class Transactions {
       // response waits for the other calls of its batch.
       if (tracked.head.ended === head.ended) this.#repeats.told(tracked, isHash, clock.millis() - arrived);
     });
-    if (body === undefined || 'message' in body) throw notKept();
+    if (body === undefined || 'message' in body) throw noDurableRequestError();
     if ('error' in body) throw new RequestError(body.request, body.error);
     if (this.#repeats.isStale(head))
       throw new RequestError(request, {
@@ -223,14 +231,18 @@ export class Transactions {
     return body.result;
   }
 
-  async #begin(asked: Asked, params: TransactionParams, arrived: number): Promise<TrackedTransaction> {
+  async #begin(
+    asked: SubmittedCall,
+    params: TransactionParams,
+    arrived: number,
+  ): Promise<TrackedTransaction> {
     const { clock, signal } = this.#service.context;
     const { owner, chain, from, sends } = asked;
     const { nodeOf, most } = this.#options;
     const [node, account] = [nodeOf(chain), accountOf(asked)];
-    using _turn = await this.#turnOf(account);
+    using _turn = await this.#lockAccount(account);
     const isCancellation = params.to?.toLowerCase() === from && params.value === 0n && params.data === '0x';
-    const { earlier, nonce: fixed = params.nonce }: Verdict = sends
+    const { earlier, nonce: fixed = params.nonce }: RetryDecision = sends
       ? await this.#repeats.evaluate(
           { ...asked, arrived, isCancellation },
           params.nonce,
@@ -287,7 +299,7 @@ export class Transactions {
     return tracked;
   }
 
-  async #freeNonce(node: ChainNode, account: Pick<Head, 'chain' | 'from'>): Promise<bigint> {
+  async #freeNonce(node: ChainNode, account: Pick<TransactionHead, 'chain' | 'from'>): Promise<bigint> {
     const withNonce = (nonce: bigint): TrackedTransaction[] =>
       this.#store.withNonce(accountOf(account), nonce);
     return await freeNonce(
@@ -316,12 +328,12 @@ export class Transactions {
     // Create the account's outbox before signing, because the outbox detects when the chain uses the nonce of
     // a waiting request.
     if (this.#options.nodeOf(tracked.head.chain) !== undefined) this.#outboxOf(tracked.head);
-    this.#carryOut(tracked).catch(
+    this.#signAndSend(tracked).catch(
       (cause: unknown) => signal.aborted || this.#options.warn(asMpcError(cause)),
     );
   }
 
-  async #carryOut(tracked: TrackedTransaction, tries = 3): Promise<void> {
+  async #signAndSend(tracked: TrackedTransaction, tries = 3): Promise<void> {
     const { clock, signal } = this.#service.context;
     try {
       if (tracked.head.state === undefined) await this.#sign(tracked);
@@ -335,7 +347,7 @@ export class Transactions {
       const isSigned = durable.entry(tracked.request)?.state === 'done';
       if (!isWaiting && (!isSigned || tries === 1)) return await this.#fail(tracked, asMpcError(cause));
       await pause(clock, TICK_MILLIS, signal);
-      return await this.#carryOut(tracked, isWaiting ? tries : tries - 1);
+      return await this.#signAndSend(tracked, isWaiting ? tries : tries - 1);
     }
     this.#watch(tracked);
     while (isOpen(tracked)) await tracked.news.next();
@@ -356,7 +368,7 @@ export class Transactions {
     if (isWatched(tracked)) this.#outboxOf(tracked.head).wake();
   }
 
-  #outboxOf({ chain, from }: Head): Outbox {
+  #outboxOf({ chain, from }: TransactionHead): TransactionOutbox {
     const account = accountOf({ chain, from });
     const { nodeOf, warn } = this.#options;
     const overtaken = (tracked: TrackedTransaction, use: NonceUse): Promise<void> =>
@@ -364,7 +376,15 @@ export class Transactions {
     const emptied = (): void => void this.#outboxes.delete(account);
     const outbox =
       this.#outboxes.get(account) ??
-      new Outbox({ service: this.#service, chain, from, node: nodeOf(chain), warn, overtaken, emptied });
+      new TransactionOutbox({
+        service: this.#service,
+        chain,
+        from,
+        node: nodeOf(chain),
+        warn,
+        overtaken,
+        emptied,
+      });
     this.#outboxes.set(account, outbox);
     return outbox;
   }
@@ -389,7 +409,7 @@ export class Transactions {
     if (cause.code === 'BUG' || durable?.state === 'done') this.#options.warn(cause);
     const error = {
       code: cause.code,
-      message: cause.code === 'BUG' ? INTERNAL : cause.message,
+      message: cause.code === 'BUG' ? INTERNAL_ERROR_MESSAGE : cause.message,
       hint: cause.hint,
     };
     const isByRules = durable?.end?.isByRules === true;
@@ -404,7 +424,7 @@ export class Transactions {
   async #overtaken(tracked: TrackedTransaction, { nonce, hash, isSame }: NonceUse): Promise<void> {
     const { request } = tracked;
     const { durable } = this.#service.daemon;
-    using _ending = await turnToEnd(this.#service, tracked.head.owner, request);
+    using _ending = await lockForEnding(this.#service, tracked.head.owner, request);
     // The transaction may have been moved to another nonce during the wait above.
     if (tracked.request !== request || BigInt(tracked.head.nonce) !== nonce || !durable.isOpen(request))
       return;
@@ -426,10 +446,10 @@ export class Transactions {
    * Fills a nonce that has become free by moving the waiting transaction with the highest nonce into it. A
    * chain accepts nonces only in sequence, so a gap would block all later transactions.
    */
-  async #closeGap(ended: Head): Promise<void> {
+  async #closeGap(ended: TransactionHead): Promise<void> {
     const { daemon } = this.#service;
     const [node, account] = [this.#options.nodeOf(ended.chain), accountOf(ended)];
-    using _turn = await this.#turnOf(account);
+    using _turn = await this.#lockAccount(account);
     const all = this.#store.activeOf(account);
     const isWaiting = ({ request }: TrackedTransaction): boolean =>
       daemon.durable.isOpen(request) && daemon.durable.stateOf(daemon.durable.entry(request)!) === 'waiting';
@@ -439,7 +459,7 @@ export class Transactions {
       .sort((one, other) => Number(BigInt(other.head.nonce) - BigInt(one.head.nonce)));
     if (node === undefined || last === undefined) return;
     const nonce = await this.#freeNonce(node, ended);
-    using _ending = await turnToEnd(this.#service, last.head.owner, last.request);
+    using _ending = await lockForEnding(this.#service, last.head.owner, last.request);
     if (nonce >= BigInt(last.head.nonce) || !isWaiting(last)) return;
     last.moving = this.#move(last, nonce);
     // Ignore an error here. `#signed` also awaits this promise, and the moved transaction then fails with
@@ -472,7 +492,7 @@ export class Transactions {
     await this.#ask(tracked, message, Math.min(Math.max(1, Math.round(left)), settings.requestTimeoutMillis));
   }
 
-  async #turnOf(account: string): Promise<Disposable> {
+  async #lockAccount(account: string): Promise<Disposable> {
     const turn = this.#turns.get(account) ?? new Semaphore(1);
     this.#turns.set(account, turn);
     const permit = await turn.enter(this.#service.context.signal);
@@ -486,7 +506,7 @@ export class Transactions {
 
   #messageOf(tracked: TrackedTransaction): Uint8Array {
     const body = this.#store.bodyOf(tracked);
-    if (body === undefined || !('message' in body)) throw notKept();
+    if (body === undefined || !('message' in body)) throw noDurableRequestError();
     return body.message;
   }
 

@@ -4,7 +4,7 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MAX_ANSWER_BYTES } from '#src/endpoints/http/ethereum/node.js';
-import { Accounts } from '#src/service/ethereum/accounts.js';
+import { EthereumAccounts } from '#src/service/ethereum/accounts.js';
 import { APPROVED } from '../../support/daemons/durable.js';
 import { JsonRpcEndpoint, PAYEE, REJECTED } from '../../support/daemons/json-rpc.js';
 import { until } from '../../support/until.js';
@@ -47,7 +47,7 @@ test("a client cannot join, see or cancel another client's request", async (t) =
 });
 
 test('the calls of a batch derive each account only once', async (t) => {
-  const [accounts, session] = [new Accounts(), pair.sessionOf(endpoint.client)];
+  const [accounts, session] = [new EthereumAccounts(), pair.sessionOf(endpoint.client)];
   const { mock } = t.mock.method(session, 'run');
   await Promise.all(Array.from({ length: 10 }, () => accounts.list(session, { keys: [], paths: ['9/*'] })));
   assert.equal(mock.callCount(), 20);

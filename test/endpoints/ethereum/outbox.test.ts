@@ -12,7 +12,7 @@ import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { isDefinite } from '#src/service/ethereum/chain-queries.js';
 import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
 import { TICK_MILLIS } from '#src/service/ethereum/outbox.js';
-import { MAX_REFUSALS, PROMPT_MILLIS } from '#src/service/ethereum/repeats.js';
+import { MAX_REFUSALS, PROMPT_MILLIS } from '#src/service/ethereum/retries.js';
 import { storedSchema, transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import { transactionField } from '#src/storage/audit/fields.js';
 import { CSV_HEAD, csvRows } from '#src/storage/history/csv.js';

@@ -4,7 +4,7 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
-import { PROMPT_MILLIS } from '#src/service/ethereum/repeats.js';
+import { PROMPT_MILLIS } from '#src/service/ethereum/retries.js';
 import { APPROVED } from '../../support/daemons/durable.js';
 import { type Answer, JsonRpcEndpoint, PAYEE, REJECTED, type Way } from '../../support/daemons/json-rpc.js';
 import { until } from '../../support/until.js';

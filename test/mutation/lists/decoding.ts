@@ -25,7 +25,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a client signs at any path',
     ...ofClients,
-    file: 'service/way-of-request',
+    file: 'service/handle-request',
     edits: [['asker.checkRead?.(request.messages);', '']],
     named: 'each message',
   },

@@ -10,7 +10,7 @@ import { printId } from '#src/protocol/key-share.js';
 import type { CallParams, Client, Permission } from '#src/service/clients/clients.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession, type ClientsContext } from '#src/service/clients/session.js';
-import type { Asked } from '#src/service/parts.js';
+import type { SubmittedRequest } from '#src/service/parts.js';
 import type { CommandResult } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
@@ -117,7 +117,7 @@ export class DurablePair {
     params: object,
     name = 'sign' as N,
     signal?: AbortSignal,
-  ): Promise<Asked<N>> {
+  ): Promise<SubmittedRequest<N>> {
     return this.#clients.service.ask(name, params, { ...nobody(signal), authorise: (whole) => whole });
   }
 

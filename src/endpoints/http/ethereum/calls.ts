@@ -7,7 +7,7 @@ import { asMpcError, type ErrorCode, MpcError } from '../../../core/errors.js';
 import { jsonOf } from '../../../core/json.js';
 import { entriesIn, fieldsIn, valueIn } from '../../../core/json-parts.js';
 import { quoted } from '../../../core/untrusted.js';
-import { INTERNAL } from '../../../service/clients/client-errors.js';
+import { INTERNAL_ERROR_MESSAGE } from '../../../service/clients/client-errors.js';
 import { NodeRefusal } from '../../../service/ethereum/chain-node.js';
 import { RequestError } from '../../../service/ethereum/signing.js';
 
@@ -123,7 +123,7 @@ export function errorAnswer(id: string, error: MpcError, more: object = {}): str
     }}}`;
   if (error instanceof NodeRefusal) return answer(error.number, error.message, error.data);
   const { code } = error;
-  const { message, hint } = code === 'BUG' ? { message: INTERNAL, hint: undefined } : error;
+  const { message, hint } = code === 'BUG' ? { message: INTERNAL_ERROR_MESSAGE, hint: undefined } : error;
   const { request, goesOn } =
     error instanceof RequestError ? error : { request: error.requestId, goesOn: false };
   const number =

@@ -12,10 +12,15 @@ import { valueIn } from '../../../core/json-parts.js';
 import { quoted } from '../../../core/untrusted.js';
 import { printId } from '../../../protocol/key-share.js';
 import type { ClientsContext } from '../../../service/clients/session.js';
-import { type Accounts, type Choice, type EthereumKind, keysOf } from '../../../service/ethereum/accounts.js';
+import {
+  type AccountSelection,
+  type EthereumAccounts,
+  type EthereumKind,
+  keysOf,
+} from '../../../service/ethereum/accounts.js';
 import { hexOf, numberFrom } from '../../../service/ethereum/chain-node.js';
 import { signCallParams, signedBy } from '../../../service/ethereum/signing.js';
-import type { Caller, Transactions } from '../../../service/ethereum/transactions.js';
+import type { TransactionCaller, Transactions } from '../../../service/ethereum/transactions.js';
 import { CallError, NUMBERS } from './calls.js';
 import type { ForwardingClient, HttpNode } from './node.js';
 import {
@@ -34,14 +39,14 @@ import {
  */
 export interface Scene {
   readonly context: ClientsContext;
-  readonly accounts: Accounts;
+  readonly accounts: EthereumAccounts;
   readonly transactions: Transactions;
   readonly chain: number;
-  readonly choice: Choice;
+  readonly choice: AccountSelection;
   /** The form in which `eth_signTransaction` returns its result. */
   readonly signed: 'hex' | 'object';
   readonly node: HttpNode | undefined;
-  readonly caller: Caller;
+  readonly caller: TransactionCaller;
   readonly reader: ForwardingClient;
 }
 

@@ -40,7 +40,7 @@ export async function CreateKey(session: ClientSession, input: unknown, attempt:
   checkSupported(members);
   const labels = { description: members.Description || null, tags: distinct(members.Tags ?? []) };
   const params = { curve, kinds: kindsFor(session.client, curve) };
-  const result = await answerOnce(session, attempt, members, () => session.make(params));
+  const result = await answerOnce(session, attempt, members, () => session.createKey(params));
   if (result === undefined) throw waitsForApproval('the new key');
   const key = session.key(result.keyId!);
   if (key === undefined)

@@ -4,7 +4,7 @@
  */
 import { HTTPException } from 'hono/http-exception';
 import { asMpcError, type ErrorCode } from '../../../core/errors.js';
-import { INTERNAL } from '../../../service/clients/client-errors.js';
+import { INTERNAL_ERROR_MESSAGE } from '../../../service/clients/client-errors.js';
 
 export class KmsError extends Error {
   constructor(
@@ -49,7 +49,7 @@ export function describeKmsError(cause: unknown): { readonly status: number; rea
   const internal = { type: 'KMSInternalException', status: 500 };
   const known = 'type' in error ? error : (TYPES[error.code] ?? internal);
   const status = 'status' in known ? known.status : 400;
-  if (known === internal) return { status, body: { __type: known.type, message: INTERNAL } };
+  if (known === internal) return { status, body: { __type: known.type, message: INTERNAL_ERROR_MESSAGE } };
   const hint = error instanceof KmsError || error.hint === undefined ? '' : `: ${error.hint}`;
   return { status, body: { __type: known.type, message: error.message + hint } };
 }

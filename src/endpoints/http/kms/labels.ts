@@ -1,6 +1,6 @@
 /** The KMS commands that change the description and tags of a key. The size limits are the same as in AWS. */
 import { z } from 'zod';
-import type { Labels } from '../../../service/clients/key-labels.js';
+import type { KmsLabels } from '../../../service/clients/key-labels.js';
 import { checkPermission } from '../../../service/clients/permissions.js';
 import type { ClientSession } from '../../../service/clients/session.js';
 import { KmsError } from './errors.js';
@@ -8,7 +8,7 @@ import { membersOf } from './input.js';
 import { checkKept, keyIdMember, keyNamed } from './keys.js';
 import type { Attempt } from './retries.js';
 
-type Tags = Labels['tags'];
+type Tags = KmsLabels['tags'];
 const MAX_TAGS = 50;
 
 const text = z.string().regex(/^\P{Surrogate}*$/u, 'has half a character');
@@ -26,7 +26,7 @@ export function distinct(tags: Tags): Tags {
 const changing =
   <S extends z.ZodRawShape>(
     shape: S,
-    change: (members: z.output<z.ZodObject<S>>, tags: Tags) => Partial<Labels>,
+    change: (members: z.output<z.ZodObject<S>>, tags: Tags) => Partial<KmsLabels>,
   ) =>
   async (session: ClientSession, input: unknown, attempt: Attempt): Promise<object> => {
     checkPermission(session.client, 'keygen');

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { RateLimit } from '#src/endpoints/http/ethereum/rate-limit.js';
-import { Repeats } from '#src/service/ethereum/repeats.js';
+import { RetryDetector } from '#src/service/ethereum/retries.js';
 import { Transactions } from '#src/service/ethereum/transactions.js';
 import { describeFinding, findingsOf } from '../findings.js';
 import { type History, simulate } from '../history.js';
@@ -99,7 +99,7 @@ describe('random seeds find', () => {
     'a retry after a timeout of ethers that is taken for a new payment',
     'G6 paid once',
     (step) => step.action === 'send' && step.tool === 'ethers' && (step.approveAfter ?? 0) > step.timeout,
-    (mock) => mock.method(Repeats.prototype, 'evaluate', async () => ({})),
+    (mock) => mock.method(RetryDetector.prototype, 'evaluate', async () => ({})),
   );
   finds(
     'a pending nonce that a waiting payment has',

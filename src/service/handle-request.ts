@@ -6,7 +6,7 @@ import { compiled } from '../core/codec.js';
 import { commandEvent } from '../party/one-shot.js';
 import type { RequesterContext } from '../party/operations/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
-import { durableOptionsOf, openCall, splitParams } from './asking.js';
+import { durableOptionsOf, openCall, splitParams } from './call-fields.js';
 import { describeOutcome } from './describe.js';
 import { parse } from './parse.js';
 import type { OpenCall, Requester, ServiceParts } from './parts.js';
@@ -18,7 +18,7 @@ import { TimeLimits } from './time-limits.js';
  * other parties. If the request is durable from the start, it continues in the background and this function
  * returns undefined. The caller then gets the result from the journal.
  */
-export async function wayOfRequest<N extends OperationName>(
+export async function handleRequest<N extends OperationName>(
   parts: ServiceParts,
   name: N,
   sent: object,

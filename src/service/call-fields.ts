@@ -8,22 +8,31 @@ import type { Daemon } from '../daemon/daemon.js';
 import type { DurableOptions } from '../daemon/requests/durable/durable-requests.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import { type CallParams, paramsSchema } from './clients/clients.js';
-import { askingSchema } from './durable-schemas.js';
+import { commonCallFieldsSchema } from './durable-schemas.js';
 import { parse } from './parse.js';
 import type { OpenCall, Requester } from './parts.js';
 
-type Asking = z.output<typeof askingSchema>;
+type CommonCallFields = z.output<typeof commonCallFieldsSchema>;
 
 /**
  * Splits a call into the common fields (`asking`) and the fields of its operation (`fields`). Throws `USAGE`
  * if the call is invalid.
  */
-export function splitParams(sent: object): { readonly asking: Asking; readonly fields: CallParams } {
+export function splitParams(sent: object): {
+  readonly asking: CommonCallFields;
+  readonly fields: CallParams;
+} {
   const { timeout, connectTimeout, note, idempotencyKey, detach, ...fields } = parse(
     compiled(paramsSchema),
     sent,
   );
-  const asking = parse(compiled(askingSchema), { timeout, connectTimeout, note, idempotencyKey, detach });
+  const asking = parse(compiled(commonCallFieldsSchema), {
+    timeout,
+    connectTimeout,
+    note,
+    idempotencyKey,
+    detach,
+  });
   return { asking, fields };
 }
 
@@ -33,7 +42,7 @@ export function splitParams(sent: object): { readonly asking: Asking; readonly f
  */
 export const durableOptionsOf = (
   { owner, repetition, durable }: Requester,
-  { timeout }: Asking,
+  { timeout }: CommonCallFields,
   params: object,
 ): DurableOptions => ({
   owner,

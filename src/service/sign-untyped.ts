@@ -18,7 +18,7 @@ import type { Requester, User } from './parts.js';
 import type { Service } from './service.js';
 
 /** Either a whole message whose SHA-256 hash is to be signed, or a raw digest of 32 bytes. */
-export type Unnamed = { readonly message: Uint8Array } | { readonly digest: Uint8Array };
+export type UntypedPayload = { readonly message: Uint8Array } | { readonly digest: Uint8Array };
 
 export const signsDigests = ({ terms: attributes }: ListedKey): boolean =>
   attributes.kinds.includes('digest');
@@ -33,10 +33,10 @@ export const signsSha256 = (key: ListedKey): boolean =>
  * Makes one signing request, and returns r ‖ s. Throws `CONTENT`, without making a request, if the message
  * has no type that the key signs.
  */
-export async function signUnnamed(
+export async function signUntyped(
   service: Service,
   key: ListedKey,
-  signed: Unnamed,
+  signed: UntypedPayload,
   { client, signal }: Pick<User, 'client' | 'signal'>,
 ): Promise<Uint8Array> {
   const params = { key: printId(key.keyId), items: [await itemOf(service, key, signed)] };
@@ -46,12 +46,12 @@ export async function signUnnamed(
   return fromHex(r + s)!;
 }
 
-interface Item {
+interface TypedMessage {
   readonly kind: MessageTypeName;
   readonly message: string;
 }
 
-const item = (kind: MessageTypeName, bytes: Uint8Array): Item => ({
+const item = (kind: MessageTypeName, bytes: Uint8Array): TypedMessage => ({
   kind,
   message: Buffer.from(bytes).toString('base64'),
 });
@@ -60,7 +60,7 @@ const item = (kind: MessageTypeName, bytes: Uint8Array): Item => ({
  * Returns the item to sign, with its detected message type. The types that one key can sign never overlap, so
  * at most one decoder accepts the message. The detection runs only at this party.
  */
-async function itemOf({ context }: Service, key: ListedKey, signed: Unnamed): Promise<Item> {
+async function itemOf({ context }: Service, key: ListedKey, signed: UntypedPayload): Promise<TypedMessage> {
   if ('digest' in signed) return item('digest', signed.digest);
   const { message } = signed;
   if (signsDigests(key)) return item('digest', messageDigest(message));

@@ -14,14 +14,14 @@ import { RequestError } from './signing.js';
 import {
   accountOf,
   failureOf,
-  type Head,
   holdsNonce,
   isOpen,
   isPending,
-  isUnexplained,
+  isRefusedButMayBeMined,
   mayPay,
   paidBy,
   type TrackedTransaction,
+  type TransactionHead,
   type TransactionStore,
 } from './transaction-store.js';
 
@@ -45,10 +45,12 @@ const UNDELIVERED_MILLIS = 3_600_000;
 export const MAX_REFUSALS = 8;
 
 /** The fields that must be equal for two calls to be the same payment. */
-export type Payment = Pick<Head, 'owner' | 'chain' | 'from'> & { readonly payment: string };
+export type PaymentIdentity = Pick<TransactionHead, 'owner' | 'chain' | 'from'> & {
+  readonly payment: string;
+};
 
 /** A call of `eth_sendTransaction`. */
-interface Call extends Payment {
+interface SendTransactionCall extends PaymentIdentity {
   /** When the call arrived, according to `Clock.millis`. */
   readonly arrived: number;
   /**
@@ -62,20 +64,20 @@ interface Call extends Payment {
  * The decision on a call. If `earlier` is set, the call gets the result of that transaction. Otherwise the
  * call creates a new transaction, which must use `nonce` if that is set.
  */
-export interface Verdict {
+export interface RetryDecision {
   readonly earlier?: TrackedTransaction | undefined;
   readonly nonce?: bigint | undefined;
 }
 
 /** Immediately finds out which mined transaction has used the nonce of `tracked`. */
-type Settle = (tracked: TrackedTransaction, node: ChainNode) => Promise<void>;
+type SettleNonce = (tracked: TrackedTransaction, node: ChainNode) => Promise<void>;
 
-export class Repeats {
+export class RetryDetector {
   readonly #store: TransactionStore;
   readonly #clock: Clock;
-  readonly #settle: Settle;
+  readonly #settle: SettleNonce;
 
-  constructor(store: TransactionStore, clock: Clock, settle: Settle) {
+  constructor(store: TransactionStore, clock: Clock, settle: SettleNonce) {
     this.#store = store;
     this.#clock = clock;
     this.#settle = settle;
@@ -85,7 +87,7 @@ export class Repeats {
    * Returns the earlier transaction whose result an identical call should get, if there is one. `name` is the
    * hash of all the call's fields.
    */
-  named(name: string): TrackedTransaction | undefined {
+  findIdentical(name: string): TrackedTransaction | undefined {
     const tracked = this.#store.named(name);
     if (tracked === undefined) return undefined;
     const { ended, told, nonceIs, hash } = tracked.head;
@@ -108,11 +110,11 @@ export class Repeats {
    * tools estimate them again for a retry. Throws `UNDECIDED` if a new transaction could pay twice, and
    * `USAGE` if the given nonce is already used.
    */
-  evaluate(call: Call, nonce: bigint | undefined, node: ChainNode): Promise<Verdict> {
+  evaluate(call: SendTransactionCall, nonce: bigint | undefined, node: ChainNode): Promise<RetryDecision> {
     return nonce === undefined ? this.#withoutNonce(call, node) : this.#withNonce(call, nonce, node);
   }
 
-  async #withoutNonce(call: Call, node: ChainNode): Promise<Verdict> {
+  async #withoutNonce(call: SendTransactionCall, node: ChainNode): Promise<RetryDecision> {
     const transactions = this.#store.ofPayment(call).filter(mayPay);
     const filled = transactions.filter(({ head }) => head.nonceIs !== 'given');
     const attempts = this.#lastAttempts(call).filter((each) => !call.isCancellation || filled.includes(each));
@@ -124,7 +126,7 @@ export class Repeats {
     const newest = filled.slice(-1).filter((each) => !wasRefused(each));
     const last = [...attempts, ...newest].findLast(isUnresolved);
     if (last === undefined) return {};
-    const nonce = isUnexplained(last) ? await this.#nonceOfRetry(last, node) : undefined;
+    const nonce = isRefusedButMayBeMined(last) ? await this.#nonceOfRetry(last, node) : undefined;
     if (nonce !== undefined) return { nonce };
     // Calls that differ in gas or fees and arrive within `PROMPT_MILLIS` of each other are separate payments,
     // not retries.
@@ -133,7 +135,7 @@ export class Repeats {
     return isRetry && isUnresolved(last) ? { earlier: last } : {};
   }
 
-  async #withNonce(call: Call, nonce: bigint, node: ChainNode): Promise<Verdict> {
+  async #withNonce(call: SendTransactionCall, nonce: bigint, node: ChainNode): Promise<RetryDecision> {
     const next = await countOf(node, call.from, 'latest');
     const transactions = this.#store.ofPayment(call);
     const same = transactions.filter(({ head }) => BigInt(head.nonce) === nonce);
@@ -148,8 +150,8 @@ export class Repeats {
     // rerun tool takes whichever nonce is free by then. But it may also be a second payment, so it gets an
     // error rather than the earlier hash.
     for (const last of this.#lastAttempts(call)) {
-      if (isUnexplained(last) && BigInt(last.head.nonce) < next) await this.#explain(last, node);
-      if (isUnexplained(last)) throw mayBeMined(last, 'this call has another nonce');
+      if (isRefusedButMayBeMined(last) && BigInt(last.head.nonce) < next) await this.#explain(last, node);
+      if (isRefusedButMayBeMined(last)) throw mayBeMined(last, 'this call has another nonce');
       if (isOpen(last)) throw stillWaiting(last);
       // The error on the next line contains the hash. Record the hash as delivered late, so that equal calls
       // keep getting that error, because forge repeats any call that fails.
@@ -176,7 +178,7 @@ export class Repeats {
    * For each nonce at which the node refused this payment, returns the transaction that represents all
    * attempts with that nonce. That is the last attempt that was not refused, or else the last attempt.
    */
-  #lastAttempts(payment: Payment): TrackedTransaction[] {
+  #lastAttempts(payment: PaymentIdentity): TrackedTransaction[] {
     const transactions = this.#store.ofPayment(payment).filter(mayPay);
     const nonces = new Set(transactions.filter(wasRefused).map(({ head }) => head.nonce));
     // Keep only the nonces whose first attempt was refused. A refusal after an accepted transaction concerns
@@ -193,7 +195,7 @@ export class Repeats {
    */
   async #explain(tracked: TrackedTransaction, node: ChainNode): Promise<void> {
     await this.#settle(tracked, node);
-    if (isUnexplained(tracked)) throw mayHaveBeenMined(tracked);
+    if (isRefusedButMayBeMined(tracked)) throw mayHaveBeenMined(tracked);
   }
 
   /**
@@ -222,14 +224,15 @@ export class Repeats {
    * refused transaction by a factor of two or more.
    */
   async refusedAlike(
-    call: Payment,
+    call: PaymentIdentity,
     nonce: bigint,
     message: Uint8Array,
   ): Promise<TrackedTransaction | undefined> {
     const same = this.#store
       .ofPayment(call)
       .filter((each) => BigInt(each.head.nonce) === nonce && mayPay(each));
-    if (same.length < MAX_REFUSALS || !same.slice(-MAX_REFUSALS).every(isUnexplained)) return undefined;
+    if (same.length < MAX_REFUSALS || !same.slice(-MAX_REFUSALS).every(isRefusedButMayBeMined))
+      return undefined;
     const last = same.at(-1)!;
     const signed = this.#store.signedOf(last);
     if (signed === undefined) return undefined;
@@ -243,7 +246,7 @@ export class Repeats {
    * Returns the error to report for a call that failed with `error`. While another attempt of the same
    * payment may still be mined, the failure is not definite, so the result is an `UNDECIDED` error instead.
    */
-  afterRefusal(call: Payment, nonce: bigint | undefined, error: MpcError): MpcError {
+  afterRefusal(call: PaymentIdentity, nonce: bigint | undefined, error: MpcError): MpcError {
     if (error.code === 'UNDECIDED' || error.code === 'BUG' || (error instanceof RequestError && error.goesOn))
       return error;
     const attempts =
@@ -254,13 +257,13 @@ export class Repeats {
       ({ request }) => !(error instanceof RequestError && error.request === request),
     );
     const why = `this attempt has failed: ${error.message}`;
-    const refused = others.findLast(isUnexplained);
+    const refused = others.findLast(isRefusedButMayBeMined);
     if (refused !== undefined) return mayBeMined(refused, why);
     // Leave a `USAGE` error such as "nonce too low" unchanged. Tools recognise it, and it does not claim that
     // the payment has failed.
     const other =
       error.code === 'USAGE' ? undefined : others.findLast((each) => isPending(each) || isUnresolved(each));
-    return other === undefined ? error : goesOnElsewhere(other, why);
+    return other === undefined ? error : otherAttemptContinues(other, why);
   }
 
   /**
@@ -286,7 +289,7 @@ export class Repeats {
   }
 
   /** Records that a client has queried a transaction by hash, which proves that it received the hash. */
-  asked(owner: string, hash: string): void {
+  recordHashQuery(owner: string, hash: string): void {
     for (const each of this.#store.lateWithHash(hash.toLowerCase()))
       if (each.head.owner === owner) this.#store.change(each, { late: undefined });
   }
@@ -295,7 +298,7 @@ export class Repeats {
    * Whether a transaction's result has been undelivered for so long that an equal call may be meant as a new
    * payment.
    */
-  isStale({ told, ended }: Head): boolean {
+  isStale({ told, ended }: TransactionHead): boolean {
     return told === undefined && ended !== undefined && this.#isOver(ended + UNDELIVERED_MILLIS);
   }
 
@@ -315,7 +318,9 @@ const isPendingOrPaid = (tracked: TrackedTransaction): boolean =>
 
 /** Whether the transaction has made its payment or may still make it, and no caller has received the hash. */
 const isUnresolved = (tracked: TrackedTransaction): boolean =>
-  isOpen(tracked) || isUnexplained(tracked) || (tracked.head.told === undefined && isPendingOrPaid(tracked));
+  isOpen(tracked) ||
+  isRefusedButMayBeMined(tracked) ||
+  (tracked.head.told === undefined && isPendingOrPaid(tracked));
 
 const hashMayBeUndelivered = ({ request, head }: TrackedTransaction): RequestError =>
   new RequestError(
@@ -334,7 +339,7 @@ const stillWaiting = ({ request, head }: TrackedTransaction): RequestError =>
     hint: 'wait for that request, or cancel it and repeat this call',
   });
 
-const goesOnElsewhere = ({ request, head }: TrackedTransaction, why: string): RequestError =>
+const otherAttemptContinues = ({ request, head }: TrackedTransaction, why: string): RequestError =>
   new RequestError(request, {
     code: 'UNDECIDED',
     message: `the request ${request} for an equal payment ${paidBy(head) ? `has made the transaction ${paidBy(head)}` : `goes on with the nonce ${head.nonce}`}, and ${why}`,
