@@ -5,7 +5,7 @@
 
 import { safeEncode } from 'zod';
 import { MpcError } from '../core/errors.js';
-import { type ClientOptions, runCommand } from '../endpoints/control/client.js';
+import { type ControlClientOptions, runCommand } from '../endpoints/control/client.js';
 import { requestOperation, schemasOf } from '../endpoints/control/operations.js';
 import type { EventSink } from '../party/events.js';
 import { noteField } from '../party/operations/fields.js';
@@ -70,7 +70,7 @@ function keysAt(socket: string, access: PartyAccess): PartyKeys {
 }
 
 export const findKeyAt =
-  ({ socket, signal }: ClientOptions): FindKey =>
+  ({ socket, signal }: ControlClientOptions): FindKey =>
   async (key, path) => {
     const { keyId, curve, publicKey } = await runCommand({ socket, signal }, 'public-key', { key, path });
     const { keys } = await runCommand({ socket, signal }, 'keys', { after: keyId.slice(0, -1) });

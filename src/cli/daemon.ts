@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loadSetting, type SettingsSource } from '../config/settings.js';
 import { MpcError, type PartyName, throwIfAborted } from '../core/errors.js';
-import { isDaemonUp, runCommand } from '../endpoints/control/client.js';
+import { isDaemonRunning, runCommand } from '../endpoints/control/client.js';
 import { socketsOf } from '../endpoints/control/location.js';
 import type { CommandName, CommandParams, CommandResult } from '../service/schemas.js';
 import type { CommandContext, SharedOptions } from './options.js';
@@ -21,12 +21,12 @@ export const findDaemon = async (options: SharedOptions, self: PartyName): Promi
 export async function findDaemonOf(source: SettingsSource): Promise<string | undefined> {
   const configured = async (): Promise<string | undefined> => {
     const socket = loadSetting(source, 'control');
-    return (await isDaemonUp(socket)) ? socket : undefined;
+    return (await isDaemonRunning(socket)) ? socket : undefined;
   };
   // Try the file of --settings first, because it may belong to a daemon with a different state folder.
   const named = source.file && (await configured().catch(() => undefined));
   if (named) return named;
-  for (const socket of socketsOf(source.stateFolder)) if (await isDaemonUp(socket)) return socket;
+  for (const socket of socketsOf(source.stateFolder)) if (await isDaemonRunning(socket)) return socket;
   return await configured();
 }
 

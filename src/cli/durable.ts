@@ -5,10 +5,14 @@
 import { anyOf } from '../core/abort-signal.js';
 import { formatDuration } from '../core/duration.js';
 import { MpcError, type PartyName } from '../core/errors.js';
-import type { ClientOptions } from '../endpoints/control/client.js';
-import { type RequestFacts, resultOfEnded, waitForEnd } from '../endpoints/control/durable.js';
-import { type Asking, detachOperation, requestOperation } from '../endpoints/control/operations.js';
-import { AWAY_MILLIS } from '../endpoints/keep-asking.js';
+import type { ControlClientOptions } from '../endpoints/control/client.js';
+import { type RequestStateResult, resultOfEnded, waitForEnd } from '../endpoints/control/durable.js';
+import {
+  detachOperation,
+  type OperationCallOptions,
+  requestOperation,
+} from '../endpoints/control/operations.js';
+import { MAX_UNREACHABLE_MILLIS } from '../endpoints/poll.js';
 import type { EventSink } from '../party/events.js';
 import type { OperationName, ParamsOf } from '../party/operations/table.js';
 import type { OperationResult } from '../service/schemas.js';
@@ -18,10 +22,10 @@ import { printJson, printLine, printResult, voidBackups } from './ui.js';
 
 /** An API call that starts an operation, and the connection to the daemon that receives it. */
 export interface OperationSubmission<N extends OperationName> {
-  readonly client: ClientOptions;
+  readonly client: ControlClientOptions;
   readonly name: N;
   readonly params: ParamsOf<N>;
-  readonly asking: Asking;
+  readonly asking: OperationCallOptions;
 }
 
 const waitCommand = (id: string, self: PartyName): string => `ecdsa-mpc requests ${id} --wait --self ${self}`;
@@ -84,7 +88,7 @@ export async function requestDurable<N extends OperationName>(
     hasReportedProgress = false;
     // A running daemon enforces the request's time limits itself. Apply the same limits to the wait for a
     // daemon that is unreachable.
-    const { timeout = Number.POSITIVE_INFINITY, connectTimeout = AWAY_MILLIS } = asking;
+    const { timeout = Number.POSITIVE_INFINITY, connectTimeout = MAX_UNREACHABLE_MILLIS } = asking;
     const left = Math.min(connectTimeout, began + timeout - performance.now());
     result = await resultOfEnded<N>(await follow(client.socket, id, access, { connectTimeout: left }));
   }
@@ -102,7 +106,7 @@ export async function follow(
   id: string,
   access: PartyAccess,
   { timeout, connectTimeout }: Pick<SharedOptions, 'timeout' | 'connectTimeout'>,
-): Promise<RequestFacts> {
+): Promise<RequestStateResult> {
   const { self, context } = access;
   const hint = goesOn(id, self);
   using ending = anyOf(context.signal);

@@ -8,7 +8,7 @@
  *   service layer.
  * - `webhooks` and `notifications` report events to applications and chat services.
  * - `metrics.ts`, `capacity.ts` and `expiries.ts` produce the metrics.
- * - `keep-asking.ts` lets a client wait for a request across daemon restarts.
+ * - `poll.ts` lets a client wait for a request across daemon restarts.
  */
 
 import type { ConsoleAddress, MonitorAddress, Settings } from '../config/settings.js';
@@ -18,13 +18,13 @@ import type { TransportLogger } from '../network/log.js';
 import { Announcements, ClientRequests } from '../service/clients/requests.js';
 import type { Status } from '../service/schemas.js';
 import type { Service } from '../service/service.js';
-import type { Sessions } from './console/sessions.js';
+import type { ConsoleSessions } from './console/sessions.js';
 import { handleCall, isEmergency, mayWait } from './control/calls.js';
 import { recordSocket } from './control/location.js';
-import { ControlServer, type Notice } from './control/server.js';
-import { type Expiries, endsIn } from './expiries.js';
+import { ControlServer, type ProblemReporter } from './control/server.js';
+import { type Expiries, expiryTimesIn } from './expiries.js';
 import type { TlsIdentity } from './http/http-server.js';
-import type { Page } from './http/monitor.js';
+import type { MonitorPage } from './http/monitor.js';
 import { readToken, type TokenHash } from './http/token.js';
 import type { Metrics } from './metrics.js';
 import { SshAgent } from './ssh-agent.js';
@@ -37,7 +37,7 @@ export interface EndpointContext {
   /** Reads the party's certificate and key. */
   readonly identity: () => TlsIdentity;
   /** The sessions of the console. */
-  readonly sessions: Sessions;
+  readonly sessions: ConsoleSessions;
   /** Undefined unless the settings have a `monitor` field. */
   readonly metrics: Metrics | undefined;
   readonly status: () => Status;
@@ -157,7 +157,9 @@ async function listenConsole(
         if (next) server.renew(next);
       };
     },
-    expiries: () => ({ [`${setting}:${service.context.self}`]: Math.min(...endsIn(identity?.cert ?? '')) }),
+    expiries: () => ({
+      [`${setting}:${service.context.self}`]: Math.min(...expiryTimesIn(identity?.cert ?? '')),
+    }),
     close: () => server.close(),
   };
 }
@@ -187,7 +189,7 @@ export function checkSameEndpoints(present: Settings, next: Settings): void {
 }
 
 const noticeTo =
-  (logger: TransportLogger, endpoint?: string): Notice =>
+  (logger: TransportLogger, endpoint?: string): ProblemReporter =>
   (reason, cause) =>
     logger.warn(
       { door: endpoint, reason, detail: cause instanceof Error ? cause.stack : undefined },
@@ -212,7 +214,7 @@ function health(
   { party, version, links, certificateExpires }: Status,
   isStopping: boolean,
   isStalled: boolean,
-): Page {
+): MonitorPage {
   const isExpired = Date.parse(certificateExpires) <= Date.now();
   const state = isStopping
     ? 'stopping'

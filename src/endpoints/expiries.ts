@@ -9,7 +9,7 @@ import { TLSSocket } from 'node:tls';
 import type { Settings } from '../config/settings.js';
 import { issuedCertificate } from '../content/ssh/certificate-fields.js';
 import type { Client } from '../service/clients/clients-file.js';
-import type { Receiver } from './notifications/receiver.js';
+import type { ChatWebhook } from './notifications/receiver.js';
 import { readCertificates } from './pkcs11/certificates.js';
 import { CertificateFiles } from './ssh/certificates.js';
 
@@ -24,12 +24,12 @@ const RESPONSES = 'http.client.response.finish';
 const SEEN_MILLIS = 86_400_000;
 
 /** Returns the expiry times of all certificates in a PEM text. */
-export const endsIn = (pem: string): number[] =>
+export const expiryTimesIn = (pem: string): number[] =>
   (pem.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? []).flatMap((block) =>
-    orNone(() => [Date.parse(new X509Certificate(block).validTo)]),
+    emptyOnError(() => [Date.parse(new X509Certificate(block).validTo)]),
   );
 
-function orNone<T>(read: () => T[]): T[] {
+function emptyOnError<T>(read: () => T[]): T[] {
   try {
     return read();
   } catch {
@@ -46,7 +46,7 @@ export function offeredExpiries({ sshAgent, pkcs11 }: Pick<Settings, 'sshAgent' 
   for (const file of sshAgent?.certificates ?? [])
     for (const blob of new CertificateFiles([file], () => {}).read())
       expiries[`ssh:${file}`] = 1000 * Number(issuedCertificate(blob)?.ends ?? Infinity);
-  for (const { der } of orNone(() => readCertificates(pkcs11?.certificates ?? [], () => {}))) {
+  for (const { der } of emptyOnError(() => readCertificates(pkcs11?.certificates ?? [], () => {}))) {
     const { subject = '', validTo } = new X509Certificate(der);
     expiries[`pkcs11:${subject.replaceAll('\n', ',')}`] ??= Date.parse(validTo);
   }
@@ -85,7 +85,7 @@ export class ServerCertificates implements Disposable {
    * Returns the expiry times by metric label. The labels contain no host names, because a node's URL may be
    * secret.
    */
-  expiries({ api }: Pick<Settings, 'api'>, clients: readonly Client[], chat?: Receiver): Expiries {
+  expiries({ api }: Pick<Settings, 'api'>, clients: readonly Client[], chat?: ChatWebhook): Expiries {
     const endAt = (url: string): number => {
       const seen = this.#hosts.get(new URL(url).host);
       return seen && performance.now() - seen.seenAt < SEEN_MILLIS ? seen.end : Infinity;
@@ -94,10 +94,10 @@ export class ServerCertificates implements Disposable {
     for (const { chain, url } of api?.nodes ?? []) expiries[`node:${chain}`] = endAt(url);
     for (const { name, webhook } of clients) {
       if (webhook) expiries[`webhook:${name}`] = endAt(webhook.url);
-      if (webhook?.ca) expiries[`webhook-ca:${name}`] = Math.max(...endsIn(webhook.ca));
+      if (webhook?.ca) expiries[`webhook-ca:${name}`] = Math.max(...expiryTimesIn(webhook.ca));
     }
     if (chat) expiries['notifications:server'] = endAt(new TextDecoder().decode(chat.url.bytes));
-    if (chat?.ca) expiries['notifications:ca'] = Math.max(...endsIn(chat.ca));
+    if (chat?.ca) expiries['notifications:ca'] = Math.max(...expiryTimesIn(chat.ca));
     return expiries;
   }
 

@@ -24,15 +24,15 @@ export class Metrics implements Disposable {
   readonly #refused: (kind: unknown) => void;
   readonly #took: Histogram<'operation'>;
 
-  readonly #measure: () => Measured | Promise<Measured>;
+  readonly #measure: () => MetricsSnapshot | Promise<MetricsSnapshot>;
   /** The latest measurement, from which the gauges take their values. */
-  #measured: Measured | undefined;
+  #measured: MetricsSnapshot | undefined;
 
   /**
    * `measure` is called at each scrape and supplies the values of the gauges. Counters are updated as events
    * occur.
    */
-  constructor(measure: () => Measured | Promise<Measured>) {
+  constructor(measure: () => MetricsSnapshot | Promise<MetricsSnapshot>) {
     this.#measure = measure;
     const registers = [this.#registry];
     this.#requests = new Counter({
@@ -80,7 +80,7 @@ export class Metrics implements Disposable {
       labelNames: ['operation'],
       buckets: BUCKETS_SECONDS,
     });
-    const measured = (): Measured => this.#measured!;
+    const measured = (): MetricsSnapshot => this.#measured!;
     const gauge = <L extends string>(
       name: string,
       help: string,
@@ -277,7 +277,7 @@ export class Metrics implements Disposable {
  * The input of the gauges: the daemon's status, plus data that the status omits, such as the full list of
  * possibly thousands of keys.
  */
-export interface Measured extends Status {
+export interface MetricsSnapshot extends Status {
   readonly allKeys: readonly (KeyState & { readonly ageSeconds: number })[];
   readonly capacity?: Capacity;
   readonly expiries?: Expiries;
@@ -291,7 +291,7 @@ export interface Measured extends Status {
 
 /** Sets the values of one gauge from a measurement, by calling `set` with each value and its labels. */
 type GaugeCollector<L extends string> = (
-  measured: Measured,
+  measured: MetricsSnapshot,
   set: (value: number, labels: Partial<Record<L, string>>) => void,
 ) => void;
 

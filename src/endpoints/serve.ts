@@ -36,13 +36,13 @@ import { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import { capacityOf } from './capacity.js';
 import { consoleLink } from './console/invitations.js';
-import { Sessions } from './console/sessions.js';
+import { ConsoleSessions } from './console/sessions.js';
 import { checkSameEndpoints, type Endpoint, type EndpointContext, openEndpoints } from './endpoints.js';
 import { type Expiries, offeredExpiries, ServerCertificates } from './expiries.js';
-import type { Measured, Metrics } from './metrics.js';
+import type { Metrics, MetricsSnapshot } from './metrics.js';
 import { Notifications } from './notifications/notifications.js';
-import type { Receiver } from './notifications/receiver.js';
-import { postEnds } from './webhooks/post-ends.js';
+import type { ChatWebhook } from './notifications/receiver.js';
+import { startWebhooks } from './webhooks/start-webhooks.js';
 import type { Webhooks } from './webhooks/webhooks.js';
 
 /**
@@ -117,7 +117,7 @@ export async function serve(options: ServeOptions): Promise<void> {
   // record cannot be written.
   const end = new AbortController();
   await withParty({ ...options, connectTimeoutMillis: 0, signal: end.signal }, async (party) => {
-    const server = new Server(options, { audit, journal, party, end, clock }, metrics?.Metrics);
+    const server = new DaemonServer(options, { audit, journal, party, end, clock }, metrics?.Metrics);
     try {
       await server.run(receiver);
     } finally {
@@ -131,7 +131,7 @@ export async function serve(options: ServeOptions): Promise<void> {
 }
 
 /** A daemon with its endpoints. */
-class Server implements ServiceControl {
+class DaemonServer implements ServiceControl {
   readonly #options: ServeOptions;
   readonly #party: Party;
   readonly #host: Host;
@@ -161,8 +161,8 @@ class Server implements ServiceControl {
         this.#metrics?.count(event);
         options.emit(event);
       },
-      waits: (request, over) => this.#notifications?.waits(request, over),
-      recording: (record) => this.#notifications?.recording(record),
+      waits: (request, over) => this.#notifications?.onRequestWaiting(request, over),
+      recording: (record) => this.#notifications?.onAuditRecord(record),
       took: (operation, millis) => this.#metrics?.took(operation, millis),
       renewed: () => {
         for (const endpoint of this.#endpoints) endpoint.renew?.();
@@ -178,12 +178,12 @@ class Server implements ServiceControl {
    * Serves until the operator stops the daemon. Then waits until all running operations have finished or the
    * stop timeout has passed.
    */
-  async run(receiver: Receiver | undefined): Promise<void> {
+  async run(receiver: ChatWebhook | undefined): Promise<void> {
     const { self, settings, version, logger, signal, becomeService } = this.#options;
     const { daemon, context } = this.#host;
     this.#notifications = new Notifications(this.#host, logger, receiver);
     const endpointContext = this.#endpointContext();
-    this.#webhooks = postEnds(endpointContext.service, logger);
+    this.#webhooks = startWebhooks(endpointContext.service, logger);
     this.#schedule = scheduleOf(endpointContext.service, (reason) =>
       logger.warn({ reason }, 'refresh by schedule'),
     );
@@ -260,7 +260,7 @@ class Server implements ServiceControl {
   #endpointContext(): EndpointContext {
     const { self, settings, store, version, logger, signal } = this.#options;
     const { daemon, context, waiting, renewal } = this.#host;
-    const sessions = new Sessions(systemClock, randomBytes);
+    const sessions = new ConsoleSessions(systemClock, randomBytes);
     this.#clients = new Clients(store);
     const service = new Service({
       context,
@@ -297,7 +297,7 @@ class Server implements ServiceControl {
       throw error;
     });
     this.#notifications?.use(receiver);
-    for (const putInForce of changes) putInForce?.();
+    for (const apply of changes) apply?.();
     this.#schedule?.start();
     for (const reason of settings.warnings ?? []) this.#options.logger.warn({ reason }, 'settings');
   }
@@ -331,7 +331,7 @@ class Server implements ServiceControl {
     );
   }
 
-  async #measure(): Promise<Measured> {
+  async #measure(): Promise<MetricsSnapshot> {
     const { store } = this.#options;
     void this.#host.daemon.backups.checkFolder();
     const allKeys = store.list().map((key) => ({

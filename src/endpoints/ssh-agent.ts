@@ -23,11 +23,11 @@ import type { Requester } from '../service/parts.js';
 import type { Service } from '../service/service.js';
 import { nameOf } from '../storage/keystore/attributes.js';
 import type { ListedKey, PublicStore, StoredKey } from '../storage/keystore/keystore.js';
-import type { Notice } from './control/server.js';
-import { listenAlone } from './control/socket.js';
-import { Binding } from './ssh/binding.js';
+import type { ProblemReporter } from './control/server.js';
+import { listenExclusively } from './control/socket.js';
+import { SessionBinding } from './ssh/binding.js';
 import { CertificateFiles } from './ssh/certificates.js';
-import { Connections } from './ssh/connections.js';
+import { SocketConnections } from './ssh/connections.js';
 
 const FAILURE = 5;
 const SUCCESS = 6;
@@ -56,25 +56,25 @@ const MAX_SIGNING_BYTES = 16 * 1024 * 1024;
 const MAX_IDENTITIES = 1024;
 
 /** A connected client, such as an `ssh` process. */
-interface Client {
+interface AgentClient {
   readonly socket: Socket;
-  readonly binding: Binding;
+  readonly binding: SessionBinding;
   readonly gone: AbortSignal;
 }
 
 export class SshAgent {
   readonly #server: Server;
-  readonly #connections: Connections;
+  readonly #connections: SocketConnections;
   readonly #service: Service;
-  readonly #notice: Notice;
+  readonly #notice: ProblemReporter;
   readonly #certificates: CertificateFiles;
   #signingBytes = 0;
 
-  private constructor({ certificates = [] }: SshAgentSettings, service: Service, notice: Notice) {
+  private constructor({ certificates = [] }: SshAgentSettings, service: Service, notice: ProblemReporter) {
     this.#certificates = new CertificateFiles(certificates, (what) => notice(`ssh-agent: ${what}`));
     this.#service = service;
     this.#notice = notice;
-    this.#connections = new Connections(service.context.clock);
+    this.#connections = new SocketConnections(service.context.clock);
     this.#server = createServer((socket) => {
       socket.on('error', () => {}); // A 'close' event always follows.
       if (this.#connections.admit(socket)) void this.#serve(socket);
@@ -86,9 +86,13 @@ export class SshAgent {
    * Listens on the socket. Throws `FILE` if another process is listening there, or if other users outside the
    * configured group could access the socket.
    */
-  static async listen(settings: SshAgentSettings, service: Service, notice: Notice): Promise<SshAgent> {
+  static async listen(
+    settings: SshAgentSettings,
+    service: Service,
+    notice: ProblemReporter,
+  ): Promise<SshAgent> {
     const agent = new SshAgent(settings, service, notice);
-    await listenAlone(agent.#server, settings.socket, settings.group);
+    await listenExclusively(agent.#server, settings.socket, settings.group);
     return agent;
   }
 
@@ -103,7 +107,7 @@ export class SshAgent {
   async #serve(socket: Socket): Promise<void> {
     const gone = new AbortController();
     socket.once('close', () => gone.abort(new MpcError('INTERRUPTED', 'the ssh client has gone')));
-    const client = { socket, binding: new Binding(), gone: gone.signal };
+    const client = { socket, binding: new SessionBinding(), gone: gone.signal };
     try {
       for await (const message of messagesOf(socket, (bytes) => this.#connections.hold(socket, bytes))) {
         this.#connections.note(socket);
@@ -119,7 +123,7 @@ export class SshAgent {
   }
 
   /** Returns the response to one message. Throws if the message is truncated. */
-  async #answer(message: Uint8Array, client: Client): Promise<Uint8Array> {
+  async #answer(message: Uint8Array, client: AgentClient): Promise<Uint8Array> {
     const body = message.subarray(1);
     switch (message[0]) {
       case REQUEST_IDENTITIES:
@@ -148,7 +152,7 @@ export class SshAgent {
     return answerOf(IDENTITIES_ANSWER, uint32(entries.length), ...entries);
   }
 
-  #answerExtension(fields: SshCursor, { binding }: Client): Uint8Array {
+  #answerExtension(fields: SshCursor, { binding }: AgentClient): Uint8Array {
     const name = Buffer.from(fields.string()).toString();
     // The response to `query` starts with the name `query` itself, and then lists the supported extensions.
     if (name === QUERY) return answerOf(EXTENSION_RESPONSE, ...[QUERY, SESSION_BIND].map(string));
@@ -157,7 +161,7 @@ export class SshAgent {
     return objection === undefined ? answerOf(SUCCESS) : this.#refuse(objection);
   }
 
-  async #answerSignRequest(body: Uint8Array, { socket, binding, gone }: Client): Promise<Uint8Array> {
+  async #answerSignRequest(body: Uint8Array, { socket, binding, gone }: AgentClient): Promise<Uint8Array> {
     const fields = new SshCursor(body);
     const [blob, data] = [fields.string(), fields.string()];
     const key = this.#keyOf(blob);

@@ -13,7 +13,7 @@ import { REQUEST_STATES } from '../core/request-states.js';
 import { TRANSACTION_STATES } from '../core/sent-transaction.js';
 import { printable } from '../core/untrusted.js';
 import { CURVE_NAMES } from '../crypto/curve/names.js';
-import { AWAY_MILLIS, keepAsking } from '../endpoints/keep-asking.js';
+import { MAX_UNREACHABLE_MILLIS, pollUntilEnded } from '../endpoints/poll.js';
 import { checkArgument } from './arguments.js';
 import {
   type ApiAddress,
@@ -215,9 +215,9 @@ export class HttpsEndpoint implements Endpoint {
       const answer = await this.#ask(progress, { method: 'GET', path, signal });
       return 'request' in answer ? undefined : answer;
     };
-    return keepAsking(id, ask, {
+    return pollUntilEnded(id, ask, {
       signal,
-      awayMillis: isDurable ? AWAY_MILLIS : PROXY_AWAY_MILLIS,
+      awayMillis: isDurable ? MAX_UNREACHABLE_MILLIS : PROXY_AWAY_MILLIS,
       hint: isDurable
         ? WAIT_AGAIN
         : 'repeat the call: within ten minutes of its end, the daemon answers with that request',

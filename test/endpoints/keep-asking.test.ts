@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MpcError } from '#src/core/errors.js';
 import { classifyConnectError } from '#src/endpoints/control/socket.js';
-import { keepAsking } from '#src/endpoints/keep-asking.js';
+import { pollUntilEnded } from '#src/endpoints/poll.js';
 
 const lost = new MpcError('UNREACHABLE', 'no answer');
 
@@ -20,7 +20,7 @@ function waitAt(
     if (answer instanceof MpcError) throw answer;
     return answer;
   };
-  return keepAsking('abc', ask, {
+  return pollUntilEnded('abc', ask, {
     signal: undefined,
     awayMillis,
     isLost: (error) => error === lost,

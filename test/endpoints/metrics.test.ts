@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { NO_BACKUPS } from '#src/daemon/keys/refresh-schedule.js';
-import { type Measured, Metrics } from '#src/endpoints/metrics.js';
+import { Metrics, type MetricsSnapshot } from '#src/endpoints/metrics.js';
 
 const KEY = 'ab'.repeat(16);
-const KEYS: Measured['allKeys'] = [
+const KEYS: MetricsSnapshot['allKeys'] = [
   { keyId: KEY, share: 'complete', epoch: 7, ageSeconds: 90, backedUp: '2030-01-02T00:00:00.000Z' },
 ];
-const STATUS: Measured = {
+const STATUS: MetricsSnapshot = {
   event: 'status',
   party: 'alice',
   running: true,

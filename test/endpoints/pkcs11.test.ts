@@ -13,10 +13,14 @@ import { MpcError } from '#src/core/errors.js';
 import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
 import { MAX_SESSIONS } from '#src/endpoints/pkcs11/application.js';
 import { MAX_ATTRIBUTES } from '#src/endpoints/pkcs11/attributes.js';
-import { MAX_CERTIFICATES, readCertificates, standIn } from '#src/endpoints/pkcs11/certificates.js';
+import {
+  MAX_CERTIFICATES,
+  placeholderCertificate,
+  readCertificates,
+} from '#src/endpoints/pkcs11/certificates.js';
 import { CKR } from '#src/endpoints/pkcs11/constants.js';
 import { MAX_WAITING, MAX_WAITING_BYTES, Pkcs11Server } from '#src/endpoints/pkcs11/server.js';
-import { REPETITION_MILLIS, Requests } from '#src/endpoints/pkcs11/signing.js';
+import { Pkcs11SignRequests, REPETITION_MILLIS } from '#src/endpoints/pkcs11/signing.js';
 import { MAX_FRAME_BYTES, MAX_MESSAGE_BYTES } from '#src/endpoints/pkcs11/wire.js';
 import type { ServiceParts } from '#src/service/parts.js';
 import type { Status } from '#src/service/schemas.js';
@@ -207,7 +211,7 @@ test('a rejected message is not submitted again, neither as another message type
 test('an application can retry a failed message after a minute', async () => {
   const clock = new TestClock();
   let count = 0;
-  const requests = new Requests(() => {
+  const requests = new Pkcs11SignRequests(() => {
     count += 1;
     throw new MpcError('UNREACHABLE', 'bob is away');
   }, clock);
@@ -379,8 +383,8 @@ test('a key has an unsigned placeholder certificate until its real one is in the
   const first = await certificateOf('notes');
   assert.deepEqual([first.subject, first.ca, first.verify(first.publicKey)], ['CN=notes', false, false]);
   const spki = first.publicKey.export({ type: 'spki', format: 'der' });
-  const given = standIn('Notes Ltd', randomBytes(16), spki);
-  const stranger = standIn(
+  const given = placeholderCertificate('Notes Ltd', randomBytes(16), spki);
+  const stranger = placeholderCertificate(
     'Issuer',
     randomBytes(16),
     generateKeyPairSync('ed25519').publicKey.export({ type: 'spki', format: 'der' }),
@@ -415,7 +419,7 @@ test('the certificate folder must exist, and the number of certificates is limit
   mkdirSync(many);
   const spki = (await certificateOf('notes')).publicKey.export({ type: 'spki', format: 'der' });
   for (let count = 0; count <= MAX_CERTIFICATES; count += 1)
-    writeFileSync(join(many, `${count}.der`), standIn('a', randomBytes(16), spki).der);
+    writeFileSync(join(many, `${count}.der`), placeholderCertificate('a', randomBytes(16), spki).der);
   assert.equal(readCertificates([join(many, '0.der')], assert.fail).length, 1);
   assert.equal(readCertificates([many], (why) => notices.push(why)).length, MAX_CERTIFICATES);
   assert.match(notices.join(), /later files are left out/);

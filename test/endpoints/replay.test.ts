@@ -12,7 +12,7 @@ import { toHex } from '#src/core/bytes.js';
 import { type Clock, systemClock } from '#src/core/clock.js';
 import { MpcError } from '#src/core/errors.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
-import type { Signed } from '#src/endpoints/http/authenticate.js';
+import type { RequestSignature } from '#src/endpoints/http/authenticate.js';
 import type { HttpServer } from '#src/endpoints/http/http-server.js';
 import { ReplayGuard } from '#src/endpoints/http/replay.js';
 import { serveApplications } from '#src/endpoints/http/server.js';
@@ -195,7 +195,7 @@ function newGuard(most: number, synced = async (): Promise<void> => {}) {
     changes += 1;
   };
   const start = clock.now().getTime();
-  const signed = (n: number, second: number): Signed => {
+  const signed = (n: number, second: number): RequestSignature => {
     const header = `${'x'.repeat(16_000)} ${String(n).padStart(64, '0')}`;
     return { signature: /\d+$/.exec(header)![0], time: new Date(start + 1_000 * second) };
   };

@@ -10,7 +10,7 @@ import { after, before, test } from 'node:test';
 import { keyBlob, string } from '#src/content/ssh.js';
 import { fromHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
-import { Connections } from '#src/endpoints/ssh/connections.js';
+import { SocketConnections } from '#src/endpoints/ssh/connections.js';
 import { SshAgent } from '#src/endpoints/ssh-agent.js';
 import type { SignRequest } from '#src/party/operations/sign.js';
 import { inForce } from '#src/party/sharings.js';
@@ -140,7 +140,7 @@ test('100 clients log in at once, and none is dropped', async () => {
 
 test('at the connection limit, the agent closes idle connections, then silent ones, and never an active one', () => {
   const clock = new TestClock();
-  const connections = new Connections(clock);
+  const connections = new SocketConnections(clock);
   const sockets = Array.from({ length: 1024 }, () => new Socket());
   for (const socket of sockets) connections.admit(socket);
   for (const [index, socket] of sockets.entries()) connections.note(socket, index === 0);

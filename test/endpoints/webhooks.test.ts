@@ -10,7 +10,7 @@ import { Webhook as Verifier } from 'standardwebhooks';
 import { z } from 'zod';
 import { Secret } from '#src/core/bytes.js';
 import type { Clock } from '#src/core/clock.js';
-import { Backlog } from '#src/endpoints/webhooks/backlog.js';
+import { RetrySchedule } from '#src/endpoints/webhooks/backlog.js';
 import { ATTEMPT_MILLIS, post } from '#src/endpoints/webhooks/post.js';
 import { Webhooks } from '#src/endpoints/webhooks/webhooks.js';
 import { type Client, Clients } from '#src/service/clients/clients.js';
@@ -152,7 +152,7 @@ test('a result is retried with growing pauses and the same id until it is accept
 });
 
 test('no pause is longer than an hour, and new results are posted before retries', () => {
-  const backlog = new Backlog();
+  const backlog = new RetrySchedule();
   backlog.repeat('old', 6 * 86_400_000, 0);
   assert.deepEqual([backlog.due, backlog.take(3_599_999)], [3_600_000, undefined]);
   backlog.add('new');

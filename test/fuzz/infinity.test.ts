@@ -10,7 +10,7 @@ import { readPrivateKey } from '#src/cli/private-key-file.js';
 import type { ClusterConfig } from '#src/config/cluster.js';
 import { element } from '#src/core/der.js';
 import { publicKeyFromPem } from '#src/crypto/curve/pem.js';
-import { standIn } from '#src/endpoints/pkcs11/certificates.js';
+import { placeholderCertificate } from '#src/endpoints/pkcs11/certificates.js';
 import { isWeak } from '#src/network/certificate.js';
 import { privateKeyFromPem, recipientFromPem } from '#src/protocol/backup/recipient.js';
 
@@ -24,7 +24,7 @@ test('the point at infinity ends no process that reads a key', () => {
   assert.throws(() => publicKeyFromPem(pem), { code: 'FILE' });
   assert.throws(() => recipientFromPem(pem), { code: 'FILE' });
   assert.equal(isWeak(createPublicKey(pem)), false);
-  const certificate = pemOf('CERTIFICATE', standIn('alice', hex('01'), der).der);
+  const certificate = pemOf('CERTIFICATE', placeholderCertificate('alice', hex('01'), der).der);
   assert.throws(() => certificateIn(certificate, 'alice.crt', ''), { code: 'CERTIFICATE' });
 });
 

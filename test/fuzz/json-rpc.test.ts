@@ -5,12 +5,12 @@ import fc from 'fast-check';
 import { unsignedTransaction } from '#src/content/ethereum/unsigned.js';
 import { MpcError } from '#src/core/errors.js';
 import { entriesIn, fieldsIn } from '#src/core/json-parts.js';
-import { callsIn, errorAnswer, MAX_BATCH, resultAnswer } from '#src/endpoints/http/ethereum/calls.js';
+import { errorAnswer, MAX_BATCH, parseCalls, resultAnswer } from '#src/endpoints/http/ethereum/calls.js';
 import {
+  parseEthSign,
+  parseTransactionParams,
+  parseTypedDataParams,
   passkeySignIn,
-  signIn,
-  transactionIn,
-  typedDataIn,
 } from '#src/endpoints/http/ethereum/parameters.js';
 import { feesOf } from '#src/service/ethereum/fill.js';
 import { anythingFor, cases } from '../support/input/fuzz.js';
@@ -40,7 +40,7 @@ const encoded = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.st
 /** Gives the parameters to each reader. Returns how many have taken them. */
 async function readers(params: readonly string[]): Promise<number> {
   const transaction = async () => {
-    const { order } = transactionIn(params, 1);
+    const { order } = parseTransactionParams(params, 1);
     await unsignedTransaction({
       ...order,
       nonce: order.nonce ?? 0n,
@@ -49,7 +49,7 @@ async function readers(params: readonly string[]): Promise<number> {
     });
   };
   let taken = 0;
-  for (const read of [transaction, signIn, passkeySignIn, () => typedDataIn(params, 1)])
+  for (const read of [transaction, parseEthSign, passkeySignIn, () => parseTypedDataParams(params, 1)])
     try {
       await read(params);
       taken += 1;
@@ -61,7 +61,7 @@ async function readers(params: readonly string[]): Promise<number> {
 }
 
 async function check(body: Uint8Array): Promise<void> {
-  const { calls } = callsIn(body);
+  const { calls } = parseCalls(body);
   assert.ok(calls.length >= 1 && calls.length <= MAX_BATCH);
   for (const call of calls) {
     const answer = 'fault' in call ? errorAnswer(call.id, call.fault) : resultAnswer(call.id ?? 'null', '1');
@@ -71,7 +71,7 @@ async function check(body: Uint8Array): Promise<void> {
 }
 
 test('the honest calls are read', async () => {
-  for (const call of callsIn(encoded(CALLS)).calls)
+  for (const call of parseCalls(encoded(CALLS)).calls)
     assert.ok('params' in call && (await readers(call.params)) > 0);
 });
 

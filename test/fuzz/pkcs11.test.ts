@@ -4,12 +4,12 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import fc from 'fast-check';
 import { UndecodableError } from '#src/core/codec.js';
-import { Application } from '#src/endpoints/pkcs11/application.js';
+import { Pkcs11Application } from '#src/endpoints/pkcs11/application.js';
 import { answerCall } from '#src/endpoints/pkcs11/calls.js';
 import { CKR } from '#src/endpoints/pkcs11/constants.js';
-import { Requests } from '#src/endpoints/pkcs11/signing.js';
-import { Token } from '#src/endpoints/pkcs11/token.js';
-import { Frames, MAX_FRAME_BYTES } from '#src/endpoints/pkcs11/wire.js';
+import { Pkcs11SignRequests } from '#src/endpoints/pkcs11/signing.js';
+import { Pkcs11Token } from '#src/endpoints/pkcs11/token.js';
+import { MAX_FRAME_BYTES, Pkcs11FrameSplitter } from '#src/endpoints/pkcs11/wire.js';
 import type { UntypedPayload } from '#src/service/sign-untyped.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { DaemonsWithKey } from '../support/daemons/daemons.js';
@@ -18,7 +18,7 @@ import { CLASS, calls, ECDSA, frame, ID, LABEL, replyIn, u32, VALUE } from '../s
 
 /** The frames in `stream`, which comes in chunks of these sizes. */
 function framesIn(stream: Uint8Array, sizes: readonly number[]): (readonly [number, string])[] {
-  const frames = new Frames();
+  const frames = new Pkcs11FrameSplitter();
   const found = [];
   for (let [at, turn] = [0, 0]; at < stream.length; turn += 1) {
     const chunk = stream.subarray(at, at + sizes[turn % sizes.length]!);
@@ -66,7 +66,7 @@ after(() => shared[Symbol.dispose]());
 
 test('every call gets an answer, and only the parts that were accepted are signed', async (context) => {
   const { daemons } = await shared.make();
-  const token = new Token((await daemons.start('alice')).keystore, {}, assert.fail);
+  const token = new Pkcs11Token((await daemons.start('alice')).keystore, {}, assert.fail);
   // Session 1 and the private key 1 are there from the start.
   assert.equal(token.find([]).length, 3);
   const [session, small, data] = [fc.constantFrom(1, 1, 1, 2), fc.nat(4), fc.uint8Array({ maxLength: 40 })];
@@ -94,11 +94,11 @@ test('every call gets an answer, and only the parts that were accepted are signe
     fc.array(fc.oneof(honest, anythingFor(honest)), { maxLength: 30, size: 'max' }),
     async (bodies) => {
       const signed: UntypedPayload[] = [];
-      const requests = new Requests(
+      const requests = new Pkcs11SignRequests(
         async (_key, each) => new Uint8Array(64).fill(signed.push(each)),
         new TestClock(),
       );
-      const application = new Application(token, requests);
+      const application = new Pkcs11Application(token, requests);
       /** By session, what the endpoint has accepted since `C_SignInit`. */
       const accepted = new Map<string, Buffer>();
       for (const sentBody of [calls.open(), calls.signInit(1, 1), ...bodies]) {

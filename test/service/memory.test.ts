@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { MpcError } from '#src/core/errors.js';
-import { Lines } from '#src/endpoints/control/lines.js';
+import { LineSplitter } from '#src/endpoints/control/lines.js';
 import { Quota } from '#src/service/clients/quota.js';
 import { Announcements, ClientRequests, callFingerprint } from '#src/service/clients/requests.js';
 import type { OperationResult } from '#src/service/schemas.js';
@@ -128,7 +128,7 @@ test('a message that is announced again is stored only once', async () => {
 });
 
 test('a line that arrives byte by byte takes no more memory than one that arrives in one piece', async () => {
-  const lines = new Lines(MEGABYTE);
+  const lines = new LineSplitter(MEGABYTE);
   const before = await heapBytes();
   for (let i = 0; i < 100_000; i += 1) lines.push(Uint8Array.of(0x61));
   assert.ok((await heapBytes()) - before < 2 * MEGABYTE);

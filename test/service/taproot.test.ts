@@ -13,7 +13,7 @@ import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { KEYS, type KeysView } from '#src/endpoints/console/sections/keys.js';
 import { jwksOf } from '#src/endpoints/http/jwks.js';
 import { answerKms } from '#src/endpoints/http/kms.js';
-import { Token } from '#src/endpoints/pkcs11/token.js';
+import { Pkcs11Token } from '#src/endpoints/pkcs11/token.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import { EthereumAccounts } from '#src/service/ethereum/accounts.js';
@@ -83,7 +83,7 @@ test('KMS, PKCS#11, JWKS and Ethereum do not offer the key', async () => {
     ['Sign', { KeyId, Message: 'aGk=', SigningAlgorithm: 'ECDSA_SHA_256' }],
   ] as const)
     await assert.rejects(answerKms(client, `TrentService.${action}`, members), /BIP-340/, action);
-  assert.deepEqual(new Token(bob.context.store, { keys: ['vault'] }, assert.fail).find([]), []);
+  assert.deepEqual(new Pkcs11Token(bob.context.store, { keys: ['vault'] }, assert.fail).find([]), []);
   const answer = await client.run('public-key', {});
   assert.throws(() => jwksOf(answer), /no keys on BIP-340/);
   await assert.rejects(new EthereumAccounts().list(client, { keys: [], paths: [] }), /[Ee]thereum/);

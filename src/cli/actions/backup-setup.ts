@@ -3,7 +3,7 @@ import { clusterParty, loadCluster } from '../../config/cluster.js';
 import { systemClock } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
-import { isDaemonUp, runCommand } from '../../endpoints/control/client.js';
+import { isDaemonRunning, runCommand } from '../../endpoints/control/client.js';
 import { AutoBackup } from '../../party/backups/auto-backup.js';
 import type { PartyEvent } from '../../party/events.js';
 import { WorkerPool } from '../../protocol/compute/pool.js';
@@ -48,7 +48,7 @@ export async function setup(file: string, options: SetupOptions, context: Comman
       say(`Backing up to the recovery key SHA-256 ${recipient}`);
       return undo;
     };
-    const { backedUp, left } = (await isDaemonUp(plan.control))
+    const { backedUp, left } = (await isDaemonRunning(plan.control))
       ? await atDaemon(plan, write, context)
       : await inStateFolder(self, write, options, context);
     const names = left.map(({ keyId, name }) => (keyId ? keyLabel({ keyId, name }) : 'a damaged key'));

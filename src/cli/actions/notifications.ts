@@ -9,9 +9,9 @@ import { looksLikeUrl, type NotificationSettings } from '../../config/notificati
 import { loadSetting, loadSettings, SETTINGS_FILE } from '../../config/settings.js';
 import { systemClock } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
-import { isDaemonUp, runCommand } from '../../endpoints/control/client.js';
+import { isDaemonRunning, runCommand } from '../../endpoints/control/client.js';
 import { bodyOf } from '../../endpoints/notifications/message.js';
-import { Receiver } from '../../endpoints/notifications/receiver.js';
+import { ChatWebhook } from '../../endpoints/notifications/receiver.js';
 import {
   displayPath,
   MAX_FILE_BYTES,
@@ -28,14 +28,14 @@ import { editSettings } from '../settings-file.js';
 import { printJson, printLine } from '../ui.js';
 
 /** Reads the webhook URL from `file`. If `file` is `-`, reads it from the terminal or from standard input. */
-export async function askForWebhook(file: string, signal: AbortSignal, ca?: string): Promise<Receiver> {
+export async function askForWebhook(file: string, signal: AbortSignal, ca?: string): Promise<ChatWebhook> {
   if (looksLikeUrl(file))
     throw new MpcError('USAGE', 'the webhook URL is a secret, and other users can see arguments', {
       hint: 'name a file that contains the URL, or give - to enter it',
     });
-  if (file !== '-') return new Receiver(readText(file), displayPath(file), ca);
+  if (file !== '-') return new ChatWebhook(readText(file), displayPath(file), ca);
   using typed = await terminalPrompt(signal)?.('Webhook URL');
-  return new Receiver(
+  return new ChatWebhook(
     new TextDecoder().decode(typed?.bytes ?? readBounded(0, MAX_FILE_BYTES)),
     'the input',
     ca,
@@ -47,7 +47,7 @@ export async function askForWebhook(file: string, signal: AbortSignal, ca?: stri
  * settings. Returns the path of the URL file.
  */
 export function saveWebhook(
-  { url, ca }: Receiver,
+  { url, ca }: ChatWebhook,
   path: string,
   self: PartyName,
   events?: NotificationSettings['events'],
@@ -65,7 +65,7 @@ export function saveWebhook(
   return resolve(dirname(path), setting.urlFile);
 }
 
-async function postTest(receiver: Receiver, party: PartyName, signal: AbortSignal): Promise<void> {
+async function postTest(receiver: ChatWebhook, party: PartyName, signal: AbortSignal): Promise<void> {
   const body = bodyOf({ event: 'test', party, time: systemClock.now().toISOString() });
   const failure = await receiver.post({ id: randomUUID(), body }, systemClock, signal);
   throwIfAborted(signal);
@@ -86,7 +86,7 @@ export async function setup(
   using receiver = await askForWebhook(file ?? '-', signal, options.ca);
   await postTest(receiver, self, signal);
   saveWebhook(receiver, path, self, notifications?.events);
-  const reloaded = await isDaemonUp(control);
+  const reloaded = await isDaemonRunning(control);
   try {
     if (reloaded) await runCommand({ socket: control, signal }, 'reload', {});
     if (reloaded && !(await runCommand({ socket: control, signal }, 'status', {})).notifications)
@@ -112,7 +112,7 @@ export async function test(options: SharedOptions, { signal }: CommandContext): 
   const settings = loadSetting(settingsSource(options, self), 'notifications');
   if (settings === undefined)
     throw new MpcError('CONFIG', `${self} has no webhook`, { hint: 'run: ecdsa-mpc notifications setup' });
-  using receiver = Receiver.read(settings);
+  using receiver = ChatWebhook.read(settings);
   await postTest(receiver, self, signal);
   if (options.json) printJson({ event: 'result', party: self, command: 'notifications test' });
   else printLine('✓ Test message delivered');

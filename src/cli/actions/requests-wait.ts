@@ -9,7 +9,7 @@ import { formatDuration } from '../../core/duration.js';
 import { ERROR_CODES, type ErrorCode, MpcError, throwIfAborted } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import { runCommand } from '../../endpoints/control/client.js';
-import { type RequestFacts, resultOfEnded } from '../../endpoints/control/durable.js';
+import { type RequestStateResult, resultOfEnded } from '../../endpoints/control/durable.js';
 import { signatureEvent } from '../../party/one-message.js';
 import { warnOfMissingBackups } from '../backup-warnings.js';
 import { askDaemon, whenDaemonIsUp } from '../daemon.js';
@@ -58,7 +58,7 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
       using waiting = new WaitingReporter(client.socket, access);
       if (request?.ended === undefined) waiting.follow(id);
       if (request === undefined) return await watch(id, options, access);
-      const end = async (): Promise<RequestFacts> =>
+      const end = async (): Promise<RequestStateResult> =>
         request.ended === undefined ? await follow(client.socket, request.id, access, options) : request;
       if (request.operation !== 'sign') {
         if (format !== undefined || out !== undefined)
@@ -130,7 +130,7 @@ async function watch(id: string, options: WaitOptions, { self, context }: PartyA
  * Returns the writer for `--format signed`. Throws `USAGE` unless the messages of the request have a signed
  * form.
  */
-async function writerOf({ key, items = [] }: RequestFacts, findKey: FindKey): Promise<Writer> {
+async function writerOf({ key, items = [] }: RequestStateResult, findKey: FindKey): Promise<Writer> {
   const refusal = (message: string): MpcError =>
     new MpcError('USAGE', message, { hint: 'choose another --format; the request stays as it is' });
   const [first] = items;

@@ -20,15 +20,15 @@ const KEEP_MILLIS = 30_000;
 /** After evaluating for this long, the loop yields so that the daemon can do other work. */
 const TURN_MILLIS = 10;
 
-interface Answer {
+interface CachedApprovers {
   readonly grounds: string;
   readonly until: number;
   readonly people: ReadonlySet<string>;
 }
 
-export class Awaited {
+export class AwaitedApprovers {
   readonly #context: PublicContext;
-  readonly #answers = new WeakMap<ValidRequest, Answer>();
+  readonly #answers = new WeakMap<ValidRequest, CachedApprovers>();
 
   constructor(context: PublicContext) {
     this.#context = context;

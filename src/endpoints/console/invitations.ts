@@ -14,7 +14,7 @@ import { parse } from '../../service/parse.js';
 import type { CommandResult } from '../../service/schemas.js';
 import type { Service } from '../../service/service.js';
 import { challengeFor, checkOwnName, policyOf } from './challenge.js';
-import type { Invitation, Sessions } from './sessions.js';
+import type { ConsoleSessions, Invitation } from './sessions.js';
 
 /**
  * Returns the domain and consoles at which new passkeys are created. While the consoles are moving to another
@@ -30,7 +30,7 @@ const enrolmentSite = (policy: ApprovalPolicy): PasskeySite =>
 export function consoleLink(
   settings: Settings,
   { self, policyApprovals }: Service['context'],
-  sessions: Sessions,
+  sessions: ConsoleSessions,
   invited: string | undefined,
 ): string {
   if (invited === undefined)
@@ -85,7 +85,11 @@ const stepSchema = firstUse.omit({ person: true }).partial().extend({ secret: z.
  * - With a passkey, returns the challenge that the passkey must sign.
  * - With a passkey and its proof, enrols the passkey and returns the updated view.
  */
-export function followInvitation({ context, daemon }: Service, sessions: Sessions, input: unknown): object {
+export function followInvitation(
+  { context, daemon }: Service,
+  sessions: ConsoleSessions,
+  input: unknown,
+): object {
   const { secret, passkey, proof } = parse(stepSchema, input);
   const invitation = sessions.invitation(secret);
   const { person } = invitation;

@@ -10,7 +10,7 @@ import { searchForm } from './escapes.js';
 export const PAGE_SIZE = 20;
 
 /** The page and search that a user has selected. */
-export interface View {
+export interface RequestListView {
   /** The first page is 1. */
   readonly page: number;
   /** A text to look for; empty for all requests. */
@@ -19,7 +19,7 @@ export interface View {
   readonly person?: string | undefined;
 }
 
-export interface Page {
+export interface RequestListPage {
   /** The requests on the page, oldest first. */
   readonly shown: readonly ListedRequest[];
   /** The requested page number, or the last page if there are not that many pages. */
@@ -43,9 +43,9 @@ const LEVELS: readonly ((request: ReceivedRequest) => string | undefined)[] = [
  */
 export function pageOf(
   all: readonly ListedRequest[],
-  view: View,
+  view: RequestListView,
   isForMe: (listed: ListedRequest) => boolean = () => false,
-): Page {
+): RequestListPage {
   const wanted = searchForm(view.find);
   const isFound = (listed: ListedRequest): boolean => searchForm(textOf(listed)).includes(wanted);
   // A link to a request searches for its full id. Show only that request, so that other requests cannot push
@@ -56,7 +56,7 @@ export function pageOf(
   const page = Math.min(view.page, pages);
   const rankOf = (listed: ListedRequest): number =>
     isForMe(listed) ? 0 : listed.state === 'waiting' ? 1 : 2;
-  const ordered = [0, 1, 2].flatMap((rank) => inTurns(found.filter((each) => rankOf(each) === rank)));
+  const ordered = [0, 1, 2].flatMap((rank) => interleave(found.filter((each) => rankOf(each) === rank)));
   const chosen = new Set(ordered.slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE));
   return { shown: found.filter((each) => chosen.has(each)), page, pages };
 }
@@ -66,7 +66,7 @@ const textOf = ({ request: { id, from, facts }, valid }: ListedRequest): string 
     .concat(valid?.messages.map(({ summary }) => summary))
     .join('\n');
 
-function inTurns(requests: readonly ListedRequest[], level = 0): readonly ListedRequest[] {
+function interleave(requests: readonly ListedRequest[], level = 0): readonly ListedRequest[] {
   const groupOf = LEVELS[level];
   if (groupOf === undefined || requests.length < 2) return requests;
   const groups = new Map<string | undefined, ListedRequest[]>();
@@ -76,7 +76,7 @@ function inTurns(requests: readonly ListedRequest[], level = 0): readonly Listed
     if (group === undefined) groups.set(name, [each]);
     else group.push(each);
   }
-  let queues = Array.from(groups.values(), (group) => inTurns(group, level + 1));
+  let queues = Array.from(groups.values(), (group) => interleave(group, level + 1));
   const ordered: ListedRequest[] = [];
   let turn = 0;
   while (queues.length > 1) {

@@ -8,7 +8,7 @@ import { countIndependentApprovals, type RuleRequest } from '../../approvals/rul
 import type { PartyName } from '../../core/errors.js';
 import type { CommandResult } from '../../service/schemas.js';
 
-export interface Progress {
+export interface RuleProgress {
   readonly rule: string;
   readonly given: number;
   readonly needed: number;
@@ -28,8 +28,8 @@ export function progressOf(
   policy: ApprovalPolicy,
   { from, parties }: Pick<RuleRequest, 'from' | 'parties'>,
   { party: self, verdicts, given }: Pick<CommandResult<'explain'>, 'party' | 'verdicts' | 'given'>,
-): Progress[] {
-  const all = verdicts.flatMap(({ rule: name, state, missing }): Progress[] => {
+): RuleProgress[] {
+  const all = verdicts.flatMap(({ rule: name, state, missing }): RuleProgress[] => {
     const rule = state === 'waits' ? policy.rules.find((each) => each.name === name) : undefined;
     if (rule === undefined) return [];
     const counted = given.filter(

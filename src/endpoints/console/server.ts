@@ -5,7 +5,7 @@
  * - This file is the HTTP server.
  * - `sessions.ts`, `sign-in.ts` and `invitations.ts` control access. `challenge.ts` builds the challenges for
  *   decisions.
- * - `state.ts` builds the state that every window shows, and `news.ts` delivers its changes.
+ * - `state.ts` builds the state that every window shows, and `state-poller.ts` delivers its changes.
  * - `sections/` has the routes of each page, and `page/` has the scripts that run in the browser.
  *
  * The static page and its scripts contain no data of the daemon. Reading data needs a session, whose secret
@@ -34,11 +34,11 @@ import { challengeFor, freezableKeys, freezeChallengeFor } from './challenge.js'
 import { DOCUMENT, ICON } from './document.js';
 import { shownJson } from './escapes.js';
 import { enrolInSession, followInvitation } from './invitations.js';
-import { News } from './news.js';
 import { SECTIONS } from './sections/all.js';
 import { Download } from './sections/section.js';
-import type { Sessions } from './sessions.js';
+import type { ConsoleSessions } from './sessions.js';
 import { SignIn } from './sign-in.js';
+import { StatePoller } from './state-poller.js';
 import { STYLE } from './style.js';
 
 const MAX_BODY_BYTES = 16 * 1024;
@@ -65,7 +65,7 @@ export interface ConsoleOptions {
   readonly setting: string;
   readonly address: ConsoleAddress;
   readonly identity?: TlsIdentity | undefined;
-  readonly sessions: Sessions;
+  readonly sessions: ConsoleSessions;
   readonly service: Service;
   /** Called when a call fails because of a bug in ecdsa-mpc. */
   readonly failed: (error: Error) => void;
@@ -80,7 +80,7 @@ export function serveConsole(options: ConsoleOptions): Promise<HttpServer> {
   return HttpServer.listen({ ...options, app: appOf(options, unauthenticated), unauthenticated });
 }
 
-type Call = Context<{ Bindings: HttpBindings }>;
+type HttpContext = Context<{ Bindings: HttpBindings }>;
 
 /**
  * Sets up sign-in by passkey, if the settings enable it. An approver's sessions end as soon as the approver
@@ -111,7 +111,7 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
   } = options;
   const signIn = signInOf(options);
   const app = new Hono<{ Bindings: HttpBindings }>();
-  const news = new News(service);
+  const news = new StatePoller(service);
 
   app.use(
     secureHeaders({
@@ -185,7 +185,7 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
    * Throws `FORBIDDEN` unless the call has a valid session. Returns the signed-in approver, or undefined if a
    * sign-in link opened the session.
    */
-  const checkSession = (call: Call): string | undefined => {
+  const checkSession = (call: HttpContext): string | undefined => {
     const session = sessions.find(secretOf(call));
     if (session !== undefined) return session.holder?.person;
     throw new MpcError('FORBIDDEN', 'you are signed out', {
@@ -259,21 +259,21 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
 
 const limit = (maxSize: number) => bodyLimit({ maxSize, onError: () => refuse('the body is too long') });
 
-const secretOf = (call: Call): string =>
+const secretOf = (call: HttpContext): string =>
   /^Bearer ([\w-]+)$/.exec(call.req.header('Authorization') ?? '')?.[1] ?? '';
 
-const userOf = (call: Call): User => ({ emit: () => {}, signal: call.req.raw.signal });
+const userOf = (call: HttpContext): User => ({ emit: () => {}, signal: call.req.raw.signal });
 
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 
-const answer = (call: Call, value: object, status: 200 | 400 | 403 | 500 = 200): Response =>
+const answer = (call: HttpContext, value: object, status: 200 | 400 | 403 | 500 = 200): Response =>
   call.body(shownJson(value), status, JSON_TYPE);
 
 const refuse = (message: string): never => {
   throw new MpcError('USAGE', message);
 };
 
-async function inputIn(call: Call): Promise<Readonly<Record<string, unknown>>> {
+async function inputIn(call: HttpContext): Promise<Readonly<Record<string, unknown>>> {
   const input = jsonOf(await call.req.text().catch(() => ''), 'the body', 'USAGE');
   if (typeof input !== 'object' || input === null) return refuse('the body is not a JSON object');
   // Drop the field `do`, because only the path may select the command.

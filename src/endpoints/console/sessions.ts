@@ -26,14 +26,14 @@ const MAX_LINKS = 256;
 const MAX_OWN = 16;
 
 /** The approver who has signed in, and the passkey that they used. */
-export interface Holder {
+export interface SignedInApprover {
   readonly person: string;
   readonly passkey: Passkey;
 }
 
 /** A console session. `holder` is missing if a sign-in link opened it. */
-export interface Session {
-  readonly holder?: Holder;
+export interface ConsoleSession {
+  readonly holder?: SignedInApprover;
 }
 
 /** Permission to enrol one passkey under one name. It opens no session. */
@@ -50,7 +50,7 @@ export interface Invitation {
  * A set of secret tokens that expire. They are stored by their hashes, so that the timing of a lookup reveals
  * nothing about a token.
  */
-class Tokens<T> {
+class ExpiringTokens<T> {
   readonly #kept = new Map<string, { readonly until: number; readonly value: T }>();
 
   constructor(
@@ -87,16 +87,16 @@ class Tokens<T> {
 
 const nameOf = (token: string): string => createHash('sha256').update(token).digest('hex');
 
-export class Sessions {
+export class ConsoleSessions {
   /** The sign-in links, each with the session that it has opened. */
-  readonly #links: Tokens<{ session?: string }>;
-  readonly #sessions: Tokens<Session>;
-  readonly #invitations: Tokens<Invitation>;
+  readonly #links: ExpiringTokens<{ session?: string }>;
+  readonly #sessions: ExpiringTokens<ConsoleSession>;
+  readonly #invitations: ExpiringTokens<Invitation>;
 
   constructor(clock: Clock, random: Random) {
-    this.#links = new Tokens(clock, random, LINK_MILLIS);
-    this.#sessions = new Tokens(clock, random, SESSION_MILLIS);
-    this.#invitations = new Tokens(clock, random, INVITATION_MILLIS);
+    this.#links = new ExpiringTokens(clock, random, LINK_MILLIS);
+    this.#sessions = new ExpiringTokens(clock, random, SESSION_MILLIS);
+    this.#invitations = new ExpiringTokens(clock, random, INVITATION_MILLIS);
   }
 
   /** Creates an invitation, and returns its secret. */
@@ -140,11 +140,11 @@ export class Sessions {
    * Opens a session for an approver, and returns its secret. At the limit, only a session of the same
    * approver is evicted.
    */
-  openFor(holder: Holder): string {
+  openFor(holder: SignedInApprover): string {
     return this.#sessions.add({ holder }, MAX_OWN, (other) => other.holder?.person === holder.person);
   }
 
-  find(secret: string): Session | undefined {
+  find(secret: string): ConsoleSession | undefined {
     return this.#sessions.find(secret);
   }
 
@@ -153,7 +153,7 @@ export class Sessions {
   }
 
   /** Ends every approver's session for which `mayStay` returns false. */
-  keepOnly(mayStay: (holder: Holder) => boolean): void {
+  keepOnly(mayStay: (holder: SignedInApprover) => boolean): void {
     this.#sessions.removeAll(({ holder }) => holder !== undefined && !mayStay(holder));
   }
 }

@@ -17,7 +17,7 @@ import type { Clock } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
 import { parse } from '../../service/parse.js';
-import type { Holder } from './sessions.js';
+import type { SignedInApprover } from './sessions.js';
 
 /** How long a ticket is valid, and thus how long the approver has to complete the passkey prompt. */
 const TICKET_MICROS = 5 * 60_000_000;
@@ -97,7 +97,7 @@ export class SignIn {
   }
 
   /** Like {@link identify}, but also throws `FORBIDDEN` if the approver is suspended. */
-  check(input: unknown): Holder {
+  check(input: unknown): SignedInApprover {
     const holder = this.identify(input);
     if (this.mayStay(holder)) return holder;
     throw new MpcError('FORBIDDEN', `${holder.person} is suspended`, {
@@ -118,7 +118,7 @@ export class SignIn {
    * Verifies a signed challenge, marks its ticket as used, and returns the approver. Throws `FORBIDDEN` if
    * the proof is not accepted, and `USAGE` if the call is malformed.
    */
-  identify(input: unknown): Holder {
+  identify(input: unknown): SignedInApprover {
     const { ticket, ...assertion } = parse(proofSchema, input);
     const { person, credential } = assertion;
     const issued = Number.parseInt(ticket, 10);
@@ -149,7 +149,7 @@ export class SignIn {
   /**
    * Whether the approval policy contains this approver with this passkey, and the approver is not suspended.
    */
-  mayStay({ person, passkey }: Holder): boolean {
+  mayStay({ person, passkey }: SignedInApprover): boolean {
     const passkeys = this.#context.policy()?.people.get(person)?.passkeys ?? [];
     const isListed = passkeys.some(({ id, key }) => id === passkey.id && key === passkey.key);
     return isListed && !this.#context.isSuspended(person);

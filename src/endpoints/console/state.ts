@@ -17,11 +17,11 @@ import { type ListedRequest, listRequests } from '../../service/open-requests.js
 import type { CommandResult, RequestDescription, Status } from '../../service/schemas.js';
 import type { Service } from '../../service/service.js';
 import type { AuditRecord } from '../../storage/audit/record.js';
-import type { Awaited } from './awaited.js';
+import type { AwaitedApprovers } from './awaited.js';
 import { withBatchTitle } from './batch-title.js';
 import { hasOwnEscapes, shownJson } from './escapes.js';
-import { pageOf, type View } from './paging.js';
-import { type Progress, progressOf } from './progress.js';
+import { pageOf, type RequestListView } from './paging.js';
+import { progressOf, type RuleProgress } from './progress.js';
 
 const WORDS = Object.fromEntries(OPERATION_NAMES.map((name) => [name, operationOf(name).words]));
 
@@ -40,10 +40,10 @@ export interface ShownRequest extends RequestDescription {
   readonly warnings: readonly string[];
   /** The verdict of the approval policy, if the policy decides on this request at this party. */
   readonly explanation?: CommandResult<'explain'> | undefined;
-  readonly progress: readonly Progress[];
+  readonly progress: readonly RuleProgress[];
 }
 
-export interface ConsoleState extends View {
+export interface ConsoleState extends RequestListView {
   readonly status: Status;
   /** The requests on this page, oldest first. */
   readonly requests: readonly ShownRequest[];
@@ -67,37 +67,43 @@ export interface ConsoleState extends View {
 }
 
 /** The fields of the state that differ between windows, except for `requests`. */
-type Own = Pick<ConsoleState, keyof View | 'pages' | 'moreRequests' | 'forMe' | 'waitingForMe'>;
+type WindowFields = Pick<
+  ConsoleState,
+  keyof RequestListView | 'pages' | 'moreRequests' | 'forMe' | 'waitingForMe'
+>;
 
 /** A fragment of JSON text, with its hash. */
-interface Piece {
+interface JsonFragment {
   readonly json: string;
   readonly hash: string;
 }
 
-const pieceOf = (json: string): Piece => ({ json, hash: createHash('sha256').update(json).digest('hex') });
+const fragmentOf = (json: string): JsonFragment => ({
+  json,
+  hash: createHash('sha256').update(json).digest('hex'),
+});
 
 /** The daemon's state at one moment. Parts that several windows show are serialised only once. */
-export class Snapshot {
+export class ConsoleSnapshot {
   readonly #service: Service;
-  readonly #awaited: Awaited;
+  readonly #awaited: AwaitedApprovers;
   readonly #requests: readonly ListedRequest[];
-  readonly #common: Piece;
-  readonly #shown = new Map<ListedRequest, Piece>();
-  #people: ReturnType<Awaited['of']> | undefined;
+  readonly #common: JsonFragment;
+  readonly #shown = new Map<ListedRequest, JsonFragment>();
+  #people: ReturnType<AwaitedApprovers['of']> | undefined;
 
-  static async of(service: Service, awaited: Awaited): Promise<Snapshot> {
+  static async of(service: Service, awaited: AwaitedApprovers): Promise<ConsoleSnapshot> {
     await service.daemon.backups.checkFolder();
-    return new Snapshot(service, awaited, await service.status());
+    return new ConsoleSnapshot(service, awaited, await service.status());
   }
 
-  private constructor(service: Service, awaited: Awaited, { links, ...status }: Status) {
+  private constructor(service: Service, awaited: AwaitedApprovers, { links, ...status }: Status) {
     const { context, daemon } = service;
     this.#service = service;
     this.#awaited = awaited;
     this.#requests = listRequests(daemon, context.self);
     const { text: _, ...approvals } = describeApprovalPolicy(service);
-    const common: Omit<ConsoleState, keyof Own | 'requests'> = {
+    const common: Omit<ConsoleState, keyof WindowFields | 'requests'> = {
       // Omit the round-trip times. They change constantly, so every snapshot would count as a change.
       status: { ...status, links: links.map((link) => ({ ...link, roundTripMillis: undefined })) },
       waiting: this.#requests.filter(({ state }) => state === 'waiting').length,
@@ -105,20 +111,20 @@ export class Snapshot {
       records: context.audit.newest.map(withoutText),
       words: WORDS,
     };
-    this.#common = pieceOf(shownJson(common).slice(1, -1));
+    this.#common = fragmentOf(shownJson(common).slice(1, -1));
   }
 
   /**
    * Returns the {@link ConsoleState} for one window. `change` is a number derived from the state's hash, so
    * it differs when the state does. It is never 0.
    */
-  async stateFor(view: View): Promise<{ readonly change: number; readonly json: () => string }> {
+  async stateFor(view: RequestListView): Promise<{ readonly change: number; readonly json: () => string }> {
     const { person, find } = view;
     if (person !== undefined) this.#people ??= this.#awaited.of(this.#requests);
     const people = person === undefined ? undefined : await this.#people;
     const isForMe = ({ request }: ListedRequest): boolean => people?.get(request.id)?.has(person!) === true;
     const { shown, page, pages } = pageOf(this.#requests, view, isForMe);
-    const own: Own = {
+    const own: WindowFields = {
       person,
       page,
       pages,
@@ -129,15 +135,15 @@ export class Snapshot {
     };
     const requests = shown.map((listed) => this.#pieceOf(listed));
     const ownJson = shownJson(own).slice(1, -1);
-    const { hash } = pieceOf([ownJson, this.#common.hash, ...requests.map((each) => each.hash)].join());
+    const { hash } = fragmentOf([ownJson, this.#common.hash, ...requests.map((each) => each.hash)].join());
     return {
       change: Number.parseInt(hash.slice(0, 12), 16) + 1,
       json: () => `{${this.#common.json},${ownJson},"requests":[${requests.map(({ json }) => json).join()}]}`,
     };
   }
 
-  #pieceOf(listed: ListedRequest): Piece {
-    const piece = this.#shown.get(listed) ?? pieceOf(shownJson(show(this.#service, listed)));
+  #pieceOf(listed: ListedRequest): JsonFragment {
+    const piece = this.#shown.get(listed) ?? fragmentOf(shownJson(show(this.#service, listed)));
     this.#shown.set(listed, piece);
     return piece;
   }

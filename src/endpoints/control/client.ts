@@ -10,13 +10,13 @@ import { TOO_LARGE_HINT } from '../../core/large-files.js';
 import type { EventSink, PartyEvent } from '../../party/events.js';
 import { COMMANDS, type CommandName, type CommandParams, type CommandResult } from '../../service/schemas.js';
 import { displayPath } from '../../storage/files/files.js';
-import { Lines } from './lines.js';
-import { classifyConnectError, isAnswered, MAX_REQUEST_BYTES, socketOf } from './socket.js';
+import { LineSplitter } from './lines.js';
+import { classifyConnectError, isListening, MAX_REQUEST_BYTES, socketOf } from './socket.js';
 
 /** The maximum size of one event from the daemon. */
 const MAX_EVENT_BYTES = 64 * 1024 * 1024;
 
-export interface ClientOptions {
+export interface ControlClientOptions {
   /** Path of the control socket. */
   readonly socket: string;
   /** Receives the progress events. */
@@ -31,8 +31,8 @@ export interface ClientOptions {
  * Whether a daemon accepts connections at `path`. Throws `FILE` if the file at `path` is not a socket, or if
  * another user could have created it.
  */
-export const isDaemonUp = async (path: string): Promise<boolean> =>
-  socketOf(path) !== undefined && (await isAnswered(path));
+export const isDaemonRunning = async (path: string): Promise<boolean> =>
+  socketOf(path) !== undefined && (await isListening(path));
 
 /**
  * Sends a command to the daemon and returns the result.
@@ -45,7 +45,7 @@ export const isDaemonUp = async (path: string): Promise<boolean> =>
  * - The abort reason, if `signal` is aborted.
  */
 export async function runCommand<N extends CommandName>(
-  options: ClientOptions,
+  options: ControlClientOptions,
   name: N,
   params: CommandParams<N>,
 ): Promise<CommandResult<N>> {
@@ -58,7 +58,7 @@ export async function runCommand<N extends CommandName>(
  * {@link runCommand}.
  */
 export async function ask<T>(
-  { socket: path, emit = () => {}, signal }: ClientOptions,
+  { socket: path, emit = () => {}, signal }: ControlClientOptions,
   request: object,
   result: z.ZodType<T>,
 ): Promise<T> {
@@ -73,7 +73,7 @@ export async function ask<T>(
   let last: unknown;
   try {
     await connected(path, socket, signal);
-    await answer(
+    await sendAndReadResponse(
       socket,
       line,
       (event) => {
@@ -92,9 +92,9 @@ export async function ask<T>(
 }
 
 function connected(path: string, socket: Socket, signal: AbortSignal | undefined): Promise<void> {
-  let listening = () => {};
+  let stopListening = () => {};
   return new Promise<void>((resolve, reject) => {
-    listening = whenAborted(signal, reject);
+    stopListening = whenAborted(signal, reject);
     socket.once('connect', resolve);
     socket.once('error', reject);
   })
@@ -102,20 +102,20 @@ function connected(path: string, socket: Socket, signal: AbortSignal | undefined
       if (cause instanceof MpcError) throw cause;
       throw classifyConnectError(path, cause) === 'busy' ? busy(path) : noDaemon(path);
     })
-    .finally(() => listening());
+    .finally(() => stopListening());
 }
 
 /** Sends the request and reads the response up to its last line. */
-function answer(
+function sendAndReadResponse(
   socket: Socket,
   request: Uint8Array,
   onEvent: EventSink,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  const lines = new Lines(MAX_EVENT_BYTES);
-  let listening = () => {};
+  const lines = new LineSplitter(MAX_EVENT_BYTES);
+  let stopListening = () => {};
   return new Promise<void>((resolve, reject) => {
-    listening = whenAborted(signal, reject);
+    stopListening = whenAborted(signal, reject);
     let over = false;
     socket.on('data', (chunk) => {
       try {
@@ -132,10 +132,10 @@ function answer(
         reject(error instanceof RangeError ? unexpectedResponse(error) : error);
       }
     });
-    socket.once('error', (cause) => reject(gone(cause)));
-    socket.once('close', () => reject(gone()));
+    socket.once('error', (cause) => reject(disconnectedError(cause)));
+    socket.once('close', () => reject(disconnectedError()));
     socket.write(request);
-  }).finally(() => listening());
+  }).finally(() => stopListening());
 }
 
 const errorSchema = z.strictObject({
@@ -192,7 +192,7 @@ const busy = (path: string): MpcError =>
     hint: 'try again later',
   });
 
-const gone = (cause?: unknown): MpcError =>
+const disconnectedError = (cause?: unknown): MpcError =>
   new MpcError('UNREACHABLE', 'the daemon disconnected before its response was complete', {
     hint: "look at the daemon's log; `ecdsa-mpc audit show` tells what became of the request",
     cause,

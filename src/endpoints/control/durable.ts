@@ -3,15 +3,15 @@
 import { signResult } from '../../party/operations/sign-schemas.js';
 import type { OperationName } from '../../party/operations/table.js';
 import type { CommandResult, OperationResult } from '../../service/schemas.js';
-import { AWAY_MILLIS, keepAsking, type Patience } from '../keep-asking.js';
-import { type ClientOptions, errorOf, runCommand, unexpectedResponse } from './client.js';
+import { MAX_UNREACHABLE_MILLIS, type PollOptions, pollUntilEnded } from '../poll.js';
+import { type ControlClientOptions, errorOf, runCommand, unexpectedResponse } from './client.js';
 
-export type RequestFacts = CommandResult<'request-state'>;
+export type RequestStateResult = CommandResult<'request-state'>;
 
 /** How long one poll asks the daemon to wait for the request to end. */
 const WAIT_MILLIS = 10 * 60_000;
 
-export interface WaitOptions extends ClientOptions, Pick<Patience, 'hint' | 'away'> {
+export interface WaitForEndOptions extends ControlClientOptions, Pick<PollOptions, 'hint' | 'away'> {
   /** How long the daemon may be unreachable before the wait fails. Default: five minutes. */
   readonly awayMillis?: number | undefined;
 }
@@ -20,15 +20,15 @@ export interface WaitOptions extends ClientOptions, Pick<Patience, 'hint' | 'awa
  * Waits until the request has ended, and returns its final state. Throws `USAGE` for an unknown id,
  * `UNREACHABLE` if the daemon is unreachable for too long, and the abort reason if the signal is aborted.
  */
-export function waitForEnd(options: WaitOptions, id: string): Promise<RequestFacts> {
-  const { signal, hint, away, awayMillis = AWAY_MILLIS } = options;
-  const ask = async (): Promise<RequestFacts | undefined> => {
+export function waitForEnd(options: WaitForEndOptions, id: string): Promise<RequestStateResult> {
+  const { signal, hint, away, awayMillis = MAX_UNREACHABLE_MILLIS } = options;
+  const ask = async (): Promise<RequestStateResult | undefined> => {
     const found = await runCommand(options, 'request-state', { id, wait: WAIT_MILLIS });
     return found.ended === undefined ? undefined : found;
   };
   // If the request has failed, its error is part of the command's result and is not thrown. So a thrown
   // `UNREACHABLE` always means that the daemon cannot be reached.
-  return keepAsking(id, ask, {
+  return pollUntilEnded(id, ask, {
     signal,
     hint,
     away,
@@ -43,7 +43,7 @@ export function waitForEnd(options: WaitOptions, id: string): Promise<RequestFac
 export async function resultOfEnded<N extends OperationName>({
   result,
   error,
-}: RequestFacts): Promise<OperationResult<N>> {
+}: RequestStateResult): Promise<OperationResult<N>> {
   if (error !== undefined) throw errorOf(error);
   const signed = signResult.safeParse(result);
   if (signed.success) return signed.data as OperationResult<N>;

@@ -4,7 +4,7 @@ import { CollectedBytes } from '../../core/collected-bytes.js';
 const NEWLINE = 0x0a;
 const decoder = new TextDecoder('utf-8', { fatal: true });
 
-export class Lines {
+export class LineSplitter {
   readonly #maxBytes: number;
   readonly #line = new CollectedBytes();
 

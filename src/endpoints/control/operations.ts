@@ -7,10 +7,10 @@ import { signParams, signResult } from '../../party/operations/sign-schemas.js';
 import type { OperationName, ParamsOf } from '../../party/operations/table.js';
 import { type DetachedResponse, detachedSchema } from '../../service/durable-schemas.js';
 import type { OperationResult } from '../../service/schemas.js';
-import { ask, type ClientOptions } from './client.js';
+import { ask, type ControlClientOptions } from './client.js';
 
 /** Optional fields that any operation accepts in addition to its own parameters. */
-export interface Asking {
+export interface OperationCallOptions {
   /** Time limits in milliseconds. The daemon withdraws the request when either limit is exceeded. */
   readonly timeout?: number | undefined;
   readonly connectTimeout?: number | undefined;
@@ -31,13 +31,13 @@ export async function schemasOf(name: OperationName): Promise<Record<'params' | 
 
 /** Requests a key operation and waits for its result. */
 export async function requestOperation<N extends OperationName>(
-  options: ClientOptions,
+  options: ControlClientOptions,
   name: N,
   params: ParamsOf<N>,
-  asking: Asking = {},
+  callOptions: OperationCallOptions = {},
 ): Promise<OperationResult<N>> {
   const result = (await schemasOf(name)).result as z.ZodType<OperationResult<N>>;
-  return await ask(options, { ...(await lineOf(name, params)), ...asking }, result);
+  return await ask(options, { ...(await lineOf(name, params)), ...callOptions }, result);
 }
 
 /**
@@ -45,12 +45,16 @@ export async function requestOperation<N extends OperationName>(
  * disk.
  */
 export async function detachOperation<N extends OperationName>(
-  options: ClientOptions,
+  options: ControlClientOptions,
   name: N,
   params: ParamsOf<N>,
-  asking: Asking = {},
+  callOptions: OperationCallOptions = {},
 ): Promise<DetachedResponse> {
-  return await ask(options, { ...(await lineOf(name, params)), ...asking, detach: true }, detachedSchema);
+  return await ask(
+    options,
+    { ...(await lineOf(name, params)), ...callOptions, detach: true },
+    detachedSchema,
+  );
 }
 
 async function lineOf<N extends OperationName>(name: N, params: ParamsOf<N>): Promise<object> {

@@ -22,8 +22,8 @@ import { describeError, invariant, MpcError, type PartyName } from '../../core/e
 import { jsonOf } from '../../core/json.js';
 import { asciiJson } from '../../core/untrusted.js';
 import { writeTogether } from '../../network/write-together.js';
-import { Lines } from './lines.js';
-import { listenAlone, MAX_REQUEST_BYTES } from './socket.js';
+import { LineSplitter } from './lines.js';
+import { listenExclusively, MAX_REQUEST_BYTES } from './socket.js';
 
 export interface ControlLimits {
   /** The maximum size of a request. */
@@ -93,7 +93,7 @@ export type ControlHandler = (request: unknown, connection: ControlConnection) =
  * Reports a problem for the daemon's log. `what` is always text written by ecdsa-mpc, never text from a
  * client.
  */
-export type Notice = (what: string, error?: unknown) => void;
+export type ProblemReporter = (what: string, error?: unknown) => void;
 
 export interface ControlOptions {
   readonly path: string;
@@ -106,16 +106,16 @@ export interface ControlOptions {
    * Whether a request is served even when the limit on clients is reached. Default: false for all requests.
    */
   readonly isEmergency?: (request: unknown) => boolean;
-  readonly notice?: Notice;
+  readonly notice?: ProblemReporter;
   readonly limits?: Partial<ControlLimits>;
 }
 
 /** The state and options that all connections of a server share. */
-interface Context extends Pick<ControlOptions, 'isEmergency'> {
+interface ControlServerContext extends Pick<ControlOptions, 'isEmergency'> {
   readonly party: PartyName;
   readonly handle: ControlHandler;
   readonly mayWait: MayWaitPredicate;
-  readonly notice: Notice;
+  readonly notice: ProblemReporter;
   readonly limits: ControlLimits;
   /** The current usage of the limits with the same names in {@link ControlLimits}. */
   readonly served: { waiting: number; waitingBytes: number; connections: number };
@@ -124,11 +124,11 @@ interface Context extends Pick<ControlOptions, 'isEmergency'> {
 
 export class ControlServer {
   readonly #server: Server;
-  readonly #context: Context;
-  readonly #callers = new Set<Caller>();
+  readonly #context: ControlServerContext;
+  readonly #callers = new Set<ControlConnectionHandler>();
   #closing: Promise<void> | undefined;
 
-  private constructor(context: Context) {
+  private constructor(context: ControlServerContext) {
     this.#context = context;
     this.#server = createServer({ allowHalfOpen: true }, (socket) => this.#connected(socket));
     this.#server.maxConnections = 2 * context.limits.connections + context.limits.waiting;
@@ -154,7 +154,7 @@ export class ControlServer {
       served: { waiting: 0, waitingBytes: 0, connections: 0 },
       turn: new Semaphore(REQUESTS_PER_TURN),
     });
-    await listenAlone(control.#server, path);
+    await listenExclusively(control.#server, path);
     control.#server.on('error', (error) => notice('a client could not be accepted', error));
     return control;
   }
@@ -169,7 +169,7 @@ export class ControlServer {
   }
 
   #connected(socket: Socket): void {
-    const caller = new Caller(socket, this.#context);
+    const caller = new ControlConnectionHandler(socket, this.#context);
     this.#callers.add(caller);
     socket.once('close', () => this.#callers.delete(caller));
     void caller.serve();
@@ -193,25 +193,25 @@ const badRequest = (what: string): MpcError =>
   new MpcError('USAGE', `the request ${what}`, { hint: 'send one object of JSON in one line' });
 
 /** A client's parsed request line, and the length of that line. */
-interface Request {
+interface RequestLine {
   readonly value: unknown;
   readonly bytes: number;
 }
 
 /** Reads, handles and answers the request of one client. */
-class Caller {
+class ControlConnectionHandler {
   readonly #socket: Socket;
-  readonly #context: Context;
+  readonly #context: ControlServerContext;
   readonly #ending = new AbortController();
   #probe: NodeJS.Timeout | undefined;
   /** Whether the last line has been sent, or the client has disconnected. */
-  #over = false;
+  #isFinished = false;
 
-  constructor(socket: Socket, context: Context) {
+  constructor(socket: Socket, context: ControlServerContext) {
     this.#socket = socket;
     this.#context = context;
     socket.on('error', () => {}); // A 'close' event always follows.
-    socket.once('close', () => this.#gone());
+    socket.once('close', () => this.#onDisconnect());
   }
 
   async serve(): Promise<void> {
@@ -219,8 +219,8 @@ class Caller {
     try {
       const request = await this.#read();
       const mayWait = this.#context.mayWait(request?.value);
-      if (!this.#context.isEmergency?.(request?.value)) this.#enter(mayWait ? 'waiting' : 'connections', 1);
-      if (mayWait) this.#enter('waitingBytes', request?.bytes ?? 0);
+      if (!this.#context.isEmergency?.(request?.value)) this.#reserve(mayWait ? 'waiting' : 'connections', 1);
+      if (mayWait) this.#reserve('waitingBytes', request?.bytes ?? 0);
       this.#watch();
       const place = await this.#context.turn.enter(signal);
       setImmediate(() => place[Symbol.dispose]());
@@ -236,7 +236,7 @@ class Caller {
    * Reserves `size` units of the given limit until the connection closes. Throws `UNREACHABLE` if that would
    * exceed the limit.
    */
-  #enter(place: keyof Context['served'], size: number): void {
+  #reserve(place: keyof ControlServerContext['served'], size: number): void {
     const { served, limits } = this.#context;
     if (served[place] + size > limits[place]) throw tooMany();
     served[place] += size;
@@ -253,7 +253,7 @@ class Caller {
 
   /** Aborts the request because the daemon is stopping. */
   stop(): void {
-    if (this.#over) return;
+    if (this.#isFinished) return;
     this.#ending.abort(
       new MpcError('UNREACHABLE', 'the daemon is stopping', {
         hint: 'start the daemon again; `ecdsa-mpc audit show` tells what became of the request',
@@ -263,7 +263,7 @@ class Caller {
 
   drop(): void {
     this.#socket.destroy();
-    this.#gone();
+    this.#onDisconnect();
   }
 
   /**
@@ -279,11 +279,11 @@ class Caller {
    * Reads the request line. Resolves to undefined if the client closes the connection without sending
    * anything.
    */
-  #read(): Promise<Request | undefined> {
+  #read(): Promise<RequestLine | undefined> {
     const { requestBytes, requestMillis } = this.#context.limits;
-    const lines = new Lines(requestBytes);
+    const lines = new LineSplitter(requestBytes);
     const { signal } = this.#ending;
-    return new Promise<Request | undefined>((resolve, reject) => {
+    return new Promise<RequestLine | undefined>((resolve, reject) => {
       const late = setTimeout(() => reject(badRequest('did not come in time')), requestMillis).unref();
       const ended = () => (lines.begun ? reject(badRequest('has no end')) : resolve(undefined));
       const received = (chunk: Buffer) => {
@@ -312,7 +312,7 @@ class Caller {
    */
   #watch(): void {
     const probe = () => {
-      if (this.#over) return;
+      if (this.#isFinished) return;
       this.#socket.write('\n');
       this.#probe = setTimeout(probe, this.#context.limits.probeMillis).unref();
     };
@@ -323,7 +323,7 @@ class Caller {
   #emit(event: object): void {
     const { event: name } = event as { event?: unknown };
     invariant(name !== 'end' && name !== 'error', 'a request ends by the end of its handler');
-    if (this.#over) return;
+    if (this.#isFinished) return;
     if (this.#socket.writableLength > this.#context.limits.unreadBytes) {
       this.#context.notice('dropped a client that does not read');
       this.drop();
@@ -334,17 +334,17 @@ class Caller {
   }
 
   #finish(last: object): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#isFinished) return;
+    this.#isFinished = true;
     clearTimeout(this.#probe);
     this.#socket.end(`${asciiJson(last)}\n`);
     const late = setTimeout(() => this.#socket.destroy(), this.#context.limits.lingerMillis).unref();
     this.#socket.once('close', () => clearTimeout(late));
   }
 
-  #gone(): void {
-    if (this.#over) return;
-    this.#over = true;
+  #onDisconnect(): void {
+    if (this.#isFinished) return;
+    this.#isFinished = true;
     clearTimeout(this.#probe);
     this.#ending.abort(new MpcError('INTERRUPTED', 'the client has gone'));
   }

@@ -93,11 +93,11 @@ export function classifyConnectError(path: string, { code }: NodeJS.ErrnoExcepti
  * is already listening there, if the path exists and is not a socket, or if other users outside `group` could
  * access the socket.
  */
-export async function listenAlone(server: Server, path: string, group?: string): Promise<void> {
+export async function listenExclusively(server: Server, path: string, group?: string): Promise<void> {
   checkSocketPath(path, group);
   const found = socketOf(path, group);
   if (found !== undefined) {
-    if (await isAnswered(path)) throw runningAlready(path);
+    if (await isListening(path)) throw runningAlready(path);
     removeSocket(path, found, OTHER_PATH_HINT);
   }
   try {
@@ -135,7 +135,7 @@ const runningAlready = (path: string): MpcError =>
  * Whether a daemon is listening on the socket at `path`. Throws `FILE` if the socket is not accessible or has
  * the wrong type.
  */
-export async function isAnswered(path: string): Promise<boolean> {
+export async function isListening(path: string): Promise<boolean> {
   const error = await connectError(path);
   return error === undefined || classifyConnectError(path, error) === 'busy';
 }

@@ -5,16 +5,16 @@ import { isEnd } from '../../daemon/requests/states.js';
 import { INTERNAL_ERROR_MESSAGE } from '../../service/clients/client-errors.js';
 import type { ClientRequest } from '../../service/clients/requests.js';
 import { AuthenticationError } from './authenticate.js';
-import { type Call, type Ended, fail } from './call.js';
+import { type ApiCall, type EndedRequest, fail } from './call.js';
 
-export const requestOf = (call: Call, id: string): ClientRequest =>
+export const requestOf = (call: ApiCall, id: string): ClientRequest =>
   call.get('session').request(id) ?? fail(404, 'no open or recent request of this client has that id');
 
 /**
  * Responds with 200 and the result, or with 202 if the request is still open. If the request has failed,
  * throws its error.
  */
-export async function answer(call: Call, request: ClientRequest, millis?: number): Promise<Response> {
+export async function answer(call: ApiCall, request: ClientRequest, millis?: number): Promise<Response> {
   try {
     const result = await call.get('session').answerOrMakeDurable(request, millis);
     if (result === undefined) return accepted(call, request);
@@ -31,10 +31,10 @@ export async function answer(call: Call, request: ClientRequest, millis?: number
 }
 
 /** Responds with 202 and the request id, which the client can use to poll for the result. */
-export const accepted = (call: Call, { id, state }: ClientRequest): Response =>
+export const accepted = (call: ApiCall, { id, state }: ClientRequest): Response =>
   call.json({ request: id, state }, 202);
 
-export async function cancel(call: Call, request: ClientRequest): Promise<Response> {
+export async function cancel(call: ApiCall, request: ClientRequest): Promise<Response> {
   try {
     return call.json(await call.get('session').run('cancel', { id: request.id }));
   } catch (error) {
@@ -61,7 +61,7 @@ const STATUSES: Partial<Readonly<Record<ErrorCode, number>>> = {
 
 export function describeHttpError(
   cause: unknown,
-  ended?: Ended,
+  ended?: EndedRequest,
 ): { readonly status: number; readonly body: object } {
   const error = asMpcError(cause);
   const { code, message, hint, culprits, requestId: request } = error;

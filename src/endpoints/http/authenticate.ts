@@ -37,7 +37,7 @@ export interface HttpRequest {
 }
 
 /** A verified request signature and its timestamp. */
-export interface Signed {
+export interface RequestSignature {
   readonly signature: string;
   readonly time: Date;
 }
@@ -131,12 +131,12 @@ export async function checkSignature(
   client: Client,
   { method, url, headers, body }: HttpRequest,
   now: Date,
-): Promise<Signed> {
+): Promise<RequestSignature> {
   const [, , date = '', region = '', service = '', names = '', signature = ''] =
     SIGNED.exec(headers.authorization ?? '') ?? [];
   const signed = new Set(names.split(';'));
   const dated = signed.has('x-amz-date') ? 'x-amz-date' : 'date';
-  const dateHeader = once(String(headers[dated]));
+  const dateHeader = withoutRepetition(String(headers[dated]));
   const signingDate = timeOf(dateHeader);
   // The signature must cover `x-amz-target`, which names the KMS command. Otherwise, without TLS, an attacker
   // on the network could turn a signed command into a different one.
@@ -199,7 +199,7 @@ export async function checkSignature(
  * Removes the repetition from a header value that was sent twice. curl 7 sends a date header from its user
  * twice, but signs only one copy.
  */
-function once(value: string): string {
+function withoutRepetition(value: string): string {
   const half = value.slice(0, value.length / 2 - 1);
   return value === `${half}, ${half}` ? half : value;
 }

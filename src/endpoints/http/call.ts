@@ -20,7 +20,7 @@ import { type CallParams, paramsSchema } from '../../service/clients/clients.js'
 import type { QuotaSlot } from '../../service/clients/quota.js';
 import type { ClientSession } from '../../service/clients/session.js';
 import { parse } from '../../service/parse.js';
-import type { Signed } from './authenticate.js';
+import type { RequestSignature } from './authenticate.js';
 
 /**
  * The maximum number of JSON structure characters in a body. This limits fields, array entries and nesting
@@ -32,7 +32,7 @@ const MAX_MARKS = 2_000;
  * The Hono environment of a call: the Node.js request and response objects, and the variables that handlers
  * set.
  */
-export interface Env {
+export interface ApiEnv {
   Bindings: HttpBindings;
   /**
    * `session` executes commands for the authenticated client. `signed` is the request's AWS signature, if it
@@ -41,18 +41,18 @@ export interface Env {
   Variables: {
     session: ClientSession;
     body: Uint8Array;
-    signed: Signed | undefined;
-    ended: Ended | undefined;
+    signed: RequestSignature | undefined;
+    ended: EndedRequest | undefined;
   };
 }
 
 /** The id and final state of a request that ended with the error in the response. */
-export interface Ended {
+export interface EndedRequest {
   readonly request: string;
   readonly state: EndState;
 }
 
-export type Call = Context<Env>;
+export type ApiCall = Context<ApiEnv>;
 
 export const fail = (status: 400 | 404 | 405 | 413, message: string): never => {
   throw new HTTPException(status, { message });
@@ -90,7 +90,7 @@ export async function bodyOf(
 
 const decoder = new TextDecoder();
 
-export function paramsIn(call: Call): CallParams {
+export function paramsIn(call: ApiCall): CallParams {
   const body = call.get('body');
   let marks = 0;
   for (let i = 0; i < body.length; i += 1) if (MARKS.has(body[i]!)) marks += 1;
@@ -108,7 +108,7 @@ export function paramsIn(call: Call): CallParams {
  * Returns the values of the query parameters `names`. Rejects unknown and repeated parameters, because they
  * would otherwise be silently ignored.
  */
-export function queryOf(call: Call, names: readonly string[]): (string | undefined)[] {
+export function queryOf(call: ApiCall, names: readonly string[]): (string | undefined)[] {
   const query = call.req.queries();
   for (const [name, values] of Object.entries(query)) {
     if (!names.includes(name))
@@ -126,7 +126,7 @@ export function queryOf(call: Call, names: readonly string[]): (string | undefin
  * Returns the value of one query parameter, for a route that ignores unknown parameters such as cache
  * busters. Still rejects a likely misspelling of `name`, and two different values for it.
  */
-export function queryValue(call: Call, name: string): string | undefined {
+export function queryValue(call: ApiCall, name: string): string | undefined {
   const { [name]: values = [], ...others } = call.req.queries();
   const misspelt = Object.keys(others).find((other) => similarNames(other, [name]).length > 0);
   if (misspelt !== undefined) fail(400, `the query cannot have ${quoted(misspelt, 40)}: write ${name}`);
@@ -137,7 +137,7 @@ export function queryValue(call: Call, name: string): string | undefined {
 /**
  * Parses the `wait` query parameter, which is a number of seconds or a duration, and returns milliseconds.
  */
-export function waitOf(call: Call): number {
+export function waitOf(call: ApiCall): number {
   const text = queryValue(call, 'wait')?.trim() ?? '';
   // Treat values such as `undefined` or a negative time as zero. Existing applications may poll with such
   // values, and could mistake an error response for the final result of their request.
@@ -150,7 +150,7 @@ export function waitOf(call: Call): number {
  * Rejects command options in the query string, which commands ignore. If such an option were silently
  * ignored, the client would wrongly believe that its retry is safe, or that a derived key is used.
  */
-export function checkNoOptionInQuery(call: Call): void {
+export function checkNoOptionInQuery(call: ApiCall): void {
   for (const name of Object.keys(call.req.query())) {
     const meant = name === 'path' ? name : optionMeantBy(name);
     if (meant !== undefined)

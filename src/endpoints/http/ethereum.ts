@@ -17,8 +17,8 @@ import { RequestError } from '../../service/ethereum/signing.js';
 import { transactionsOf } from '../../service/ethereum/transaction-store.js';
 import { Transactions } from '../../service/ethereum/transactions.js';
 import { IDEMPOTENCY_HEADER } from './authenticate.js';
-import { type Call, callsIn, errorAnswer, resultAnswer } from './ethereum/calls.js';
-import { resultOf, type Scene } from './ethereum/methods.js';
+import { errorAnswer, type JsonRpcCall, parseCalls, resultAnswer } from './ethereum/calls.js';
+import { type JsonRpcContext, resultOf } from './ethereum/methods.js';
 import { HttpNode } from './ethereum/node.js';
 
 /**
@@ -30,7 +30,7 @@ export const FOUNDRY_MILLIS = 40_000;
 const MAX_PAUSE_SECONDS = 300;
 
 /** The memory quota for node responses, shared by all clients. */
-const ANSWERS: QuotaLimits = { count: Number.POSITIVE_INFINITY, bytes: 128 * 1024 * 1024 };
+const NODE_RESPONSE_QUOTA: QuotaLimits = { count: Number.POSITIVE_INFINITY, bytes: 128 * 1024 * 1024 };
 
 export interface EthereumOptions {
   readonly context: ClientsContext;
@@ -44,7 +44,7 @@ export interface EthereumOptions {
 }
 
 /** An HTTP request from an authenticated client. */
-export interface Posted extends HttpBindings {
+export interface EthereumHttpRequest extends HttpBindings {
   readonly session: ClientSession;
   /** The last segment of the URL path, which should be the chain id. */
   readonly chain: string;
@@ -57,7 +57,7 @@ export class EthereumEndpoint {
   readonly #nodes: ReadonlyMap<number, HttpNode>;
   readonly #accounts = new EthereumAccounts();
   readonly #transactions: Transactions;
-  readonly #answers = new Quota(ANSWERS);
+  readonly #answers = new Quota(NODE_RESPONSE_QUOTA);
 
   constructor(options: EthereumOptions) {
     const { context, nodes, most, failed, warn } = options;
@@ -75,13 +75,13 @@ export class EthereumEndpoint {
    * Executes the JSON-RPC calls and returns the response body, which is empty if all calls are notifications.
    * Throws `USAGE` for an invalid URL or header.
    */
-  async answer(posted: Posted): Promise<string> {
+  async answer(posted: EthereumHttpRequest): Promise<string> {
     const { context } = this.#options;
     const { session, incoming } = posted;
     const { socket } = incoming;
     const arrived = session.clock.millis();
     const { chain, choice, signed, millis } = parseUrl(posted);
-    const { isBatch, calls } = callsIn(posted.body);
+    const { isBatch, calls } = parseCalls(posted.body);
 
     const place = this.#answers.take(session.client.accessKeyId, 0);
     using present = anyOf(context.service.context.signal);
@@ -101,7 +101,7 @@ export class EthereumEndpoint {
     socket.setTimeout(0).setKeepAlive(true, 30_000);
 
     const whenTold: (() => void)[] = [];
-    const scene: Scene = {
+    const callContext: JsonRpcContext = {
       context,
       accounts: this.#accounts,
       transactions: this.#transactions,
@@ -112,7 +112,7 @@ export class EthereumEndpoint {
       caller: { session, signal: patient.signal, arrived, whenTold: (act) => whenTold.push(act) },
       reader: { signal: present.signal, place },
     };
-    const answers = (await Promise.all(calls.map((call) => this.#answerTo(call, scene)))).flatMap(
+    const answers = (await Promise.all(calls.map((call) => this.#answerTo(call, callContext)))).flatMap(
       (each) => each ?? [],
     );
     socket.setTimeout(timeout);
@@ -127,17 +127,17 @@ export class EthereumEndpoint {
    * Executes one call and returns its JSON response. A notification (a call without an id) is not executed,
    * because nobody would learn its result.
    */
-  async #answerTo(call: Call, scene: Scene): Promise<string | undefined> {
+  async #answerTo(call: JsonRpcCall, callContext: JsonRpcContext): Promise<string | undefined> {
     if ('fault' in call) return errorAnswer(call.id, call.fault);
     if (call.id === undefined) return undefined;
     try {
-      return resultAnswer(call.id, await resultOf(call.method, call.params, scene));
+      return resultAnswer(call.id, await resultOf(call.method, call.params, callContext));
     } catch (cause) {
       const error = asMpcError(cause);
       if (error.code === 'BUG') this.#options.failed(cause instanceof Error ? cause : error);
       if (!(error instanceof RequestError)) return errorAnswer(call.id, error);
       return errorAnswer(call.id, error, {
-        transaction: transactionsOf(scene.context.service.context).describe(error.request),
+        transaction: transactionsOf(callContext.context.service.context).describe(error.request),
         rate: error.goesOn ? { backoff_seconds: this.#pauseFor(error.request) } : undefined,
       });
     }
@@ -176,10 +176,10 @@ const invalidUrl = (what: string, hint: string): MpcError => new MpcError('USAGE
  * Parses the chain id and the query parameters. In the result, `millis` is how long a call may be held open.
  * If it is undefined, the call is held until the client disconnects.
  */
-function parseUrl({ chain, query, incoming: { headers } }: Posted): {
+function parseUrl({ chain, query, incoming: { headers } }: EthereumHttpRequest): {
   readonly chain: number;
   readonly choice: AccountSelection;
-  readonly signed: Scene['signed'];
+  readonly signed: JsonRpcContext['signed'];
   readonly millis: number | undefined;
 } {
   const id = /^(\d+|0x[0-9a-f]+)$/i.test(chain) ? Number(chain) : 0;

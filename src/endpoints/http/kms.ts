@@ -9,7 +9,7 @@ import { CreateAlias, CreateKey } from './kms/create.js';
 import { KmsError } from './kms/errors.js';
 import { LABEL_COMMANDS } from './kms/labels.js';
 import * as reading from './kms/read.js';
-import type { Attempt } from './kms/retries.js';
+import type { KmsAttempt } from './kms/retries.js';
 import { Sign, Verify } from './kms/sign.js';
 
 export { describeKmsError } from './kms/errors.js';
@@ -19,9 +19,9 @@ export { attemptOf } from './kms/retries.js';
 export const TARGET_HEADER = 'x-amz-target';
 const SERVICE = 'TrentService.';
 
-type Handler = (session: ClientSession, input: unknown, attempt: Attempt) => object | Promise<object>;
+type KmsHandler = (session: ClientSession, input: unknown, attempt: KmsAttempt) => object | Promise<object>;
 
-const HANDLERS: Readonly<Record<string, Handler>> = {
+const HANDLERS: Readonly<Record<string, KmsHandler>> = {
   ...reading,
   ...LABEL_COMMANDS,
   CreateAlias,
@@ -31,7 +31,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
 };
 
 /** The default attempt. It has no request signature that needs replay protection, and it is not a retry. */
-const SINGLE: Attempt = {
+const SINGLE: KmsAttempt = {
   invocation: undefined,
   isGone: () => false,
   noteUse: () => {},
@@ -47,7 +47,7 @@ export async function answerKms(
   session: ClientSession,
   target: string,
   body: unknown,
-  attempt: Attempt = SINGLE,
+  attempt: KmsAttempt = SINGLE,
 ): Promise<object> {
   const name = target.startsWith(SERVICE) ? target.slice(SERVICE.length) : '';
   if (Object.hasOwn(HANDLERS, name)) return await HANDLERS[name]!(session, body, attempt);

@@ -23,7 +23,7 @@ const UNAUTHENTICATED_MILLIS = 30_000;
 /** Accepts any port, because a client that connects through a tunnel uses a different port. */
 const LOOPBACK_HOST = /^(localhost|127\.0\.0\.1|\[::1\])(:\d{1,5})?$/i;
 
-export interface Page {
+export interface MonitorPage {
   readonly status: 200 | 503;
   readonly contentType: string;
   readonly body: string;
@@ -39,7 +39,7 @@ export interface MonitorOptions {
    */
   readonly token: () => TokenHash | undefined;
   /** The page handlers, by URL path. */
-  readonly pages: Readonly<Record<string, () => Page | Promise<Page>>>;
+  readonly pages: Readonly<Record<string, () => MonitorPage | Promise<MonitorPage>>>;
   /** Called with an internal error (a bug). */
   readonly failed: (error: Error) => void;
 }

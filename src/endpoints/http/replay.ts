@@ -14,7 +14,7 @@ import type { PublicContext } from '../../daemon/context.js';
 import type { ClientRequest } from '../../service/clients/requests.js';
 import type { ClientSession } from '../../service/clients/session.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
-import { AuthenticationError, MAX_SKEW_MILLIS, type Signed } from './authenticate.js';
+import { AuthenticationError, MAX_SKEW_MILLIS, type RequestSignature } from './authenticate.js';
 
 /** The maximum number of signatures kept in memory, for all clients together. */
 const MAX_REMEMBERED = 100_000;
@@ -26,7 +26,7 @@ const MAX_REMEMBERED = 100_000;
 const KNOWN_MILLIS = 2 * MAX_SKEW_MILLIS;
 
 /** The used signatures of one client that have the same timestamp, in whole seconds. */
-interface Second {
+interface SignaturesOfSecond {
   /**
    * Maps each signature to the id of the request that it created, or to undefined if it created none. While
    * the request is being created, the value is a promise.
@@ -38,13 +38,13 @@ interface Second {
 }
 
 /** The used signatures of one client. */
-interface Remembered {
+interface ClientSignatures {
   /** The groups of signatures by timestamp, in the order in which they were first seen. */
-  readonly seconds: Map<number, Second>;
+  readonly seconds: Map<number, SignaturesOfSecond>;
   count: number;
 }
 
-interface Asked {
+interface IdentifiedRequest {
   readonly id: string;
 }
 
@@ -52,17 +52,17 @@ interface Asked {
  * The replay guard, bound to one HTTP request. For a request with a bearer token it checks nothing, because
  * the sender knows the secret anyway.
  */
-export interface Guard {
+export interface RequestReplayGuard {
   /** See {@link ReplayGuard.use}. */
   readonly use: () => void;
   /** See {@link ReplayGuard.once}. */
   readonly once: (ask: () => Promise<ClientRequest>) => Promise<ClientRequest>;
 }
 
-type Context = Pick<PublicContext, 'clock' | 'journal' | 'synced'>;
+type ReplayGuardContext = Pick<PublicContext, 'clock' | 'journal' | 'synced'>;
 
 export class ReplayGuard {
-  readonly #context: Context;
+  readonly #context: ReplayGuardContext;
   readonly #most: number;
   /**
    * When this daemon started. It uses the monotonic clock, because the wall clock may have been wrong at that
@@ -70,17 +70,17 @@ export class ReplayGuard {
    */
   readonly #began: number;
   readonly #seconds: JournalTable<null>;
-  readonly #clients = new Map<string, Remembered>();
+  readonly #clients = new Map<string, ClientSignatures>();
   #count = 0;
 
-  constructor(context: Context, most = MAX_REMEMBERED) {
+  constructor(context: ReplayGuardContext, most = MAX_REMEMBERED) {
     this.#context = context;
     this.#most = most;
     this.#seconds = context.journal.table('signed seconds', z.null());
     this.#began = context.clock.millis();
   }
 
-  of(session: ClientSession, signed: Signed | undefined): Guard {
+  of(session: ClientSession, signed: RequestSignature | undefined): RequestReplayGuard {
     if (signed === undefined) return { use: () => {}, once: (ask) => ask() };
     const client = session.client.accessKeyId;
     return {
@@ -93,14 +93,14 @@ export class ReplayGuard {
    * Records a signature as used. Throws {@link AuthenticationError} if the signed command may have been
    * executed before.
    */
-  use(client: string, signed: Signed): void {
+  use(client: string, signed: RequestSignature): void {
     const { clock } = this.#context;
     const since = clock.now().getTime() - (clock.millis() - this.#began);
     // Reject signatures from before this daemon started, because the previous daemon may have been a version
     // without a journal. Round the start time down, because timestamps have whole seconds.
-    if (signed.time.getTime() < Math.floor(since / 1000) * 1000) throw carriedOut();
+    if (signed.time.getTime() < Math.floor(since / 1000) * 1000) throw replayError();
     const [second, name] = [this.#secondOf(client, signed), nameOf(signed)];
-    if (second.uses.has(name)) throw carriedOut();
+    if (second.uses.has(name)) throw replayError();
     this.#add(client, second, name, undefined);
   }
 
@@ -110,9 +110,9 @@ export class ReplayGuard {
    * second the same signature. Rejects with {@link AuthenticationError} if the first request can no longer be
    * found.
    */
-  async once<R extends Asked>(
+  async once<R extends IdentifiedRequest>(
     client: string,
-    signed: Signed,
+    signed: RequestSignature,
     ask: () => Promise<R>,
     find: (id: string) => R | undefined,
   ): Promise<R> {
@@ -123,7 +123,7 @@ export class ReplayGuard {
       return await this.once(client, signed, ask, find);
     }
     const request = earlier === undefined ? await this.#ask(client, second, name, ask) : find(earlier);
-    if (request === undefined) throw carriedOut();
+    if (request === undefined) throw replayError();
     await second.stored;
     return request;
   }
@@ -132,7 +132,12 @@ export class ReplayGuard {
    * Creates the request and records its id. A call that is rejected before any party is asked gets no id, so
    * it is evaluated again if it is repeated.
    */
-  #ask<R extends Asked>(client: string, second: Second, name: string, ask: () => Promise<R>): Promise<R> {
+  #ask<R extends IdentifiedRequest>(
+    client: string,
+    second: SignaturesOfSecond,
+    name: string,
+    ask: () => Promise<R>,
+  ): Promise<R> {
     const asked = ask();
     const note = (request?: R): void => void second.uses.set(name, request?.id);
     this.#add(
@@ -148,16 +153,16 @@ export class ReplayGuard {
    * Finds or creates the group for the signature's timestamp. Throws {@link AuthenticationError} if that
    * group existed earlier and was forgotten.
    */
-  #secondOf(client: string, signed: Signed): Second {
+  #secondOf(client: string, signed: RequestSignature): SignaturesOfSecond {
     const time = signed.time.getTime();
-    const own = this.#clients.get(client) ?? { seconds: new Map<number, Second>(), count: 0 };
+    const own = this.#clients.get(client) ?? { seconds: new Map<number, SignaturesOfSecond>(), count: 0 };
     const known = own.seconds.get(time);
     if (known !== undefined) return known;
     const key = `${client} ${time}`;
-    if (this.#seconds.has(key)) throw carriedOut();
+    if (this.#seconds.has(key)) throw replayError();
     this.#seconds.put(key, null, time + KNOWN_MILLIS);
     const { clock, synced } = this.#context;
-    const second: Second = {
+    const second: SignaturesOfSecond = {
       uses: new Map(),
       stored: synced(),
       forget: () => {
@@ -179,7 +184,7 @@ export class ReplayGuard {
    * Records the use of a signature. If the memory limit is exceeded, forgets the oldest second of the client
    * that has the most signatures.
    */
-  #add(client: string, { uses }: Second, name: string, id: Promise<void> | undefined): void {
+  #add(client: string, { uses }: SignaturesOfSecond, name: string, id: Promise<void> | undefined): void {
     const isNew = !uses.has(name);
     uses.set(name, id);
     if (!isNew) return;
@@ -199,9 +204,9 @@ export class ReplayGuard {
  * Returns the map key for a signature. It is a new string, because a substring of the header would keep the
  * whole header in memory.
  */
-const nameOf = ({ signature }: Signed): string => Buffer.from(signature, 'hex').toString('base64');
+const nameOf = ({ signature }: RequestSignature): string => Buffer.from(signature, 'hex').toString('base64');
 
-const carriedOut = (): AuthenticationError =>
+const replayError = (): AuthenticationError =>
   new AuthenticationError(
     'InvalidSignatureException',
     'the request may have been carried out before',

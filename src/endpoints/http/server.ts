@@ -23,10 +23,10 @@ import { ClientSession, type ClientsContext } from '../../service/clients/sessio
 import { accepted, answer, cancel, describeHttpError, requestOf } from './answers.js';
 import { checkSignature, clientBySecret, clientOf, IDEMPOTENCY_HEADER, isBearer } from './authenticate.js';
 import {
+  type ApiCall,
+  type ApiEnv,
   bodyOf,
-  type Call,
   checkNoOptionInQuery,
-  type Env,
   fail,
   paramsIn,
   queryOf,
@@ -106,7 +106,7 @@ const DEFAULT_LIMITS: ApiLimits = {
 };
 
 /** An access log entry for one HTTP request. It contains nothing from the body. */
-export interface Access {
+export interface AccessLogEntry {
   readonly client: string | undefined;
   readonly method: string;
   readonly path: string;
@@ -121,7 +121,7 @@ export interface ApiOptions {
   readonly context: ClientsContext;
   /** The version of ecdsa-mpc. */
   readonly version: string;
-  readonly log: (access: Access) => void;
+  readonly log: (access: AccessLogEntry) => void;
   /** Called with an internal error (a bug). */
   readonly failed: (error: Error) => void;
   /** Called when a JSON-RPC transaction cannot be delivered to its node. */
@@ -158,14 +158,14 @@ function appOf(
   limits: ApiLimits,
   unauthenticated: UnauthenticatedConnections,
   ethereum: EthereumEndpoint,
-): Hono<Env> {
+): Hono<ApiEnv> {
   const isSecure = identity !== undefined || address.insecureSecrets === true;
   const { clients } = context.service;
   const { clock, store } = context.service.context;
   const replays = new ReplayGuard(context.service.context);
   const answered = new Quota(limits);
   const idle = new UnauthenticatedConnections({ most: limits.unauthenticated, millis: IDLE_MILLIS });
-  const app = new Hono<Env>();
+  const app = new Hono<ApiEnv>();
 
   app.use(async (call, next) => {
     const start = clock.millis();
@@ -228,7 +228,7 @@ function appOf(
   app.get('/v1/keys', async (call) =>
     call.json(await call.get('session').run('keys', { after: queryValue(call, 'after') })),
   );
-  const publicKeyFor = (call: Call) =>
+  const publicKeyFor = (call: ApiCall) =>
     call.get('session').run('public-key', { key: call.req.param('key'), path: queryValue(call, 'path') });
   app.get('/v1/keys/:key', async (call) => call.json(await publicKeyFor(call)));
   app.get(JWKS, async (call) => call.json(jwksOf(await publicKeyFor(call))));
@@ -293,7 +293,7 @@ function appOf(
 }
 
 /** Whether a request is meant for the KMS protocol, even if it is invalid. */
-const isKms = ({ req }: Call): boolean =>
+const isKms = ({ req }: ApiCall): boolean =>
   req.header(TARGET_HEADER) !== undefined || (req.method === 'POST' && req.path === '/');
 
 const JSON_TYPE = { 'Content-Type': 'application/json' };
@@ -309,7 +309,7 @@ const READS = 'GET, HEAD';
  */
 const only =
   (methods: string) =>
-  (call: Call): never => {
+  (call: ApiCall): never => {
     call.header('Allow', methods);
     return fail(405, `this path takes ${methods}, not ${call.req.method}`);
   };
@@ -318,7 +318,7 @@ const only =
  * Returns the `WWW-Authenticate` header, which says how to authenticate (RFC 9110 §11.6.1, RFC 6750 §3).
  * Without TLS it asks for a signature, so that clients do not send their secret.
  */
-function challenge(call: Call, isSecure: boolean): string {
+function challenge(call: ApiCall, isSecure: boolean): string {
   if (!isSecure) return 'AWS4-HMAC-SHA256 realm="ecdsa-mpc"';
   return `Bearer realm="ecdsa-mpc"${isBearer(call.env.incoming.headers) ? ', error="invalid_token"' : ''}`;
 }

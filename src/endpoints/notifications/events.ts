@@ -12,12 +12,14 @@ import { findRequest } from '../../service/open-requests.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { Notification } from './message.js';
 
-export interface Source {
+export interface NotificationSource {
   readonly context: PublicContext;
   readonly daemon: Daemon;
   readonly settings: Settings;
 }
-export type Details = Omit<Notification, 'party' | 'time' | 'link'> & { readonly event: NotificationEvent };
+export type NotificationDetails = Omit<Notification, 'party' | 'time' | 'link'> & {
+  readonly event: NotificationEvent;
+};
 
 const PAGES: Readonly<Record<NotificationEvent, string>> = {
   waiting: 'requests',
@@ -28,7 +30,11 @@ const PAGES: Readonly<Record<NotificationEvent, string>> = {
   'backup-failed': 'keys',
 };
 
-export function notificationOf({ context, settings }: Source, details: Details, at: number): Notification {
+export function notificationOf(
+  { context, settings }: NotificationSource,
+  details: NotificationDetails,
+  at: number,
+): Notification {
   const { self, store, policyApprovals } = context;
   const { event, id, key } = details;
   const consoles = policyApprovals.file.policy?.consoles;
@@ -46,7 +52,10 @@ export function notificationOf({ context, settings }: Source, details: Details, 
  * Collects the details of a request from both the daemon's memory and the audit log. Either can be missing,
  * because the request may already be gone from memory, or may not be in the audit log yet.
  */
-function aboutRequest({ context, daemon }: Source, id: string): Omit<Details, 'event'> {
+function aboutRequest(
+  { context, daemon }: NotificationSource,
+  id: string,
+): Omit<NotificationDetails, 'event'> {
   const open = findRequest(daemon, context.self, id);
   const { from, client, operation, key, keyName } = context.audit.unfinished().get(id)?.request ?? {};
   const { facts, messages = [] } = open?.valid ?? {};
@@ -64,7 +73,7 @@ function aboutRequest({ context, daemon }: Source, id: string): Omit<Details, 'e
   };
 }
 
-export function waitingEvent(source: Source, request: ApprovalRequest): Details {
+export function waitingEvent(source: NotificationSource, request: ApprovalRequest): NotificationDetails {
   const { self, policyApprovals } = source.context;
   const { id, from, client, operation, key } = request;
   const details = { event: 'waiting', ...aboutRequest(source, id), from, client, operation, key } as const;
@@ -77,7 +86,7 @@ export function waitingEvent(source: Source, request: ApprovalRequest): Details 
  * Returns the notification event, if any, for an audit record that is about to be written. One rejection can
  * cause several records, so the caller must remove duplicates.
  */
-export function eventOf(source: Source, record: AuditEvent): Details | undefined {
+export function eventOf(source: NotificationSource, record: AuditEvent): NotificationDetails | undefined {
   const { self } = source.context;
   switch (record.event) {
     case 'freeze':

@@ -16,10 +16,16 @@ import { Notifier } from '../../daemon/approvals/notify.js';
 import type { TransportLogger } from '../../network/log.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
-import { type Details, eventOf, notificationOf, type Source, waitingEvent } from './events.js';
+import {
+  eventOf,
+  type NotificationDetails,
+  type NotificationSource,
+  notificationOf,
+  waitingEvent,
+} from './events.js';
 import { bodyOf, chatText, type Notification } from './message.js';
-import { GIVE_UP_MILLIS, Queue, type Queued } from './queue.js';
-import type { Receiver } from './receiver.js';
+import { GIVE_UP_MILLIS, NotificationQueue, type QueuedNotification } from './queue.js';
+import type { ChatWebhook } from './receiver.js';
 
 /**
  * The interval between checks of the backups. Backups count as failing, or as working again, only after two
@@ -42,15 +48,15 @@ export const storedNotification = z
 export class Notifications implements Disposable {
   /** Why the last post failed, if it did. */
   problem: string | undefined;
-  readonly #source: Source;
+  readonly #source: NotificationSource;
   readonly #logger: TransportLogger;
   readonly #stored: JournalTable<z.output<typeof storedNotification>>;
-  readonly #queues = new Map<NotificationEvent, Queue>();
+  readonly #queues = new Map<NotificationEvent, NotificationQueue>();
   readonly #scripts = new Map<NotificationEvent, Notifier>();
   readonly #rejected = new Set<string>();
-  #receiver: Receiver | undefined;
+  #receiver: ChatWebhook | undefined;
 
-  constructor(source: Source, logger: TransportLogger, receiver: Receiver | undefined) {
+  constructor(source: NotificationSource, logger: TransportLogger, receiver: ChatWebhook | undefined) {
     const { journal, clock, signal, statements } = source.context;
     this.#source = source;
     this.#logger = logger;
@@ -58,9 +64,12 @@ export class Notifications implements Disposable {
     for (const event of EVENTS) {
       const failed = (reason: string): void => logger.warn({ reason }, 'the program of `notify`');
       this.#scripts.set(event, new Notifier(undefined, { failed, signal }));
-      const send = (message: Queued): Promise<boolean> => this.#send(message);
-      const summary = (omitted: number): Queued => this.#message({ event, omitted });
-      this.#queues.set(event, new Queue({ clock, signal: AbortSignal.any([signal]), send, summary }));
+      const send = (message: QueuedNotification): Promise<boolean> => this.#send(message);
+      const summary = (omitted: number): QueuedNotification => this.#message({ event, omitted });
+      this.#queues.set(
+        event,
+        new NotificationQueue({ clock, signal: AbortSignal.any([signal]), send, summary }),
+      );
     }
     this.use(receiver);
     for (const id of this.#stored.keys()) {
@@ -80,12 +89,12 @@ export class Notifications implements Disposable {
    * Reads the chat webhook that the settings configure, if any. The import is dynamic, so that a daemon
    * without a webhook does not load an HTTP client. Throws `CONFIG` or `FILE`.
    */
-  static async receiverOf({ notifications }: Settings): Promise<Receiver | undefined> {
-    return notifications && (await import('./receiver.js')).Receiver.read(notifications);
+  static async receiverOf({ notifications }: Settings): Promise<ChatWebhook | undefined> {
+    return notifications && (await import('./receiver.js')).ChatWebhook.read(notifications);
   }
 
   /** Applies the current settings with the given webhook, and retries all undelivered messages. */
-  use(receiver: Receiver | undefined): void {
+  use(receiver: ChatWebhook | undefined): void {
     const { notify, notifyEvents = ['waiting'] } = this.#source.settings;
     this.#receiver?.[Symbol.dispose]();
     this.#receiver = receiver;
@@ -100,7 +109,7 @@ export class Notifications implements Disposable {
    * notified again only if the request waits again after this party approved it, or if the decision moves
    * between the approvers and the operator.
    */
-  waits(request: ApprovalRequest, over: Pick<AbortController, 'signal'>): void {
+  onRequestWaiting(request: ApprovalRequest, over: Pick<AbortController, 'signal'>): void {
     this.#guarded(() => {
       const { context, settings } = this.#source;
       const at = this.#now;
@@ -123,7 +132,7 @@ export class Notifications implements Disposable {
    * Sends the notification, if any, for an audit record. Called before the record is written to the audit
    * log.
    */
-  recording(record: AuditEvent): void {
+  onAuditRecord(record: AuditEvent): void {
     if (this.#receiver === undefined && this.#source.settings.notifyEvents === undefined) return;
     this.#guarded(() => {
       if (
@@ -144,7 +153,7 @@ export class Notifications implements Disposable {
     this.#receiver?.[Symbol.dispose]();
   }
 
-  get receiver(): Receiver | undefined {
+  get receiver(): ChatWebhook | undefined {
     return this.#receiver;
   }
 
@@ -152,12 +161,12 @@ export class Notifications implements Disposable {
     return this.#source.context.clock.now().getTime();
   }
 
-  #queueOf(event: NotificationEvent): Queue | undefined {
+  #queueOf(event: NotificationEvent): NotificationQueue | undefined {
     const events = this.#source.settings.notifications?.events ?? EVENTS;
     return this.#receiver && events.includes(event) ? this.#queues.get(event) : undefined;
   }
 
-  #message(details: Details): Queued {
+  #message(details: NotificationDetails): QueuedNotification {
     const [id, at] = [randomUUID(), this.#now];
     return {
       id,
@@ -167,7 +176,7 @@ export class Notifications implements Disposable {
     };
   }
 
-  #announce(details: Details): void {
+  #announce(details: NotificationDetails): void {
     const { event } = details;
     const message = this.#message(details);
     const { id, at } = message;
@@ -178,7 +187,7 @@ export class Notifications implements Disposable {
       this.#stored.put(id, { event, at, body: message.body() }, at + GIVE_UP_MILLIS);
   }
 
-  async #send({ id, body }: Queued): Promise<boolean> {
+  async #send({ id, body }: QueuedNotification): Promise<boolean> {
     const { clock, signal } = this.#source.context;
     const receiver = this.#receiver;
     const attempt = async (): Promise<string | undefined> =>

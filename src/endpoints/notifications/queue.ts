@@ -3,14 +3,14 @@
  * requests cannot delay the notification of a freeze.
  */
 import { type Clock, pause } from '../../core/clock.js';
-import { Backlog } from '../webhooks/backlog.js';
+import { RetrySchedule } from '../webhooks/backlog.js';
 
 export const MAX_QUEUED = 50;
 export const GIVE_UP_MILLIS = 24 * 3_600_000;
 /** The pause between posts. Slack accepts about one message a second. */
 const PAUSE_MILLIS = 1_000;
 
-export interface Queued {
+export interface QueuedNotification {
   readonly id: string;
   /** When the event occurred, milliseconds since 1970. */
   readonly at: number;
@@ -19,24 +19,24 @@ export interface Queued {
   readonly done: () => void;
 }
 
-export interface QueueOptions {
+export interface NotificationQueueOptions {
   readonly clock: Clock;
   readonly signal: AbortSignal;
   /** Posts a message. Resolves to true if no further attempt is needed. Never rejects. */
-  readonly send: (message: Queued) => Promise<boolean>;
+  readonly send: (message: QueuedNotification) => Promise<boolean>;
   /** Creates the summary message that replaces `omitted` dropped messages. */
-  readonly summary: (omitted: number) => Queued;
+  readonly summary: (omitted: number) => QueuedNotification;
 }
 
-export class Queue {
-  readonly #options: QueueOptions;
-  readonly #messages = new Map<string, Queued>();
-  readonly #backlog = new Backlog();
+export class NotificationQueue {
+  readonly #options: NotificationQueueOptions;
+  readonly #messages = new Map<string, QueuedNotification>();
+  readonly #backlog = new RetrySchedule();
   #omitted = 0;
   #isRunning = false;
   #timer: Disposable | undefined;
 
-  constructor(options: QueueOptions) {
+  constructor(options: NotificationQueueOptions) {
     this.#options = options;
     options.signal.addEventListener('abort', () => this.#timer?.[Symbol.dispose](), { once: true });
   }
@@ -49,7 +49,7 @@ export class Queue {
    * Adds a message and returns whether it was queued. Once the queue has overflowed, new messages are only
    * counted for a summary, until the earlier messages have been attempted and the summary is queued.
    */
-  add(message: Queued): boolean {
+  add(message: QueuedNotification): boolean {
     if (this.size >= MAX_QUEUED || this.#omitted > 0) {
       this.#omitted += 1;
       message.done();
@@ -96,7 +96,7 @@ export class Queue {
     if (Number.isFinite(millis)) this.#timer = clock.after(millis, () => this.retry([]));
   }
 
-  #next(): Queued | undefined {
+  #next(): QueuedNotification | undefined {
     const id = this.#backlog.take(this.#options.clock.millis());
     if (id !== undefined) return this.#messages.get(id);
     if (this.#omitted === 0 || this.size >= MAX_QUEUED) return undefined;

@@ -9,9 +9,9 @@ import { asMpcError, MpcError } from '../../core/errors.js';
 import { certificatesIn, checkedUrl } from '../../service/clients/webhook.js';
 import { displayPath, readPem, readText } from '../../storage/files/files.js';
 import { checkPrivateFile } from '../../storage/files/private.js';
-import { type Message, post } from '../webhooks/post.js';
+import { post, type WebhookMessage } from '../webhooks/post.js';
 
-export class Receiver implements Disposable {
+export class ChatWebhook implements Disposable {
   readonly url: Secret;
   readonly ca: string | null;
 
@@ -32,13 +32,13 @@ export class Receiver implements Disposable {
     }
   }
 
-  static read({ urlFile, ca }: NotificationSettings): Receiver {
+  static read({ urlFile, ca }: NotificationSettings): ChatWebhook {
     checkPrivateFile(urlFile, 'store the URL again: ecdsa-mpc notifications setup');
-    return new Receiver(readText(urlFile), displayPath(urlFile), ca);
+    return new ChatWebhook(readText(urlFile), displayPath(urlFile), ca);
   }
 
   /** Posts a message. Resolves to undefined on success, and otherwise to the reason for the failure. */
-  async post(message: Message, clock: Clock, signal: AbortSignal): Promise<string | undefined> {
+  async post(message: WebhookMessage, clock: Clock, signal: AbortSignal): Promise<string | undefined> {
     const url = new TextDecoder().decode(this.url.bytes);
     const outcome = await post({ url, ca: this.ca }, message, clock, signal);
     if (typeof outcome === 'string') return outcome;

@@ -4,40 +4,48 @@
  */
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { readTemplate, valuesOf } from './attributes.js';
-import { CallError, CKF, CKR } from './constants.js';
-import { type Requests, SIGNATURE_BYTES, Signing } from './signing.js';
-import type { Token } from './token.js';
-import { Verifying } from './verifying.js';
-import { byteArray, type Field, type Fields, lengthOnly, NULL, ulong, ulongs } from './wire.js';
+import { CKF, CKR, Pkcs11Error } from './constants.js';
+import { type Pkcs11SignRequests, SIGNATURE_BYTES, SignOperation } from './signing.js';
+import type { Pkcs11Token } from './token.js';
+import { VerifyOperation } from './verifying.js';
+import {
+  byteArray,
+  lengthOnly,
+  NULL,
+  type Pkcs11FieldReader,
+  type Pkcs11ResponseField,
+  ulong,
+  ulongs,
+} from './wire.js';
 
 /** The maximum number of sessions per application. */
 export const MAX_SESSIONS = 128;
 /** The id of the only slot. */
 export const SLOT = 1;
 
-interface Session {
+interface Pkcs11Session {
   readonly isReadWrite: boolean;
   /** The handles that the current search has found but not yet returned. */
   found?: number[] | undefined;
-  signing?: Signing | undefined;
-  verifying?: Verifying | undefined;
+  signing?: SignOperation | undefined;
+  verifying?: VerifyOperation | undefined;
 }
 
 /** The fields of a response. Only a call that waits for a signature returns a promise. */
-export type Answer = readonly Field[] | Promise<readonly Field[]>;
+export type Pkcs11Response = readonly Pkcs11ResponseField[] | Promise<readonly Pkcs11ResponseField[]>;
 
 /**
  * Implements the PKCS#11 calls of one application. A method with a `fields` parameter reads the call's
- * arguments from it. A failed call throws {@link CallError}.
+ * arguments from it. A failed call throws {@link Pkcs11Error}.
  */
-export class Application {
-  readonly token: Token;
-  readonly #requests: Requests;
-  readonly #sessions = new Map<number, Session>();
+export class Pkcs11Application {
+  readonly token: Pkcs11Token;
+  readonly #requests: Pkcs11SignRequests;
+  readonly #sessions = new Map<number, Pkcs11Session>();
   #lastHandle = 0;
   #isLoggedIn = false;
 
-  constructor(token: Token, requests: Requests) {
+  constructor(token: Pkcs11Token, requests: Pkcs11SignRequests) {
     this.token = token;
     this.#requests = requests;
   }
@@ -53,9 +61,9 @@ export class Application {
     return bytes;
   }
 
-  openSession(flags: number): Answer {
+  openSession(flags: number): Pkcs11Response {
     if (this.#sessions.size >= MAX_SESSIONS)
-      throw new CallError(CKR.SESSION_COUNT, `an application wants more than ${MAX_SESSIONS} sessions`);
+      throw new Pkcs11Error(CKR.SESSION_COUNT, `an application wants more than ${MAX_SESSIONS} sessions`);
     this.#lastHandle += 1;
     // Accept read-write sessions, because some libraries open every session that way. The token is still
     // read-only.
@@ -63,7 +71,7 @@ export class Application {
     return [ulong(this.#lastHandle)];
   }
 
-  closeSession(handle: number): Answer {
+  closeSession(handle: number): Pkcs11Response {
     this.#session(handle).signing?.withdraw();
     this.#sessions.delete(handle);
     this.#isLoggedIn &&= this.#sessions.size > 0;
@@ -71,12 +79,12 @@ export class Application {
   }
 
   /** Closes all sessions, which withdraws all of the application's requests. */
-  closeAll(): Answer {
+  closeAll(): Pkcs11Response {
     for (const handle of this.#sessions.keys()) this.closeSession(handle);
     return [];
   }
 
-  sessionInfo(handle: number): Answer {
+  sessionInfo(handle: number): Pkcs11Response {
     const { isReadWrite } = this.#session(handle);
     // The session state, from `CKS_RO_PUBLIC_SESSION` (0) to `CKS_RW_USER_FUNCTIONS` (3).
     const state = 2 * Number(isReadWrite) + Number(this.#isLoggedIn);
@@ -87,39 +95,39 @@ export class Application {
    * Implements `C_Login` and `C_Logout`. Any PIN is accepted, because a login grants no permissions. Access
    * is controlled by the socket's file permissions.
    */
-  setLoggedIn(handle: number, isLoggedIn: boolean): Answer {
+  setLoggedIn(handle: number, isLoggedIn: boolean): Pkcs11Response {
     this.#session(handle);
     this.#isLoggedIn = isLoggedIn;
     return [];
   }
 
-  attributeValues(fields: Fields): Answer {
+  attributeValues(fields: Pkcs11FieldReader): Pkcs11Response {
     this.#session(fields.ulong());
     const attributes = this.token.attributes(fields.ulong());
-    if (attributes === undefined) throw new CallError(CKR.OBJECT_HANDLE_INVALID);
+    if (attributes === undefined) throw new Pkcs11Error(CKR.OBJECT_HANDLE_INVALID);
     return valuesOf(attributes, fields);
   }
 
-  beginSearch(fields: Fields): Answer {
+  beginSearch(fields: Pkcs11FieldReader): Pkcs11Response {
     const session = this.#session(fields.ulong());
     const template = readTemplate(fields);
     session.found = template === undefined ? [] : this.token.find(template);
     return [];
   }
 
-  nextFound(fields: Fields): Answer {
+  nextFound(fields: Pkcs11FieldReader): Pkcs11Response {
     const { found } = this.#session(fields.ulong());
     const capacity = fields.uint32();
-    if (found === undefined) throw new CallError(CKR.OPERATION_NOT_INITIALIZED);
+    if (found === undefined) throw new Pkcs11Error(CKR.OPERATION_NOT_INITIALIZED);
     return [ulongs(found.splice(0, capacity), capacity)];
   }
 
-  endSearch(handle: number): Answer {
+  endSearch(handle: number): Pkcs11Response {
     this.#session(handle).found = undefined;
     return [];
   }
 
-  beginSigning(fields: Fields): Answer {
+  beginSigning(fields: Pkcs11FieldReader): Pkcs11Response {
     const session = this.#session(fields.ulong());
     const { mechanism, parameters, handle } = mechanismAndKey(fields);
     if (mechanism === NULL) {
@@ -127,19 +135,20 @@ export class Application {
       session.signing = undefined;
       return [];
     }
-    if (session.signing !== undefined) throw new CallError(CKR.OPERATION_ACTIVE);
-    const signing = new Signing(handle, this.#key(handle), mechanism);
-    if (parameters.length > 4) throw new CallError(CKR.MECHANISM_PARAM_INVALID, 'ECDSA takes no parameters');
+    if (session.signing !== undefined) throw new Pkcs11Error(CKR.OPERATION_ACTIVE);
+    const signing = new SignOperation(handle, this.#key(handle), mechanism);
+    if (parameters.length > 4)
+      throw new Pkcs11Error(CKR.MECHANISM_PARAM_INVALID, 'ECDSA takes no parameters');
     session.signing = signing;
     return [];
   }
 
   /** Implements `C_Sign`. */
-  signWhole(fields: Fields): Answer {
+  signWhole(fields: Pkcs11FieldReader): Pkcs11Response {
     return this.#step(fields, (session, signing) => {
       const [data, capacity] = [fields.bytes(), fields.bufferCapacity()];
       fields.end();
-      if (signing.state === 'parts') throw new CallError(CKR.OPERATION_ACTIVE);
+      if (signing.state === 'parts') throw new Pkcs11Error(CKR.OPERATION_ACTIVE);
       if (capacity < SIGNATURE_BYTES) return [lengthOnly(SIGNATURE_BYTES)];
       signing.add(data);
       return this.#finish(session, signing);
@@ -147,7 +156,7 @@ export class Application {
   }
 
   /** Implements `C_SignUpdate`. */
-  addPart(fields: Fields): Answer {
+  addPart(fields: Pkcs11FieldReader): Pkcs11Response {
     return this.#step(fields, (_session, signing) => {
       signing.add(fields.bytes());
       fields.end();
@@ -157,24 +166,24 @@ export class Application {
   }
 
   /** Implements `C_SignFinal`. */
-  signParts(fields: Fields): Answer {
+  signParts(fields: Pkcs11FieldReader): Pkcs11Response {
     return this.#step(fields, (session, signing) => {
       const capacity = fields.bufferCapacity();
       fields.end();
       if (capacity < SIGNATURE_BYTES) return [lengthOnly(SIGNATURE_BYTES)];
       // Java cancels an unused operation by calling `C_SignFinal` without data, and expects this error code.
       // Approvers must not be asked to sign an empty message for that.
-      if (signing.state === 'begun') throw new CallError(CKR.OPERATION_NOT_INITIALIZED);
+      if (signing.state === 'begun') throw new Pkcs11Error(CKR.OPERATION_NOT_INITIALIZED);
       return this.#finish(session, signing);
     });
   }
 
-  beginVerifying(fields: Fields): Answer {
+  beginVerifying(fields: Pkcs11FieldReader): Pkcs11Response {
     const session = this.#session(fields.ulong());
     const { mechanism, handle } = mechanismAndKey(fields);
     if (mechanism === NULL) session.verifying = undefined;
-    else if (session.verifying !== undefined) throw new CallError(CKR.OPERATION_ACTIVE);
-    else session.verifying = new Verifying(this.token.publicKey(handle), mechanism);
+    else if (session.verifying !== undefined) throw new Pkcs11Error(CKR.OPERATION_ACTIVE);
+    else session.verifying = new VerifyOperation(this.token.publicKey(handle), mechanism);
     return [];
   }
 
@@ -182,10 +191,10 @@ export class Application {
    * Implements `C_Verify`, `C_VerifyUpdate` and `C_VerifyFinal`. The operation stays active only after a
    * successful `C_VerifyUpdate`.
    */
-  verify(fields: Fields, call: 'whole' | 'part' | 'final'): Answer {
+  verify(fields: Pkcs11FieldReader, call: 'whole' | 'part' | 'final'): Pkcs11Response {
     const session = this.#session(fields.ulong());
     const { verifying } = session;
-    if (verifying === undefined) throw new CallError(CKR.OPERATION_NOT_INITIALIZED);
+    if (verifying === undefined) throw new Pkcs11Error(CKR.OPERATION_NOT_INITIALIZED);
     session.verifying = undefined;
     if (call !== 'final') verifying.add(fields.bytes());
     if (call === 'part') session.verifying = verifying;
@@ -197,11 +206,14 @@ export class Application {
    * Executes one call of a signing operation. Any failure ends the operation, so that a message with a
    * missing part is never signed.
    */
-  #step(fields: Fields, act: (session: Session, signing: Signing) => Answer): Answer {
+  #step(
+    fields: Pkcs11FieldReader,
+    act: (session: Pkcs11Session, signing: SignOperation) => Pkcs11Response,
+  ): Pkcs11Response {
     const session = this.#session(fields.ulong());
     const { signing } = session;
-    if (signing === undefined) throw new CallError(CKR.OPERATION_NOT_INITIALIZED);
-    if (signing.state === 'asked') throw new CallError(CKR.OPERATION_ACTIVE);
+    if (signing === undefined) throw new Pkcs11Error(CKR.OPERATION_NOT_INITIALIZED);
+    if (signing.state === 'asked') throw new Pkcs11Error(CKR.OPERATION_ACTIVE);
     try {
       return act(session, signing);
     } catch (error) {
@@ -210,7 +222,7 @@ export class Application {
     }
   }
 
-  async #finish(session: Session, signing: Signing): Promise<readonly Field[]> {
+  async #finish(session: Pkcs11Session, signing: SignOperation): Promise<readonly Pkcs11ResponseField[]> {
     try {
       return [byteArray(await this.#requests.ask(this.#key(signing.handle), signing.take(), signing.signal))];
     } finally {
@@ -221,15 +233,15 @@ export class Application {
   #key(handle: number): ListedKey {
     const key = this.token.key(handle);
     if (key !== undefined) return key;
-    throw new CallError(
+    throw new Pkcs11Error(
       CKR.KEY_HANDLE_INVALID,
       'an application names a key that is unknown here, or is disabled',
     );
   }
 
-  #session(handle: number): Session {
+  #session(handle: number): Pkcs11Session {
     const session = this.#sessions.get(handle);
-    if (session === undefined) throw new CallError(CKR.SESSION_HANDLE_INVALID);
+    if (session === undefined) throw new Pkcs11Error(CKR.SESSION_HANDLE_INVALID);
     return session;
   }
 }
@@ -239,6 +251,10 @@ export class Application {
  * parameters" as zero bytes or as a null pointer. So the parameters are taken to be everything before the key
  * handle, which is the last field.
  */
-function mechanismAndKey(fields: Fields): { mechanism: number; parameters: Uint8Array; handle: number } {
+function mechanismAndKey(fields: Pkcs11FieldReader): {
+  mechanism: number;
+  parameters: Uint8Array;
+  handle: number;
+} {
   return { mechanism: fields.uint32(), parameters: fields.take(fields.left - 8), handle: fields.ulong() };
 }

@@ -4,26 +4,36 @@
  */
 import { equalBytes } from '../../core/bytes.js';
 import { element, sequenceOf } from '../../core/der.js';
-import type { Certificate } from './certificates.js';
-import { CallError, CKA, CKO, CKR } from './constants.js';
-import { attributeArray, type Field, type Fields, malformed, sizeOf, ulong, type Value } from './wire.js';
+import type { TokenCertificate } from './certificates.js';
+import { CKA, CKO, CKR, Pkcs11Error } from './constants.js';
+import {
+  attributeArray,
+  malformed,
+  type Pkcs11AttributeValue,
+  type Pkcs11FieldReader,
+  type Pkcs11ResponseField,
+  sizeOf,
+  ulong,
+} from './wire.js';
 
 /** The maximum number of attributes in one call. */
 export const MAX_ATTRIBUTES = 64;
 
-type Name = keyof typeof CKA;
-export type Attributes = { readonly [N in Name]?: Value };
+type AttributeName = keyof typeof CKA;
+export type ObjectAttributes = { readonly [N in AttributeName]?: Pkcs11AttributeValue };
 /** The attribute values that an object must have to match a search. */
-export type Template = readonly (readonly [Name, Value])[];
+export type SearchTemplate = readonly (readonly [AttributeName, Pkcs11AttributeValue])[];
 
-const NAMES = new Map<number, Name>(Object.entries(CKA).map(([name, type]) => [type, name as Name]));
+const NAMES = new Map<number, AttributeName>(
+  Object.entries(CKA).map(([name, type]) => [type, name as AttributeName]),
+);
 
 /**
  * The attributes whose values are numbers. The wire format does not encode the type of a value, so both sides
  * need such a table. Attributes that are in neither `NUMBERS` nor `BYTES` are booleans.
  */
-const NUMBERS: readonly Name[] = ['CLASS', 'CERTIFICATE_TYPE', 'CERTIFICATE_CATEGORY', 'KEY_TYPE'];
-const BYTES: readonly Name[] = [
+const NUMBERS: readonly AttributeName[] = ['CLASS', 'CERTIFICATE_TYPE', 'CERTIFICATE_CATEGORY', 'KEY_TYPE'];
+const BYTES: readonly AttributeName[] = [
   'LABEL',
   'VALUE',
   'ISSUER',
@@ -46,12 +56,15 @@ const [CKK_EC, CKC_X_509, OCTET_STRING] = [3, 0, 0x04];
  * The label and id that all objects of one key share. Both are empty for a certificate that belongs to none
  * of the token's keys.
  */
-export interface Naming {
+export interface ObjectLabelAndId {
   readonly label: string;
   readonly id: Uint8Array;
 }
 
-const ofObject = ({ label, id }: Naming, { subject, publicKeyInfo }: Certificate): Attributes => ({
+const ofObject = (
+  { label, id }: ObjectLabelAndId,
+  { subject, publicKeyInfo }: TokenCertificate,
+): ObjectAttributes => ({
   TOKEN: true,
   PRIVATE: false,
   MODIFIABLE: false,
@@ -61,7 +74,7 @@ const ofObject = ({ label, id }: Naming, { subject, publicKeyInfo }: Certificate
   PUBLIC_KEY_INFO: publicKeyInfo,
 });
 
-function ofKey(naming: Naming, certificate: Certificate): Attributes {
+function ofKey(naming: ObjectLabelAndId, certificate: TokenCertificate): ObjectAttributes {
   const [algorithm, point] = sequenceOf(certificate.publicKeyInfo)!;
   return {
     ...ofObject(naming, certificate),
@@ -75,7 +88,7 @@ function ofKey(naming: Naming, certificate: Certificate): Attributes {
   };
 }
 
-export const ofPrivateKey = (naming: Naming, certificate: Certificate): Attributes => ({
+export const ofPrivateKey = (naming: ObjectLabelAndId, certificate: TokenCertificate): ObjectAttributes => ({
   ...ofKey(naming, certificate),
   CLASS: CKO.PRIVATE_KEY,
   // step-ca searches for this attribute after logging in. Despite the attribute, the key is also visible
@@ -92,7 +105,7 @@ export const ofPrivateKey = (naming: Naming, certificate: Certificate): Attribut
   ALWAYS_AUTHENTICATE: false,
 });
 
-export const ofPublicKey = (naming: Naming, certificate: Certificate): Attributes => ({
+export const ofPublicKey = (naming: ObjectLabelAndId, certificate: TokenCertificate): ObjectAttributes => ({
   ...ofKey(naming, certificate),
   CLASS: CKO.PUBLIC_KEY,
   VERIFY: true,
@@ -102,7 +115,7 @@ export const ofPublicKey = (naming: Naming, certificate: Certificate): Attribute
   TRUSTED: false,
 });
 
-export const ofCertificate = (naming: Naming, certificate: Certificate): Attributes => ({
+export const ofCertificate = (naming: ObjectLabelAndId, certificate: TokenCertificate): ObjectAttributes => ({
   ...ofObject(naming, certificate),
   CLASS: CKO.CERTIFICATE,
   CERTIFICATE_TYPE: CKC_X_509,
@@ -113,15 +126,15 @@ export const ofCertificate = (naming: Naming, certificate: Certificate): Attribu
   VALUE: certificate.der,
 });
 
-function countIn(fields: Fields): number {
+function countIn(fields: Pkcs11FieldReader): number {
   const count = fields.uint32();
   if (count > MAX_ATTRIBUTES) throw malformed(`has more than ${MAX_ATTRIBUTES} attributes`);
   return count;
 }
 
 /** Reads a search template. Returns undefined if the template requires an attribute that no object has. */
-export function readTemplate(fields: Fields): Template | undefined {
-  const template: [Name, Value][] = [];
+export function readTemplate(fields: Pkcs11FieldReader): SearchTemplate | undefined {
+  const template: [AttributeName, Pkcs11AttributeValue][] = [];
   for (let count = countIn(fields); count > 0; count -= 1) {
     const name = NAMES.get(fields.uint32());
     if (name === undefined || fields.byte() === 0) return undefined;
@@ -133,7 +146,7 @@ export function readTemplate(fields: Fields): Template | undefined {
   return template;
 }
 
-export const fits = (attributes: Attributes, template: Template): boolean =>
+export const fits = (attributes: ObjectAttributes, template: SearchTemplate): boolean =>
   template.every(([name, wanted]) => {
     const value = attributes[name];
     return typeof value === 'object' && typeof wanted === 'object'
@@ -145,11 +158,14 @@ export const fits = (attributes: Attributes, template: Template): boolean =>
  * Builds the `C_GetAttributeValue` response for the attributes that `fields` requests. It contains all values
  * that can be returned, followed by a PKCS#11 return code.
  */
-export function valuesOf(attributes: Attributes, fields: Fields): readonly Field[] {
+export function valuesOf(
+  attributes: ObjectAttributes,
+  fields: Pkcs11FieldReader,
+): readonly Pkcs11ResponseField[] {
   let code: number = CKR.OK;
-  const values = Array.from({ length: countIn(fields) }, (): [number, Value | undefined] => {
+  const values = Array.from({ length: countIn(fields) }, (): [number, Pkcs11AttributeValue | undefined] => {
     const [type, capacity] = [fields.uint32(), fields.uint32()];
-    if (NESTED.includes(type) && capacity > 0) throw new CallError(CKR.ATTRIBUTE_TYPE_INVALID);
+    if (NESTED.includes(type) && capacity > 0) throw new Pkcs11Error(CKR.ATTRIBUTE_TYPE_INVALID);
     const name = NAMES.get(type);
     const value = name && attributes[name];
     if (value !== undefined && (capacity === 0 || capacity >= sizeOf(value))) return [type, value];

@@ -3,13 +3,13 @@
  * rejected.
  */
 import { asMpcError } from '../../core/errors.js';
-import { type Answer, type Application, MAX_SESSIONS, SLOT } from './application.js';
-import { CallError, CKF, CKM, CKR } from './constants.js';
+import { MAX_SESSIONS, type Pkcs11Application, type Pkcs11Response, SLOT } from './application.js';
+import { CKF, CKM, CKR, Pkcs11Error } from './constants.js';
 import {
   answerOf,
-  Fields,
   failureOf,
   malformed,
+  Pkcs11FieldReader,
   padded,
   UNAVAILABLE,
   ulong,
@@ -17,15 +17,15 @@ import {
   version,
 } from './wire.js';
 
-const MAKER = padded('ecdsa-mpc', 32);
+const MANUFACTURER = padded('ecdsa-mpc', 32);
 const VERSIONS = [version(1, 0), version(1, 0)];
 const HANDSHAKE = 'PRIVATE-GNOME-KEYRING-PKCS11-PROTOCOL-V-1';
 
-const INFO = [version(2, 40), MAKER, ulong(0), padded('threshold keys', 32), version(1, 0)];
-const SLOT_INFO = [padded('ecdsa-mpc', 64), MAKER, ulong(CKF.TOKEN_PRESENT), ...VERSIONS];
+const INFO = [version(2, 40), MANUFACTURER, ulong(0), padded('threshold keys', 32), version(1, 0)];
+const SLOT_INFO = [padded('ecdsa-mpc', 64), MANUFACTURER, ulong(CKF.TOKEN_PRESENT), ...VERSIONS];
 const TOKEN_INFO = [
   // Label, manufacturer, model and serial number.
-  ...[padded('mpc', 32), MAKER, padded('daemon', 16), padded('1', 16)],
+  ...[padded('mpc', 32), MANUFACTURER, padded('daemon', 16), padded('1', 16)],
   ulong(CKF.TOKEN_INITIALIZED | CKF.USER_PIN_INITIALIZED | CKF.WRITE_PROTECTED),
   // The maximum and current number of sessions, then the same two values for read-write sessions.
   ...[ulong(MAX_SESSIONS), UNAVAILABLE, ulong(MAX_SESSIONS), UNAVAILABLE],
@@ -38,23 +38,23 @@ const EC_FLAGS = CKF.EC_F_P | CKF.EC_NAMEDCURVE | CKF.EC_UNCOMPRESS;
 /** The minimum and maximum key size in bits, then the flags. */
 const MECHANISM_INFO = [256, 256, CKF.HW | CKF.SIGN | CKF.VERIFY | EC_FLAGS].map(ulong);
 
-type Act = (application: Application, fields: Fields) => Answer;
+type CallHandler = (application: Pkcs11Application, fields: Pkcs11FieldReader) => Pkcs11Response;
 
 /** Wraps a handler whose first argument is a slot id, and checks that id. */
 const atSlot =
-  (act: Act): Act =>
+  (act: CallHandler): CallHandler =>
   (application, fields) => {
-    if (fields.ulong() !== SLOT) throw new CallError(CKR.SLOT_ID_INVALID);
+    if (fields.ulong() !== SLOT) throw new Pkcs11Error(CKR.SLOT_ID_INVALID);
     return act(application, fields);
   };
 
-function initialize({ token }: Application, fields: Fields): Answer {
+function initialize({ token }: Pkcs11Application, fields: Pkcs11FieldReader): Pkcs11Response {
   if (Buffer.from(fields.bytes()).toString('latin1') !== HANDSHAKE) throw malformed('is of another protocol');
   token.refresh();
   return [];
 }
 
-function slotList(_application: Application, fields: Fields): Answer {
+function slotList(_application: Pkcs11Application, fields: Pkcs11FieldReader): Pkcs11Response {
   fields.byte(); // Skip the flag that asks only for slots with a token. The only slot always has one.
   return [ulongs([SLOT], fields.uint32())];
 }
@@ -63,13 +63,13 @@ function slotList(_application: Application, fields: Fields): Answer {
  * Lists `CKM_ECDSA_SHA256` first, so that applications that pick the first mechanism send the whole message
  * rather than a digest.
  */
-const mechanismList: Act = ({ token }, fields) => [
+const mechanismList: CallHandler = ({ token }, fields) => [
   ulongs(token.hasKeyForDigests ? [CKM.ECDSA_SHA256, CKM.ECDSA] : [CKM.ECDSA_SHA256], fields.uint32()),
 ];
 
-function mechanismInfo(_application: Application, fields: Fields): Answer {
+function mechanismInfo(_application: Pkcs11Application, fields: Pkcs11FieldReader): Pkcs11Response {
   const mechanism = fields.ulong();
-  if (mechanism !== CKM.ECDSA_SHA256 && mechanism !== CKM.ECDSA) throw new CallError(CKR.MECHANISM_INVALID);
+  if (mechanism !== CKM.ECDSA_SHA256 && mechanism !== CKM.ECDSA) throw new Pkcs11Error(CKR.MECHANISM_INVALID);
   return MECHANISM_INFO;
 }
 
@@ -77,7 +77,7 @@ function mechanismInfo(_application: Application, fields: Fields): Answer {
  * The supported functions by number. `types` is p11-kit's type string for the arguments. Each call includes
  * this string, and it must match.
  */
-const CALLS: Readonly<Record<number, readonly [name: string, types: string, act: Act]>> = {
+const CALLS: Readonly<Record<number, readonly [name: string, types: string, act: CallHandler]>> = {
   1: ['C_Initialize', 'ayyay', initialize],
   2: ['C_Finalize', '', (application) => application.closeAll()],
   3: ['C_GetInfo', '', () => INFO],
@@ -126,10 +126,10 @@ const CHANGES: Readonly<Record<number, string>> = {
  * Returns the error for an unsupported function. Only the functions in `CHANGES` get a reason for the log.
  * Applications routinely try the others and carry on without them.
  */
-const refusalOf = (call: number): CallError =>
+const refusalOf = (call: number): Pkcs11Error =>
   CHANGES[call] === undefined
-    ? new CallError(CKR.FUNCTION_NOT_SUPPORTED)
-    : new CallError(
+    ? new Pkcs11Error(CKR.FUNCTION_NOT_SUPPORTED)
+    : new Pkcs11Error(
         CKR.TOKEN_WRITE_PROTECTED,
         `${CHANGES[call]} is refused: an application can only ask for signatures; see docs/integrations/pkcs11.md`,
       );
@@ -138,24 +138,24 @@ const refusalOf = (call: number): CallError =>
  * Logs why a call failed. `cause` is given for an internal error, which the application's input does not
  * explain.
  */
-export type Log = (reason: string, cause?: unknown) => void;
+export type FailureLogger = (reason: string, cause?: unknown) => void;
 
 /**
  * Executes a call and returns the response body. The result is a promise only if the call waits for a
  * signature, and that promise never rejects.
  */
 export function answerCall(
-  application: Application,
+  application: Pkcs11Application,
   body: Uint8Array,
-  log: Log,
+  log: FailureLogger,
 ): Uint8Array | Promise<Uint8Array> {
   const fail = (error: unknown): Uint8Array => {
-    if (!(error instanceof CallError)) log(asMpcError(error).message, error);
+    if (!(error instanceof Pkcs11Error)) log(asMpcError(error).message, error);
     else if (error.reason !== undefined) log(error.reason);
-    return failureOf(error instanceof CallError ? error.code : CKR.GENERAL_ERROR);
+    return failureOf(error instanceof Pkcs11Error ? error.code : CKR.GENERAL_ERROR);
   };
   try {
-    const fields = new Fields(body);
+    const fields = new Pkcs11FieldReader(body);
     const call = fields.uint32();
     const known = CALLS[call];
     if (known === undefined) throw refusalOf(call);

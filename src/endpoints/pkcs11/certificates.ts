@@ -21,7 +21,7 @@ const [INTEGER, BIT_STRING, UTF8_STRING, UTC_TIME, GENERALIZED_TIME] = [0x02, 0x
 const [SEQUENCE, SET, VERSION] = [0x30, 0x31, 0xa0];
 
 /** A certificate and its parts, all in DER. */
-export interface Certificate {
+export interface TokenCertificate {
   readonly der: Uint8Array;
   readonly serialNumber: Uint8Array;
   readonly issuer: Uint8Array;
@@ -30,7 +30,7 @@ export interface Certificate {
 }
 
 /** Splits a DER certificate into its parts. Throws if `der` is not a certificate. */
-function partsOf(der: Uint8Array): Certificate {
+function partsOf(der: Uint8Array): TokenCertificate {
   const content = sequenceOf(sequenceOf(der)![0]!.whole)!.filter(({ tag }) => tag !== VERSION);
   const part = (index: number): Uint8Array => content[index]!.whole;
   return { der, serialNumber: part(0), issuer: part(2), subject: part(4), publicKeyInfo: part(5) };
@@ -41,8 +41,8 @@ function partsOf(der: Uint8Array): Certificate {
  * reported to `skip`, because other tools may be writing to a folder while it is read. Throws `FILE` if one
  * of the given paths does not exist.
  */
-export function readCertificates(paths: readonly string[], skip: (why: string) => void): Certificate[] {
-  const found = new Map<string, { readonly from: number; readonly certificate: Certificate }>();
+export function readCertificates(paths: readonly string[], skip: (why: string) => void): TokenCertificate[] {
+  const found = new Map<string, { readonly from: number; readonly certificate: TokenCertificate }>();
   for (const [index, path] of paths.flatMap(filesAt).entries()) {
     const saved = savedIn(path, skip);
     if (index >= MAX_CERTIFICATES || found.size + saved.length > MAX_CERTIFICATES) {
@@ -101,7 +101,11 @@ const integer = (...bytes: readonly number[]): Uint8Array => element(INTEGER, Ui
  * list a key without a certificate. Its signature is the dummy pair (1, 1), so it needs no signing request,
  * and no verifier trusts it.
  */
-export function standIn(name: string, keyId: Uint8Array, publicKeyInfo: Uint8Array): Certificate {
+export function placeholderCertificate(
+  name: string,
+  keyId: Uint8Array,
+  publicKeyInfo: Uint8Array,
+): TokenCertificate {
   const content = element(
     SEQUENCE,
     element(VERSION, integer(2)),

@@ -91,7 +91,7 @@ export const CKF = {
  * Makes a call fail with the PKCS#11 return value `code`. Applications see only the code, so `reason` is for
  * the daemon's log.
  */
-export class CallError extends Error {
+export class Pkcs11Error extends Error {
   readonly code: number;
   readonly reason: string | undefined;
 

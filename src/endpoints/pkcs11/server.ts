@@ -15,14 +15,14 @@ import { MpcError } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import type { Service } from '../../service/service.js';
 import { signUntyped } from '../../service/sign-untyped.js';
-import type { Notice } from '../control/server.js';
-import { listenAlone } from '../control/socket.js';
-import { Connections } from '../ssh/connections.js';
-import { Application } from './application.js';
-import { answerCall, type Log } from './calls.js';
-import { Requests, type Sign } from './signing.js';
-import { Token } from './token.js';
-import { Frames, frameOf, GREETING } from './wire.js';
+import type { ProblemReporter } from '../control/server.js';
+import { listenExclusively } from '../control/socket.js';
+import { SocketConnections } from '../ssh/connections.js';
+import { Pkcs11Application } from './application.js';
+import { answerCall, type FailureLogger } from './calls.js';
+import { type Pkcs11Signer, Pkcs11SignRequests } from './signing.js';
+import { Pkcs11Token } from './token.js';
+import { frameOf, GREETING, Pkcs11FrameSplitter } from './wire.js';
 
 /** The client name that this endpoint's requests carry. */
 export const PKCS11 = 'pkcs11';
@@ -38,18 +38,18 @@ const MAX_REASON = 1000;
 
 export class Pkcs11Server {
   readonly #server: Server;
-  readonly #connections: Connections;
+  readonly #connections: SocketConnections;
   readonly #service: Service;
-  readonly #token: Token;
-  readonly #log: Log;
+  readonly #token: Pkcs11Token;
+  readonly #log: FailureLogger;
   #waiting = 0;
   #waitingBytes = 0;
 
-  private constructor(settings: Pkcs11Settings, service: Service, notice: Notice) {
+  private constructor(settings: Pkcs11Settings, service: Service, notice: ProblemReporter) {
     this.#service = service;
     this.#log = (reason, cause) => notice(`pkcs11: ${legible(reason, MAX_REASON)}`, cause);
-    this.#token = new Token(service.context.store, settings, this.#log);
-    this.#connections = new Connections(service.context.clock);
+    this.#token = new Pkcs11Token(service.context.store, settings, this.#log);
+    this.#connections = new SocketConnections(service.context.clock);
     this.#server = createServer((socket) => {
       socket.on('error', () => {}); // A 'close' event always follows.
       if (this.#connections.admit(socket)) void this.#serve(socket);
@@ -61,9 +61,13 @@ export class Pkcs11Server {
    * Listens on the socket. Throws `FILE` if another process is listening there, if other users outside the
    * configured group could access the socket, or if a certificate file or folder is missing.
    */
-  static async listen(settings: Pkcs11Settings, service: Service, notice: Notice): Promise<Pkcs11Server> {
+  static async listen(
+    settings: Pkcs11Settings,
+    service: Service,
+    notice: ProblemReporter,
+  ): Promise<Pkcs11Server> {
     const endpoint = new Pkcs11Server(settings, service, notice);
-    await listenAlone(endpoint.#server, settings.socket, settings.group);
+    await listenExclusively(endpoint.#server, settings.socket, settings.group);
     return endpoint;
   }
 
@@ -79,8 +83,11 @@ export class Pkcs11Server {
    * waits for its signature.
    */
   async #serve(socket: Socket): Promise<void> {
-    const application = new Application(this.#token, new Requests(this.#sign, this.#service.context.clock));
-    const frames = new Frames();
+    const application = new Pkcs11Application(
+      this.#token,
+      new Pkcs11SignRequests(this.#sign, this.#service.context.clock),
+    );
+    const frames = new Pkcs11FrameSplitter();
     let waiting = 0;
     const send = (tag: number, body: Uint8Array): void => {
       socket.write(frameOf({ tag, body }));
@@ -116,7 +123,7 @@ export class Pkcs11Server {
     }
   }
 
-  readonly #sign: Sign = async (key, signed, signal) => {
+  readonly #sign: Pkcs11Signer = async (key, signed, signal) => {
     // Refuse to sign if an API client has this endpoint's name. Otherwise the approval rules for that client
     // would apply to anyone who can open the socket.
     if (this.#service.clients.has(PKCS11))

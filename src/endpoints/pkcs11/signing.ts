@@ -11,7 +11,7 @@ import { messageDigest } from '../../crypto/curve/digest.js';
 import { signsDigests, type UntypedPayload } from '../../service/sign-untyped.js';
 import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
-import { CallError, CKM, CKR } from './constants.js';
+import { CKM, CKR, Pkcs11Error } from './constants.js';
 import { MAX_MESSAGE_BYTES } from './wire.js';
 
 /** The size of a signature, which is r ‖ s. */
@@ -25,9 +25,13 @@ const MAX_FAILURES = 64;
 const DIGEST_SIZES = [32, 48, 64];
 
 /** Submits one signing request and returns the signature as r ‖ s. If the request fails, throws its error. */
-export type Sign = (key: ListedKey, signed: UntypedPayload, signal: AbortSignal) => Promise<Uint8Array>;
+export type Pkcs11Signer = (
+  key: ListedKey,
+  signed: UntypedPayload,
+  signal: AbortSignal,
+) => Promise<Uint8Array>;
 
-export class Signing {
+export class SignOperation {
   readonly handle: number;
   readonly #isDigest: boolean;
   readonly #data = new CollectedBytes();
@@ -36,19 +40,19 @@ export class Signing {
   state: 'begun' | 'parts' | 'asked' = 'begun';
 
   /**
-   * `handle` is the object handle of `key`. Throws {@link CallError} if the key cannot sign with the
+   * `handle` is the object handle of `key`. Throws {@link Pkcs11Error} if the key cannot sign with the
    * mechanism.
    */
   constructor(handle: number, key: ListedKey, mechanism: number) {
     this.handle = handle;
     this.#isDigest = mechanism === CKM.ECDSA;
     if (!this.#isDigest && mechanism !== CKM.ECDSA_SHA256)
-      throw new CallError(
+      throw new Pkcs11Error(
         CKR.MECHANISM_INVALID,
         `an application asks for the mechanism 0x${mechanism.toString(16)}: have it sign by ECDSA with SHA-256 (CKM_ECDSA_SHA256)`,
       );
     if (this.#isDigest && !signsDigests(key))
-      throw new CallError(
+      throw new Pkcs11Error(
         CKR.MECHANISM_INVALID,
         `an application offers only a digest (CKM_ECDSA), which approvers cannot read, and the key ${nameOf(key)} does not ` +
           'sign the message type digest: have the application send the whole message (CKM_ECDSA_SHA256); see ' +
@@ -65,10 +69,10 @@ export class Signing {
     return this.#withdrawn.signal;
   }
 
-  /** Throws {@link CallError} when the message becomes too long. */
+  /** Throws {@link Pkcs11Error} when the message becomes too long. */
   add(part: Uint8Array): void {
     if (this.#data.length + part.length > MAX_MESSAGE_BYTES)
-      throw new CallError(
+      throw new Pkcs11Error(
         CKR.DATA_LEN_RANGE,
         'a message has more than 1 MiB, and every approver gets all of it: sign a list of checksums',
       );
@@ -76,7 +80,7 @@ export class Signing {
   }
 
   /**
-   * Removes and returns the collected message or digest. Throws {@link CallError} if a digest has the wrong
+   * Removes and returns the collected message or digest. Throws {@link Pkcs11Error} if a digest has the wrong
    * size.
    */
   take(): UntypedPayload {
@@ -84,7 +88,7 @@ export class Signing {
     const data = this.#data.take();
     if (!this.#isDigest) return { message: data };
     if (DIGEST_SIZES.includes(data.length)) return { digest: data.subarray(0, 32) };
-    throw new CallError(
+    throw new Pkcs11Error(
       CKR.DATA_LEN_RANGE,
       `CKM_ECDSA signs a digest of 32, 48 or 64 bytes, but an application has sent ${data.length}`,
     );
@@ -109,23 +113,23 @@ const CODES: { readonly [C in ErrorCode]?: number } = {
  * `pkcs11-tool` sends the same message again in parts. That must not create a second request, because
  * approvers would be asked about a message that they have just rejected.
  */
-export class Requests {
-  readonly #sign: Sign;
+export class Pkcs11SignRequests {
+  readonly #sign: Pkcs11Signer;
   readonly #clock: Pick<Clock, 'millis'>;
   /** The recent failures by key id and digest, oldest first. */
   readonly #failures = new Map<string, { readonly code: number; readonly at: number }>();
 
-  constructor(sign: Sign, clock: Pick<Clock, 'millis'>) {
+  constructor(sign: Pkcs11Signer, clock: Pick<Clock, 'millis'>) {
     this.#sign = sign;
     this.#clock = clock;
   }
 
-  /** Requests a signature and returns it. Throws {@link CallError} if the request fails. */
+  /** Requests a signature and returns it. Throws {@link Pkcs11Error} if the request fails. */
   async ask(key: ListedKey, signed: UntypedPayload, signal: AbortSignal): Promise<Uint8Array> {
     const name = toHex(key.keyId) + toHex('digest' in signed ? signed.digest : messageDigest(signed.message));
     const earlier = this.#failures.get(name);
     if (earlier !== undefined && this.#clock.millis() - earlier.at < REPETITION_MILLIS)
-      throw new CallError(earlier.code);
+      throw new Pkcs11Error(earlier.code);
     this.#failures.delete(name);
     try {
       return await this.#sign(key, signed, signal);
@@ -135,7 +139,7 @@ export class Requests {
       if (!signal.aborted) this.#failures.set(name, { code, at: this.#clock.millis() });
       const [oldest] = this.#failures.keys();
       if (this.#failures.size > MAX_FAILURES) this.#failures.delete(oldest!);
-      throw new CallError(code, `no signature with the key ${nameOf(key)}: ${withHint(error)}`);
+      throw new Pkcs11Error(code, `no signature with the key ${nameOf(key)}: ${withHint(error)}`);
     }
   }
 }

@@ -13,15 +13,15 @@ import { signsDigests, signsSha256 } from '../../service/sign-untyped.js';
 import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey, PublicStore, StoredKey } from '../../storage/keystore/keystore.js';
 import {
-  type Attributes,
   fits,
+  type ObjectAttributes,
   ofCertificate,
   ofPrivateKey,
   ofPublicKey,
-  type Template,
+  type SearchTemplate,
 } from './attributes.js';
-import { type Certificate, readCertificates, standIn } from './certificates.js';
-import { CallError, CKR } from './constants.js';
+import { placeholderCertificate, readCertificates, type TokenCertificate } from './certificates.js';
+import { CKR, Pkcs11Error } from './constants.js';
 
 /** The maximum number of keys that a search without a label or id returns. */
 export const MAX_KEYS = 1024;
@@ -30,31 +30,31 @@ export const MAX_KEYS = 1024;
 const MAX_LABEL_BYTES = 40;
 
 const PARTS = { private: ofPrivateKey, public: ofPublicKey, certificate: ofCertificate };
-type Part = keyof typeof PARTS;
-const PART_NAMES = Object.keys(PARTS) as readonly Part[];
+type KeyObjectType = keyof typeof PARTS;
+const PART_NAMES = Object.keys(PARTS) as readonly KeyObjectType[];
 
 /**
  * The object that a handle refers to. `id` is a key id or, if `part` is `other`, the SHA-256 of a
  * certificate.
  */
-interface Target {
-  readonly part: Part | 'other';
+interface HandleTarget {
+  readonly part: KeyObjectType | 'other';
   readonly id: Uint8Array;
 }
 
 const NAMELESS = { label: '', id: new Uint8Array() };
 
-export class Token {
+export class Pkcs11Token {
   readonly #store: PublicStore;
   readonly #settings: Pick<Pkcs11Settings, 'keys' | 'certificates'>;
   readonly #log: (reason: string) => void;
   /** The objects that have handles. An object's handle is its index plus 1. */
-  readonly #targets: Target[] = [];
+  readonly #targets: HandleTarget[] = [];
   readonly #handles = new Map<string, number>();
   /** A cache of public keys by key id, because reading a key from the store takes up to a millisecond. */
   readonly #publicKeyInfos = new Map<string, Uint8Array>();
   /** The operator's certificates with their SHA-256, the newest first. */
-  #certificates: readonly (Certificate & { readonly id: Uint8Array })[] = [];
+  #certificates: readonly (TokenCertificate & { readonly id: Uint8Array })[] = [];
 
   /** Throws `FILE` when a file or folder of certificates is missing. */
   constructor(
@@ -93,12 +93,12 @@ export class Token {
   }
 
   /** Returns the handles of the objects that match every value in `template`. */
-  find(template: Template): number[] {
+  find(template: SearchTemplate): number[] {
     const keys = this.#candidates(template)
       .filter((key) => this.#isShown(key))
       .slice(0, MAX_KEYS);
-    const found: Target[] = [];
-    const own = new Set<Certificate>();
+    const found: HandleTarget[] = [];
+    const own = new Set<TokenCertificate>();
     for (const key of keys) {
       const certificate = this.#certificateOf(key);
       own.add(certificate);
@@ -112,7 +112,7 @@ export class Token {
   }
 
   /** Returns an object's attributes, or undefined if the handle is unknown or its object has been removed. */
-  attributes(handle: number): Attributes | undefined {
+  attributes(handle: number): ObjectAttributes | undefined {
     const target = this.#targets[handle - 1];
     if (target === undefined) return undefined;
     if (target.part === 'other') {
@@ -133,20 +133,20 @@ export class Token {
   }
 
   /**
-   * Returns the key for a public key handle. Throws {@link CallError} if the handle is not that of a key that
+   * Returns the key for a public key handle. Throws {@link Pkcs11Error} if the handle is not that of a key that
    * the token currently offers.
    */
   publicKey(handle: number): StoredKey {
     const target = this.#targets[handle - 1];
     if (target?.part === 'public' && this.#shown(target.id)) return this.#store.key(target.id)!;
-    throw new CallError(CKR.KEY_HANDLE_INVALID);
+    throw new Pkcs11Error(CKR.KEY_HANDLE_INVALID);
   }
 
   /**
    * Returns the keys that could match `template`. A label or id is looked up directly, so that its key is
    * found even if there are more than {@link MAX_KEYS} keys.
    */
-  #candidates(template: Template): readonly ListedKey[] {
+  #candidates(template: SearchTemplate): readonly ListedKey[] {
     for (const [name, value] of template) {
       if (typeof value !== 'object' || value.length === 0) continue;
       if (name !== 'ID' && name !== 'LABEL') continue;
@@ -167,11 +167,11 @@ export class Token {
     );
   }
 
-  #certificateOf(key: ListedKey): Certificate {
+  #certificateOf(key: ListedKey): TokenCertificate {
     const publicKeyInfo = this.#publicKeyInfoOf(key);
     return (
       this.#certificates.find((each) => equalBytes(each.publicKeyInfo, publicKeyInfo)) ??
-      standIn(nameOf(key), key.keyId, publicKeyInfo)
+      placeholderCertificate(nameOf(key), key.keyId, publicKeyInfo)
     );
   }
 
@@ -185,7 +185,7 @@ export class Token {
     return info;
   }
 
-  #handleOf(target: Target): number {
+  #handleOf(target: HandleTarget): number {
     const name = `${target.part} ${toHex(target.id)}`;
     const handle = this.#handles.get(name) ?? this.#targets.push(target);
     this.#handles.set(name, handle);
@@ -193,5 +193,5 @@ export class Token {
   }
 }
 
-const attributesOf = (part: Part, key: ListedKey, certificate: Certificate): Attributes =>
+const attributesOf = (part: KeyObjectType, key: ListedKey, certificate: TokenCertificate): ObjectAttributes =>
   PARTS[part]({ label: nameOf(key), id: key.keyId }, certificate);

@@ -7,16 +7,17 @@ import { concatBytes } from '../../core/bytes.js';
 import { isSignature } from '../../crypto/curve/ecdsa.js';
 import { inForce } from '../../party/sharings.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
-import { CallError, CKM, CKR } from './constants.js';
+import { CKM, CKR, Pkcs11Error } from './constants.js';
 import { SIGNATURE_BYTES } from './signing.js';
 
-export class Verifying {
+export class VerifyOperation {
   readonly #isValid: (digest: Uint8Array, signature: Uint8Array) => boolean;
   readonly #hash: Hash | undefined;
   #digest: Uint8Array = new Uint8Array();
 
   constructor(key: StoredKey, mechanism: number) {
-    if (mechanism !== CKM.ECDSA && mechanism !== CKM.ECDSA_SHA256) throw new CallError(CKR.MECHANISM_INVALID);
+    if (mechanism !== CKM.ECDSA && mechanism !== CKM.ECDSA_SHA256)
+      throw new Pkcs11Error(CKR.MECHANISM_INVALID);
     const { curve, publicKey } = inForce(key).sharing;
     this.#isValid = (digest, signature) => isSignature(curve, publicKey, digest, signature, 'compact');
     this.#hash = mechanism === CKM.ECDSA ? undefined : createHash('sha256');
@@ -28,11 +29,11 @@ export class Verifying {
     else this.#digest = concatBytes(this.#digest, part.subarray(0, 32 - this.#digest.length));
   }
 
-  /** Throws {@link CallError} unless `signature`, encoded as r ‖ s, is valid. */
+  /** Throws {@link Pkcs11Error} unless `signature`, encoded as r ‖ s, is valid. */
   check(signature: Uint8Array): void {
     const digest = this.#hash?.digest() ?? this.#digest;
-    if (digest.length < 32) throw new CallError(CKR.DATA_LEN_RANGE);
-    if (signature.length !== SIGNATURE_BYTES) throw new CallError(CKR.SIGNATURE_LEN_RANGE);
-    if (!this.#isValid(digest, signature)) throw new CallError(CKR.SIGNATURE_INVALID);
+    if (digest.length < 32) throw new Pkcs11Error(CKR.DATA_LEN_RANGE);
+    if (signature.length !== SIGNATURE_BYTES) throw new Pkcs11Error(CKR.SIGNATURE_LEN_RANGE);
+    if (!this.#isValid(digest, signature)) throw new Pkcs11Error(CKR.SIGNATURE_INVALID);
   }
 }

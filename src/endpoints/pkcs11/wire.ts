@@ -10,7 +10,7 @@
 import { concatBytes, viewOf } from '../../core/bytes.js';
 import { UndecodableError } from '../../core/codec.js';
 import { CollectedBytes } from '../../core/collected-bytes.js';
-import { CallError, CKR } from './constants.js';
+import { CKR, Pkcs11Error } from './constants.js';
 
 /** The longest message that a daemon signs. */
 export const MAX_MESSAGE_BYTES = 1024 * 1024;
@@ -27,13 +27,13 @@ export const NULL = 0xffffffff;
  */
 export const GREETING = Uint8Array.of(0);
 
-export interface Frame {
+export interface Pkcs11Frame {
   readonly tag: number;
   readonly body: Uint8Array;
 }
 
 /** Splits the bytes from a client into frames. */
-export class Frames {
+export class Pkcs11FrameSplitter {
   readonly #collected = new CollectedBytes();
   /** The part of the stream that is being collected. `#size` is its expected size. */
   #part: 'greeting' | 'header' | 'content' = 'greeting';
@@ -50,7 +50,7 @@ export class Frames {
    * Yields the frames that `chunk` completes. Throws {@link UndecodableError} as soon as a header announces a
    * frame that is too long.
    */
-  *add(chunk: Uint8Array): Generator<Frame> {
+  *add(chunk: Uint8Array): Generator<Pkcs11Frame> {
     for (let rest = chunk; ; ) {
       const missing = this.#size - this.#collected.length;
       this.#collected.add(rest.subarray(0, missing));
@@ -74,13 +74,13 @@ export class Frames {
   }
 }
 
-export const frameOf = ({ tag, body }: Frame): Uint8Array =>
+export const frameOf = ({ tag, body }: Pkcs11Frame): Uint8Array =>
   concatBytes(uint32(tag), uint32(0), uint32(body.length), body);
 
-export const malformed = (why: string): CallError => new CallError(CKR.ARGUMENTS_BAD, `a call ${why}`);
+export const malformed = (why: string): Pkcs11Error => new Pkcs11Error(CKR.ARGUMENTS_BAD, `a call ${why}`);
 
-/** Reads the fields of a call. Each method throws {@link CallError} if its field is truncated. */
-export class Fields {
+/** Reads the fields of a call. Each method throws {@link Pkcs11Error} if its field is truncated. */
+export class Pkcs11FieldReader {
   #rest: Uint8Array;
 
   constructor(body: Uint8Array) {
@@ -144,7 +144,7 @@ export class Fields {
 }
 
 /** An encoded field of a response. `type` is the field's part of the response's type string. */
-export interface Field {
+export interface Pkcs11ResponseField {
   readonly type: string;
   readonly bytes: Uint8Array;
 }
@@ -160,46 +160,47 @@ export const uint64 = (value: number): Uint8Array =>
 
 export const sized = (bytes: Uint8Array): Uint8Array => concatBytes(uint32(bytes.length), bytes);
 
-const field = (type: string, ...parts: readonly Uint8Array[]): Field => ({
+const field = (type: string, ...parts: readonly Uint8Array[]): Pkcs11ResponseField => ({
   type,
   bytes: concatBytes(...parts),
 });
 
 const [ABSENT, PRESENT] = [Uint8Array.of(0), Uint8Array.of(1)];
 
-export const ulong = (value: number): Field => field('u', uint64(value));
+export const ulong = (value: number): Pkcs11ResponseField => field('u', uint64(value));
 
 /** `CK_UNAVAILABLE_INFORMATION`. */
-export const UNAVAILABLE: Field = field('u', uint32(NULL), uint32(NULL));
+export const UNAVAILABLE: Pkcs11ResponseField = field('u', uint32(NULL), uint32(NULL));
 
-export const version = (major: number, minor: number): Field => field('v', Uint8Array.of(major, minor));
+export const version = (major: number, minor: number): Pkcs11ResponseField =>
+  field('v', Uint8Array.of(major, minor));
 
 /** Encodes ASCII text, truncated or padded with spaces to `size` bytes. */
-export const padded = (text: string, size: number): Field =>
+export const padded = (text: string, size: number): Pkcs11ResponseField =>
   field('s', sized(Buffer.from(text.padEnd(size).slice(0, size), 'latin1')));
 
 /**
  * Encodes an array of `CK_ULONG`. If the caller's buffer capacity, `capacity`, is too small, encodes only the
  * number of values.
  */
-export const ulongs = (values: readonly number[], capacity: number): Field =>
+export const ulongs = (values: readonly number[], capacity: number): Pkcs11ResponseField =>
   values.length > capacity
     ? field('au', ABSENT, uint32(values.length))
     : field('au', PRESENT, uint32(values.length), ...values.map(uint64));
 
-export const byteArray = (bytes: Uint8Array): Field => field('ay', PRESENT, sized(bytes));
+export const byteArray = (bytes: Uint8Array): Pkcs11ResponseField => field('ay', PRESENT, sized(bytes));
 
 /** Encodes only the length of a byte array, for a caller whose buffer is too small. */
-export const lengthOnly = (length: number): Field => field('ay', ABSENT, uint32(length));
+export const lengthOnly = (length: number): Pkcs11ResponseField => field('ay', ABSENT, uint32(length));
 
 /** The value of an attribute: a `CK_BBOOL`, a `CK_ULONG`, or bytes. */
-export type Value = boolean | number | Uint8Array;
+export type Pkcs11AttributeValue = boolean | number | Uint8Array;
 
 /** The size of a value in the memory of a 64-bit client. */
-export const sizeOf = (value: Value): number =>
+export const sizeOf = (value: Pkcs11AttributeValue): number =>
   typeof value === 'boolean' ? 1 : typeof value === 'number' ? 8 : value.length;
 
-const valueBytes = (value: Value): Uint8Array =>
+const valueBytes = (value: Pkcs11AttributeValue): Uint8Array =>
   typeof value === 'boolean'
     ? Uint8Array.of(Number(value))
     : typeof value === 'number'
@@ -207,7 +208,9 @@ const valueBytes = (value: Value): Uint8Array =>
       : sized(value);
 
 /** Encodes pairs of attribute type and value. An undefined value is encoded as unavailable. */
-export const attributeArray = (attributes: readonly (readonly [number, Value | undefined])[]): Field =>
+export const attributeArray = (
+  attributes: readonly (readonly [number, Pkcs11AttributeValue | undefined])[],
+): Pkcs11ResponseField =>
   field(
     'aA',
     uint32(attributes.length),
@@ -219,7 +222,7 @@ export const attributeArray = (attributes: readonly (readonly [number, Value | u
   );
 
 /** Encodes the body of a successful response to the function with the number `call`. */
-export const answerOf = (call: number, fields: readonly Field[]): Uint8Array =>
+export const answerOf = (call: number, fields: readonly Pkcs11ResponseField[]): Uint8Array =>
   concatBytes(
     uint32(call),
     sized(Buffer.from(fields.map(({ type }) => type).join(''))),

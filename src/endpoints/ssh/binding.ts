@@ -23,13 +23,13 @@ const MAX_ID_BYTES = 128;
  */
 const MAX_KEY_BYTES = 16 * 1024;
 
-interface Session extends ServerClaim {
+interface SshSession extends ServerClaim {
   readonly id: Uint8Array;
 }
 
-export class Binding {
+export class SessionBinding {
   /** The session in which the client logs in. */
-  #login: Session | undefined;
+  #login: SshSession | undefined;
   #count = 0;
   #wasTried = false;
   /**
@@ -90,7 +90,7 @@ export class Binding {
   }
 }
 
-interface BindRequest extends Session {
+interface BindRequest extends SshSession {
   readonly isForwarding: boolean;
 }
 

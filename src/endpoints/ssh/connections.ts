@@ -18,17 +18,17 @@ const ACTIVE_MILLIS = 120_000;
  */
 const MAX_HELD_BYTES = 16 * 1024 * 1024;
 
-interface Use {
+interface ConnectionUsage {
   /** The time of the last message or response. Initially, the time at which the client connected. */
   last: number;
   state: 'silent' | 'spoken' | 'signing';
   held: number;
 }
 
-export class Connections {
+export class SocketConnections {
   readonly #clock: Pick<Clock, 'millis'>;
   /** The open connections, oldest first. */
-  readonly #uses = new Map<Socket, Use>();
+  readonly #uses = new Map<Socket, ConnectionUsage>();
   #held = 0;
 
   constructor(clock: Pick<Clock, 'millis'>) {

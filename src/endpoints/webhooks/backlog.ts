@@ -5,7 +5,7 @@ const PAUSES: readonly number[] = Array.from({ length: 13 }, (_, step) =>
   Math.min(1_000 * 2 ** step, 3_600_000),
 );
 
-export class Backlog {
+export class RetrySchedule {
   /**
    * Maps from message id to due time. The first map holds new messages, and each further map holds the
    * retries with one of the `PAUSES`. All entries of a map have the same pause, so insertion order is also

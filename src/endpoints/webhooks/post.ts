@@ -15,7 +15,7 @@ export const ATTEMPT_MILLIS = 15_000;
  */
 const MAX_ANSWER_BYTES = 64 * 1024;
 
-export interface Message {
+export interface WebhookMessage {
   /** The message id, which is the same in all attempts. */
   readonly id: string;
   readonly body: string;
@@ -27,7 +27,7 @@ export interface Message {
  */
 export function post(
   { url, secret, ca }: Omit<Webhook, 'secret'> & Partial<Webhook>,
-  { id, body }: Message,
+  { id, body }: WebhookMessage,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<number | string> {

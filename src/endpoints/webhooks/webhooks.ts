@@ -4,7 +4,7 @@
  * so a receiver may get a result twice, but a restart never makes it miss one. Each client has its own queue
  * (a lane), so that a slow receiver does not delay other clients.
  *
- * This folder implements that delivery. `post-ends.ts` connects it to the daemon's requests, `backlog.ts`
+ * This folder implements that delivery. `start-webhooks.ts` connects it to the daemon's requests, `backlog.ts`
  * schedules retries, and `post.ts` sends one signed message.
  */
 import { z } from 'zod';
@@ -15,7 +15,7 @@ import type { PublicContext } from '../../daemon/context.js';
 import type { Client, Clients } from '../../service/clients/clients.js';
 import type { Webhook } from '../../service/clients/webhook.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
-import { Backlog } from './backlog.js';
+import { RetrySchedule } from './backlog.js';
 
 /**
  * The maximum number of concurrent attempts per client. `MAX_OF_ALL` limits the total, but each client can
@@ -38,7 +38,7 @@ const WARNING_MILLIS = 60_000;
 const GONE = 410;
 
 /** The final result of a request. */
-export interface Ended {
+export interface WebhookResult {
   /** The JSON body that is posted to the client. */
   readonly body: string;
   /** When the request ended, in milliseconds since 1970. */
@@ -49,14 +49,14 @@ export interface WebhooksOptions {
   readonly context: Pick<PublicContext, 'journal' | 'synced' | 'clock' | 'signal'>;
   readonly clients: Pick<Clients, 'withId' | 'removalOf'>;
   /** Returns the result of the request `id`, or undefined if the result has expired. */
-  readonly find: (id: string) => Ended | undefined;
+  readonly find: (id: string) => WebhookResult | undefined;
   readonly warn: (client: string, reason: string) => void;
 }
 
-interface Lane {
+interface WebhookLane {
   readonly client: Client;
   readonly webhook: Webhook;
-  readonly backlog: Backlog;
+  readonly backlog: RetrySchedule;
   /** Aborted when the client is removed or the daemon stops. */
   readonly ending: CombinedSignal;
   running: number;
@@ -69,12 +69,12 @@ const keyOf = (owner: string, id: string): string => `${owner} ${id}`;
 
 export class Webhooks {
   readonly #options: WebhooksOptions;
-  readonly #owed: JournalTable<null>;
+  readonly #undelivered: JournalTable<null>;
   /**
    * The lanes by access key id. Client names are not used as keys, because a new client can reuse the name of
    * a removed one.
    */
-  readonly #lanes = new Map<string, Lane>();
+  readonly #lanes = new Map<string, WebhookLane>();
   #running = 0;
 
   /**
@@ -82,11 +82,11 @@ export class Webhooks {
    */
   constructor(options: WebhooksOptions) {
     this.#options = options;
-    this.#owed = options.context.journal.table('webhooks', z.null());
-    for (const key of this.#owed.keys()) {
+    this.#undelivered = options.context.journal.table('webhooks', z.null());
+    for (const key of this.#undelivered.keys()) {
       const [owner = '', id = ''] = key.split(' ');
       const lane = this.#laneOf(owner);
-      if (lane === undefined) this.#owed.delete(key);
+      if (lane === undefined) this.#undelivered.delete(key);
       else lane.backlog.add(id);
     }
     for (const lane of this.#lanes.values()) this.#advance(lane);
@@ -98,8 +98,8 @@ export class Webhooks {
    */
   enqueue(owner: string, id: string, until: number | undefined): void {
     const lane = this.#laneOf(owner);
-    if (lane === undefined || this.#owed.has(keyOf(owner, id))) return;
-    this.#owed.put(keyOf(owner, id), null, until);
+    if (lane === undefined || this.#undelivered.has(keyOf(owner, id))) return;
+    this.#undelivered.put(keyOf(owner, id), null, until);
     lane.backlog.add(id);
     this.#advance(lane);
   }
@@ -109,16 +109,16 @@ export class Webhooks {
     return [...this.#lanes.values()].reduce((sum, { backlog }) => sum + backlog.size, this.#running);
   }
 
-  #laneOf(owner: string): Lane | undefined {
+  #laneOf(owner: string): WebhookLane | undefined {
     const { clients, context } = this.#options;
     const client = clients.withId(owner);
     if (!client?.webhook) return undefined;
     const known = this.#lanes.get(owner);
     if (known !== undefined) return known;
-    const lane: Lane = {
+    const lane: WebhookLane = {
       client,
       webhook: client.webhook,
-      backlog: new Backlog(),
+      backlog: new RetrySchedule(),
       ending: anyOf(context.signal, clients.removalOf(client)),
       running: 0,
       failures: 0,
@@ -137,7 +137,7 @@ export class Webhooks {
   }
 
   /** Starts the attempts that are due, within the concurrency limits, and sets a timer for the next one. */
-  #advance(lane: Lane): void {
+  #advance(lane: WebhookLane): void {
     const { clock } = this.#options.context;
     lane.timer?.[Symbol.dispose]();
     if (lane.ending.signal.aborted) return;
@@ -152,7 +152,7 @@ export class Webhooks {
     }
   }
 
-  async #run(lane: Lane, id: string): Promise<void> {
+  async #run(lane: WebhookLane, id: string): Promise<void> {
     const { signal } = lane.ending;
     lane.running += 1;
     this.#running += 1;
@@ -168,7 +168,7 @@ export class Webhooks {
     this.#advance(lane);
   }
 
-  async #attempt(lane: Lane, id: string): Promise<void> {
+  async #attempt(lane: WebhookLane, id: string): Promise<void> {
     const { context, find } = this.#options;
     const { clock } = context;
     const { signal } = lane.ending;
@@ -182,7 +182,7 @@ export class Webhooks {
     signal.throwIfAborted();
     const isTaken = typeof outcome === 'number' && outcome >= 200 && outcome < 300;
     if (ended === undefined || isTaken || outcome === GONE) {
-      this.#owed.delete(keyOf(lane.client.accessKeyId, id));
+      this.#undelivered.delete(keyOf(lane.client.accessKeyId, id));
       if (isTaken) lane.failures = 0;
       else this.#warn(lane, `the end of ${id} is given up: ${ended ? `status ${GONE}` : 'it has expired'}`);
       return;
@@ -195,7 +195,7 @@ export class Webhooks {
     );
   }
 
-  #warn(lane: Lane, reason: string): void {
+  #warn(lane: WebhookLane, reason: string): void {
     const now = this.#options.context.clock.millis();
     if (now - lane.warnedAt < WARNING_MILLIS) return;
     lane.warnedAt = now;

@@ -13,7 +13,7 @@ import type { ApproveAlsoValue } from '#src/config/operations.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import { postEnds } from '#src/endpoints/webhooks/post-ends.js';
+import { startWebhooks } from '#src/endpoints/webhooks/start-webhooks.js';
 import { policyFile } from '../../support/approvals/approvals.js';
 import {
   batchOf,
@@ -154,7 +154,7 @@ test('a durable high-risk request is decided again after a restart, and its webh
   t.after(() => receiver.close().closeAllConnections());
   const webhook = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}/`;
   const client = pair.alice.clients.add({ name: 'tools', keys: [pair.key], may: ['sign'], webhook });
-  postEnds(pair.context.service, { debug() {}, info() {}, warn: assert.fail, error: assert.fail });
+  startWebhooks(pair.context.service, { debug() {}, info() {}, warn: assert.fail, error: assert.fail });
   for (const also of [[], ['deployments']] as ApproveAlsoValue[][]) {
     const { id } = await pair.sessionOf(client).ask('sign', {
       ...paramsOf(ETHEREUM['a deployment']!),

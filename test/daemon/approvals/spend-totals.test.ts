@@ -13,7 +13,7 @@ import { systemClock } from '#src/core/clock.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { Awaited } from '#src/endpoints/console/awaited.js';
+import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
 import { awaitsApprovers, findRequest } from '#src/service/open-requests.js';
 import { folderOnDisk } from '#src/storage/files/folder.js';
 import { PAYEE, policyFile } from '../../support/approvals/approvals.js';
@@ -198,7 +198,7 @@ test('a payment that needs approvers only at a peer is shown at every console', 
   const id = await waitingAt(bob);
   const listed = () => [findRequest(alice.daemon, 'alice', id)!];
   await until(
-    async () => (await new Awaited(alice.context).of(listed())).get(id)?.has('ann'),
+    async () => (await new AwaitedApprovers(alice.context).of(listed())).get(id)?.has('ann'),
     'the console of alice asks',
   );
   await approveAt(alice, bob);

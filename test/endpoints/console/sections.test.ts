@@ -4,15 +4,15 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { systemClock } from '#src/core/clock.js';
-import { Awaited } from '#src/endpoints/console/awaited.js';
+import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
 import { SECTIONS } from '#src/endpoints/console/sections/all.js';
 import type { ApproversView } from '#src/endpoints/console/sections/approvers.js';
 import { chartOf } from '#src/endpoints/console/sections/cluster.js';
-import type { Found } from '#src/endpoints/console/sections/history.js';
+import type { HistorySearchResult } from '#src/endpoints/console/sections/history.js';
 import type { KeysView } from '#src/endpoints/console/sections/keys.js';
-import { MAX_HOURLY, MAX_OPEN, type Preview } from '#src/endpoints/console/sections/proposals.js';
+import { MAX_HOURLY, MAX_OPEN, type ProposalPreview } from '#src/endpoints/console/sections/proposals.js';
 import { MAX_CHALLENGES, type SuspensionChallenge } from '#src/endpoints/console/sections/suspending.js';
-import { type ConsoleState, Snapshot } from '#src/endpoints/console/state.js';
+import { ConsoleSnapshot, type ConsoleState } from '#src/endpoints/console/state.js';
 import { printId } from '#src/protocol/key-share.js';
 import { Service } from '#src/service/service.js';
 import type { StoredHistoryEntry } from '#src/storage/history/entry.js';
@@ -55,7 +55,7 @@ async function start(change: (file: PolicyFile) => unknown = () => {}, settings:
       check() {},
     })) as T;
   const propose = async (person: string | undefined, edit: object): Promise<{ id: string }> => {
-    const { hash } = await call<Preview>('POST /proposals/preview', person, edit);
+    const { hash } = await call<ProposalPreview>('POST /proposals/preview', person, edit);
     return await call('POST /proposals', person, { ...edit, hash });
   };
   const signedSuspension = async (person: Approver, name: string, origin = CONSOLES.alice) => {
@@ -129,7 +129,7 @@ test('a proposal cannot bypass `asks` or `from`', async () => {
 
 test('rejects a proposal that differs from the previewed change', async () => {
   const { call } = await start();
-  const { hash } = await call<Preview>('POST /proposals/preview', 'ann', payee(1));
+  const { hash } = await call<ProposalPreview>('POST /proposals/preview', 'ann', payee(1));
   await assert.rejects(call('POST /proposals', 'ann', { ...payee(2), hash }), /has changed since/);
 });
 
@@ -149,7 +149,7 @@ test("limits each approver's open proposals and proposals per hour", async () =>
 
 test('a new approver needs a passkey that was used at two consoles, and invalid input gets a clear error', async () => {
   const { alice, call } = await start();
-  const look = (edit: object) => call<Preview>('POST /proposals/preview', 'ann', edit);
+  const look = (edit: object) => call<ProposalPreview>('POST /proposals/preview', 'ann', edit);
   const fingerprint = alice.daemon.exchange.enrol(firstUseAt(alice, 'dan', new Authenticator()));
   const person = { edit: 'add-person', fingerprint, groups: [], asks: [] };
   await assert.rejects(look(person), /was not used at the consoles of two parties/);
@@ -235,7 +235,7 @@ test('the title of a batch operation names the operation and omits the key names
   const title = 'refresh the shares of many keys: 1 key held by 2 of alice, bob, charlie';
   const asked = service.ask('refresh-all', {}, { ...nobody(), authorise: <T>(whole: T): T => whole });
   const shown = await until(async () => {
-    const snapshot = await Snapshot.of(service, new Awaited(alice.context));
+    const snapshot = await ConsoleSnapshot.of(service, new AwaitedApprovers(alice.context));
     const { json } = await snapshot.stateFor({ page: 1, find: '', person: 'ann' });
     const { requests, forMe }: ConsoleState = JSON.parse(json());
     return requests.find(({ id }) => forMe.includes(id));
@@ -244,7 +244,7 @@ test('the title of a batch operation names the operation and omits the key names
   await approveAt(alice, bob);
   await (await asked).outcome;
   const row = await until(
-    async () => (await call<Found>('GET /history-page')).rows.find(({ id }) => id === shown.id),
+    async () => (await call<HistorySearchResult>('GET /history-page')).rows.find(({ id }) => id === shown.id),
     'the lot in the history',
   );
   assert.ok(title.startsWith(row.title), row.title);

@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
-import { Sessions } from '#src/endpoints/console/sessions.js';
+import { ConsoleSessions } from '#src/endpoints/console/sessions.js';
 import { SignIn, type SignInChallenge } from '#src/endpoints/console/sign-in.js';
 import {
   Authenticator,
@@ -120,7 +120,7 @@ test('an unauthenticated client gets similar responses for all names, and cannot
 
 test('a new session evicts only sessions of the same approver, and sessions expire after twelve hours', () => {
   const clock = new TestClock();
-  const sessions = new Sessions(clock, randomBytes);
+  const sessions = new ConsoleSessions(clock, randomBytes);
   const open = (person: string): string => sessions.openFor({ person, passkey: PEOPLE.ann.passkey });
   const others = [sessions.open(sessions.link()), ...Array.from({ length: 300 }, (_, at) => open(`p${at}`))];
   const own = Array.from({ length: 300 }, () => open('ann'));

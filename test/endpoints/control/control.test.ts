@@ -21,7 +21,7 @@ import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { ERROR_CODES, type ErrorCode, MpcError } from '#src/core/errors.js';
-import { type ClientOptions, isDaemonUp, runCommand } from '#src/endpoints/control/client.js';
+import { type ControlClientOptions, isDaemonRunning, runCommand } from '#src/endpoints/control/client.js';
 import {
   type ControlConnection,
   type ControlHandler,
@@ -31,7 +31,7 @@ import {
 import {
   checkSocketPath,
   classifyConnectError,
-  listenAlone,
+  listenExclusively,
   MAX_PATH_BYTES,
   MAX_REQUEST_BYTES,
 } from '#src/endpoints/control/socket.js';
@@ -79,7 +79,7 @@ const resultOf = (keyId: string) => ({
 const answered: ControlHandler = async () => resultOf('x');
 
 /** Sends an arbitrary command to the server. Each test's handler decides what the response is. */
-const askFor = (socket: string, key = 'x', options: Omit<ClientOptions, 'socket'> = {}) =>
+const askFor = (socket: string, key = 'x', options: Omit<ControlClientOptions, 'socket'> = {}) =>
   runCommand({ socket, ...options }, 'public-key', { key });
 
 test('responds to a request with its events and its result', () =>
@@ -232,7 +232,7 @@ test('refuses a control socket in a folder that other users can enter', async ()
   chmodSync(open, 0o777);
   // The client also distrusts a socket that other users could have created.
   await assert.rejects(askFor(path), { code: 'FILE', message: `${open} is open to other users` });
-  await assert.rejects(isDaemonUp(path), { code: 'FILE' });
+  await assert.rejects(isDaemonRunning(path), { code: 'FILE' });
   await server.close();
 });
 
@@ -243,17 +243,17 @@ test("a socket can be shared with a group if the group's members can enter its f
   // Root can use any group. Other users can only use a group that they belong to.
   const group = process.getuid?.() === 0 ? 1 : process.getgroups!().at(-1)!;
   const server = createServer();
-  await assert.rejects(listenAlone(server, path, String(group)), {
+  await assert.rejects(listenExclusively(server, path, String(group)), {
     code: 'FILE',
     message: `no other user can enter ${shared}`,
   });
   chmodSync(shared, 0o755);
-  await assert.rejects(listenAlone(server, path, 'no-such-group'), {
+  await assert.rejects(listenExclusively(server, path, 'no-such-group'), {
     code: 'FILE',
     message: 'there is no group no-such-group',
   });
   assert.equal(existsSync(path), false);
-  await listenAlone(server, path, String(group));
+  await listenExclusively(server, path, String(group));
   const { mode, gid } = lstatSync(path);
   assert.deepEqual([mode & 0o777, gid], [0o660, group]);
   server.close();
@@ -271,7 +271,7 @@ test('a path that is too long for a socket is refused', async () => {
       message: `the name of the socket, ${path}, has more than ${MAX_PATH_BYTES} bytes`,
       hint: /in the settings/,
     });
-    assert.equal(await isDaemonUp(path), false);
+    assert.equal(await isDaemonRunning(path), false);
   }
 });
 
@@ -279,17 +279,17 @@ test('the socket is removed when its server closes', async () => {
   let place = '';
   await withServer(answered, async (path, server) => {
     place = path;
-    assert.equal(await isDaemonUp(path), true);
+    assert.equal(await isDaemonRunning(path), true);
     await Promise.all([server.close(), server.close()]);
     assert.equal(existsSync(path), false);
-    assert.equal(await isDaemonUp(path), false);
+    assert.equal(await isDaemonRunning(path), false);
   });
   await assert.rejects(askFor(place), {
     code: 'UNREACHABLE',
     message: `no daemon of this party answers at ${place}`,
     hint: /serve/,
   });
-  assert.equal(await isDaemonUp(join(folder, 'nowhere', 'control.sock')), false);
+  assert.equal(await isDaemonRunning(join(folder, 'nowhere', 'control.sock')), false);
 });
 
 test('a second daemon does not start, and does not disturb the first', async () => {
@@ -302,12 +302,12 @@ test('a second daemon does not start, and does not disturb the first', async () 
   other.child.kill('SIGSTOP');
   await assert.rejects(listen(), refusal);
   other.child.kill('SIGCONT');
-  assert.equal(await isDaemonUp(path), true);
+  assert.equal(await isDaemonRunning(path), true);
 
   other.child.kill('SIGKILL');
   await other.ended;
   assert.equal(existsSync(path), true);
-  assert.equal(await isDaemonUp(path), false);
+  assert.equal(await isDaemonRunning(path), false);
   await assert.rejects(askFor(path), { code: 'UNREACHABLE', message: /^no daemon/ });
   const server = await listen();
   assert.deepEqual(await askFor(path), resultOf('x'));
@@ -330,7 +330,7 @@ test('a daemon with a full connection backlog counts as busy, not dead', {
   } catch (error) {
     assert.equal((error as NodeJS.ErrnoException).code, 'EAGAIN');
   }
-  assert.equal(await isDaemonUp(path), true);
+  assert.equal(await isDaemonRunning(path), true);
   await assert.rejects(askFor(path), { code: 'UNREACHABLE', message: /too many clients/ });
   await assert.rejects(ControlServer.listen({ path, party: 'alice', handle: answered }), {
     message: /is running already/,
@@ -354,7 +354,7 @@ test('a file that is not a socket is neither removed nor connected to', async ()
     for (const make of [...kinds, () => symlinkSync(live, path)]) {
       make();
       await assert.rejects(listen(), refusal);
-      await assert.rejects(isDaemonUp(path), refusal);
+      await assert.rejects(isDaemonRunning(path), refusal);
       await assert.rejects(askFor(path), refusal);
       if (lstatSync(path).isFile()) assert.equal(readFileSync(path, 'utf8'), 'precious');
       rmSync(path, { recursive: true });

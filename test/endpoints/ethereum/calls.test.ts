@@ -21,7 +21,7 @@ import { unsignedTransaction } from '#src/content/ethereum/unsigned.js';
 import type { MpcError } from '#src/core/errors.js';
 import { FORWARDED_METHODS, OWN_METHODS } from '#src/endpoints/http/ethereum/methods.js';
 import { HttpNode, MAX_ANSWER_BYTES, NODE_MILLIS } from '#src/endpoints/http/ethereum/node.js';
-import { transactionIn } from '#src/endpoints/http/ethereum/parameters.js';
+import { parseTransactionParams } from '#src/endpoints/http/ethereum/parameters.js';
 import { secretText } from '#src/service/clients/clients.js';
 import { feesOf } from '#src/service/ethereum/fill.js';
 import { TestClock } from '../../support/daemons/clock.js';
@@ -331,7 +331,7 @@ test('each transaction type is serialised to the same bytes as by ethers', async
       { ...two, type: 4, authorizationList: [delegation] },
     ],
   ] as [object, object][]) {
-    const { order } = transactionIn(
+    const { order } = parseTransactionParams(
       [JSON.stringify({ from, to: PAYEE, input: '0xab', gas: '0x7530', ...sent })],
       1,
     );

@@ -6,7 +6,7 @@ import type { ServerResponse } from 'node:http';
 import { after, beforeEach, test } from 'node:test';
 import { keccak256, Transaction } from 'ethers';
 import { wholeLines } from '#src/cli/history-text.js';
-import { storyOf } from '#src/endpoints/console/sections/history-story.js';
+import { historyDetailsOf } from '#src/endpoints/console/sections/history-story.js';
 import { POLL_MILLIS } from '#src/endpoints/http/ethereum/rate-limit.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { isDefinite } from '#src/service/ethereum/chain-queries.js';
@@ -181,7 +181,7 @@ test('the request, the history, its CSV export and the console show whether a tr
     assert.ok(csvRows(entry!).endsWith(`,${hash},${state}\r\n`));
     const line = `transaction ${hash}, nonce ${nonce}: ${state}`;
     assert.ok(wholeLines(entry!).join().includes(line));
-    assert.deepEqual(storyOf(pair.alice.context, entry!).sending, [line]);
+    assert.deepEqual(historyDetailsOf(pair.alice.context, entry!).sending, [line]);
   }
 });
 

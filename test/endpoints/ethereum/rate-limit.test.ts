@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http';
 import { after, beforeEach, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { HttpNode, NODE_MILLIS } from '#src/endpoints/http/ethereum/node.js';
-import { POLL_MILLIS, RateLimit } from '#src/endpoints/http/ethereum/rate-limit.js';
+import { NodeRateLimit, POLL_MILLIS } from '#src/endpoints/http/ethereum/rate-limit.js';
 import { Quota } from '#src/service/clients/quota.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import { TestNode } from '../../support/network/chain-node.js';
@@ -23,7 +23,7 @@ beforeEach(async () => {
 });
 
 const forClient = (method: string) =>
-  own.pass(method, '[]', { signal, place: new Quota({ count: 9, bytes: 1e6 }).take('client', 0) });
+  own.callRaw(method, '[]', { signal, place: new Quota({ count: 9, bytes: 1e6 }).take('client', 0) });
 const error = (code: number) => JSON.stringify({ error: { code, message: 'too many' } });
 
 /** Whether a pause is active, which is detected by trying to send a transaction. */
@@ -86,7 +86,7 @@ test("an outage, or a client's query that is too large, starts no pause", async 
 });
 
 test('without Retry-After, the pause doubles up to a minute, and a successful call resets it', () => {
-  const limit = new RateLimit(clock, signal);
+  const limit = new NodeRateLimit(clock, signal);
   const seconds = () => {
     for (const _ of [1, 2]) limit.exceeded();
     let passed = 0;

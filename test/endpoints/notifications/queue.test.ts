@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import type { Source } from '#src/endpoints/notifications/events.js';
+import type { NotificationSource } from '#src/endpoints/notifications/events.js';
 import type { Notification } from '#src/endpoints/notifications/message.js';
 import { Notifications } from '#src/endpoints/notifications/notifications.js';
 import { MAX_QUEUED } from '#src/endpoints/notifications/queue.js';
-import type { Receiver } from '#src/endpoints/notifications/receiver.js';
+import type { ChatWebhook } from '#src/endpoints/notifications/receiver.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import { KEY } from '../../support/storage/audit-logs.js';
 
@@ -37,12 +37,14 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
       policyApprovals: { file: {}, decides: () => false, waitsForPeople: () => false },
     },
   };
-  const post: Receiver['post'] = async ({ body }) => {
+  const post: ChatWebhook['post'] = async ({ body }) => {
     posts.push(JSON.parse(body));
     return state.failure;
   };
   const logger = { ...console, warn: (fields: unknown) => warnings.push(fields) };
-  const notifications = new Notifications(source as unknown as Source, logger, { post } as Receiver);
+  const notifications = new Notifications(source as unknown as NotificationSource, logger, {
+    post,
+  } as ChatWebhook);
   const pass = async (steps: number, millis = 1_000): Promise<void> => {
     for (let step = 0; step < steps; step += 1) {
       clock.pass(millis);
@@ -51,10 +53,10 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
   };
   const wait = (id: string): AbortController => {
     const over = new AbortController();
-    notifications.waits({ id, from: 'bob', operation: 'sign', summary: '', messages: [] }, over);
+    notifications.onRequestWaiting({ id, from: 'bob', operation: 'sign', summary: '', messages: [] }, over);
     return over;
   };
-  const freeze = (): void => notifications.recording({ event: 'freeze', key: KEY, by: 'operator' });
+  const freeze = (): void => notifications.onAuditRecord({ event: 'freeze', key: KEY, by: 'operator' });
   return { notifications, stored, state, posts, warnings, pass, wait, freeze };
 }
 
@@ -87,7 +89,8 @@ test('a request is announced again after an approval has lapsed, and not once it
     const over = wait('a');
     await pass(3);
     over.abort();
-    if (isApproved) notifications.recording({ event: 'decided', id: 'a', decision: 'approved', by: 'user' });
+    if (isApproved)
+      notifications.onAuditRecord({ event: 'decided', id: 'a', decision: 'approved', by: 'user' });
   }
   assert.deepEqual(
     posts.map(({ id }) => id),

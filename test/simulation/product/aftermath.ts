@@ -2,7 +2,7 @@
  * The end of every history. All faults stop, and the dishonest parties turn honest. Approvers work off what their consoles show, and
  * operators repair the keys by the manual. Then each key must sign.
  */
-import { Awaited } from '#src/endpoints/console/awaited.js';
+import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
 import { listRequests } from '#src/service/open-requests.js';
 import type { RequestDescription } from '#src/service/schemas.js';
 import { REFRESH_MILLIS } from './actions.js';
@@ -223,7 +223,7 @@ async function approveShown(cluster: Cluster, round: number): Promise<void> {
   const approvals: (() => Promise<unknown>)[] = [];
   for (const [i, site] of cluster.sites.entries()) {
     const awaited = await site.call(({ context, daemon }) =>
-      new Awaited(context).of(listRequests(daemon, site.name)),
+      new AwaitedApprovers(context).of(listRequests(daemon, site.name)),
     );
     for (const [id, approvers] of awaited) {
       if (approvers.size === 0) continue;

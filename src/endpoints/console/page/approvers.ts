@@ -10,12 +10,22 @@ import { bullets, wholeFile } from './changes.js';
 import { ask } from './client.js';
 import { address, badge, button, card, empty, head, notice, quiet, rows, section } from './components.js';
 import { confirm } from './dialogue.js';
-import { element, type Part } from './elements.js';
+import { type DomContent, element } from './elements.js';
 import { askToConfirm, askToEnrol, enrolments } from './enrolments.js';
-import type { Page, Visit } from './page.js';
+import type { ConsolePage, PageContext } from './page.js';
 import { signAsPerson } from './passkeys.js';
 import { addApprover, addContract, addPayee, addToken, review } from './proposals.js';
-import { contracts, line, lists, others, type Proposing, proposing, rules, titled, tokens } from './rules.js';
+import {
+  contracts,
+  line,
+  lists,
+  others,
+  type ProposalButtons,
+  proposalButtons,
+  rules,
+  titled,
+  tokens,
+} from './rules.js';
 import { capital, count, list } from './words.js';
 
 const TITLE = 'Approvers and rules';
@@ -23,7 +33,7 @@ const TITLE = 'Approvers and rules';
 /** The name of the allowlist that the user has expanded to show all items. */
 let opened: string | null = null;
 
-export const PEOPLE: Page<ApproversView> = {
+export const PEOPLE: ConsolePage<ApproversView> = {
   name: 'people',
   title: TITLE,
   icon: 'M9 11a4 4 0 1 0 0-8 4 4 0 0 0 0 8m-7 10v-1a6 6 0 0 1 6-6h2a6 6 0 0 1 6 6v1m0-17.5a4 4 0 0 1 0 7M19 14.5a6 6 0 0 1 3 5.5v1',
@@ -40,7 +50,7 @@ export const PEOPLE: Page<ApproversView> = {
           element('code', {}, 'ecdsa-mpc approvals setup'),
         ),
       ];
-    const buttons = proposing(noProposals === undefined);
+    const buttons = proposalButtons(noProposals === undefined);
     // With many approvers, show the rules first, because the long list would push them far down the page.
     const isLarge = policy.people.length > 8;
     const why =
@@ -77,7 +87,7 @@ export const PEOPLE: Page<ApproversView> = {
   forms: { enrol: (form, { state }) => askToEnrol(form, state) },
 };
 
-function agreement({ approvals: { hash = '', peers } }: ConsoleState): Part {
+function agreement({ approvals: { hash = '', peers } }: ConsoleState): DomContent {
   const unknown = peers.filter((peer) => peer.hash === undefined).map(({ peer }) => peer);
   return [
     'Approval policy ',
@@ -87,7 +97,7 @@ function agreement({ approvals: { hash = '', peers } }: ConsoleState): Part {
   ];
 }
 
-function notices({ approvals, status }: ConsoleState, isInForce: boolean, policy: PolicyView): Part {
+function notices({ approvals, status }: ConsoleState, isInForce: boolean, policy: PolicyView): DomContent {
   const different = approvals.peers.flatMap(({ peer, hash = approvals.hash }) =>
     hash === approvals.hash ? [] : [peer],
   );
@@ -113,7 +123,11 @@ function notices({ approvals, status }: ConsoleState, isInForce: boolean, policy
   ];
 }
 
-function people(policy: PolicyView, { state, person: self }: Visit, { remove }: Proposing): Part {
+function people(
+  policy: PolicyView,
+  { state, person: self }: PageContext,
+  { remove }: ProposalButtons,
+): DomContent {
   if (policy.people.length === 0) return card(quiet('There are no approvers yet. Create a passkey below.'));
   const suspenders = new Map(state.approvals.people.map(({ name, suspendedBy }) => [name, suspendedBy]));
   const row = ({ name, groups, asks, fingerprints, rules }: PolicyView['people'][number]): HTMLElement => {
@@ -151,7 +165,7 @@ function people(policy: PolicyView, { state, person: self }: Visit, { remove }: 
   return card(rows(policy.people.map(row)));
 }
 
-function askToSuspend(name: string, { state: { approvals, status }, tell }: Visit): Promise<void> {
+function askToSuspend(name: string, { state: { approvals, status }, tell }: PageContext): Promise<void> {
   return confirm({
     title: `Suspend ${name}?`,
     content: [

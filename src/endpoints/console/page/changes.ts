@@ -4,14 +4,14 @@
  */
 import type { Mark } from '../../../content/marks.js';
 import { address, notice } from './components.js';
-import { element, type Part } from './elements.js';
+import { type DomContent, element } from './elements.js';
 import { splitAtAddresses } from './segments.js';
 
 /** Renders a line from the daemon, with its addresses and fingerprints split into groups of characters. */
-export const grouped = (line: string): Part =>
+export const grouped = (line: string): DomContent =>
   splitAtAddresses(line).map((part, at) => (at % 2 === 0 ? part : address(part)));
 
-export const bullets = (lines: readonly Part[]): Part =>
+export const bullets = (lines: readonly DomContent[]): DomContent =>
   lines.length === 0
     ? undefined
     : element(

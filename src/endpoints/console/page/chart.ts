@@ -2,9 +2,9 @@
  * Renders the charts of signature counts and signing times, and the same figures as a table. Horizontal
  * positions are percentages, so a chart fits any width without scaling its text.
  */
-import type { Chart, Span } from '../sections/cluster.js';
+import type { Chart, ChartSpan } from '../sections/cluster.js';
 import { table } from './components.js';
-import { element, type Part } from './elements.js';
+import { type DomContent, element } from './elements.js';
 
 type Bar = Chart['bars'][number];
 
@@ -30,7 +30,7 @@ export function duration(millis: number | undefined): string {
   return `${Number((millis / size).toFixed(1))} ${unit}`;
 }
 
-const labelOf = (span: Span, { from }: Bar): string =>
+const labelOf = (span: ChartSpan, { from }: Bar): string =>
   new Date(from).toLocaleString(
     undefined,
     span === '30d' ? { day: 'numeric', month: 'short' } : { timeStyle: 'short' },
@@ -42,7 +42,7 @@ function topOf(most: number): number {
   return [2, 4, 6, 10].map((factor) => factor * power).find((top) => top >= most)!;
 }
 
-interface Plot {
+interface PlotOptions {
   readonly label: string;
   readonly height: number;
   readonly most: number;
@@ -54,7 +54,7 @@ interface Plot {
   readonly marks: (bar: Bar, x: (part: number) => number, y: (value: number) => number) => SVGElement[];
 }
 
-function plot({ span, bars }: Chart, { label, height, most, words, marks }: Plot): SVGElement {
+function plot({ span, bars }: Chart, { label, height, most, words, marks }: PlotOptions): SVGElement {
   const top = topOf(most);
   const y = (value: number): number => height * (1 - value / top);
   const grid = [0, top / 2, top].flatMap((value) => [
@@ -79,7 +79,7 @@ function plot({ span, bars }: Chart, { label, height, most, words, marks }: Plot
   return shape('svg', { class: 'chart', height, role: 'img', 'aria-label': label }, ...grid, ...drawn);
 }
 
-const heading = (title: string, ...legend: readonly (readonly [look: string, text: string])[]): Part =>
+const heading = (title: string, ...legend: readonly (readonly [look: string, text: string])[]): DomContent =>
   element(
     'div',
     { class: 'line' },
@@ -91,7 +91,7 @@ const heading = (title: string, ...legend: readonly (readonly [look: string, tex
     ),
   );
 
-export function charts(chart: Chart): Part {
+export function charts(chart: Chart): DomContent {
   const { span, bars, whole } = chart;
   return [
     heading(

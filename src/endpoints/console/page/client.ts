@@ -1,7 +1,7 @@
 /** The HTTP client with which the page calls its daemon. */
 
 /** An error response from the daemon. */
-export class Refusal extends Error {
+export class ResponseError extends Error {
   constructor(
     readonly code: string,
     message: string,
@@ -15,18 +15,18 @@ export class Refusal extends Error {
  * The key of the session secret in `sessionStorage`. Unlike a cookie, that storage is not shared with other
  * windows or with servers at other ports.
  */
-const KEPT = 'session';
+const SESSION_STORAGE_KEY = 'session';
 
-export const isSignedIn = (): boolean => sessionStorage.getItem(KEPT) !== null;
+export const isSignedIn = (): boolean => sessionStorage.getItem(SESSION_STORAGE_KEY) !== null;
 
 /** Exchanges the secret of a sign-in link, or a signed challenge, for a session. */
 export async function openSession(path: '/session' | '/sign-in', proof: object): Promise<void> {
   forgetSession();
   const { session } = await ask<{ readonly session: string }>(path, proof);
-  sessionStorage.setItem(KEPT, session);
+  sessionStorage.setItem(SESSION_STORAGE_KEY, session);
 }
 
-export const forgetSession = (): void => sessionStorage.removeItem(KEPT);
+export const forgetSession = (): void => sessionStorage.removeItem(SESSION_STORAGE_KEY);
 
 /**
  * The approver who has signed in with a passkey. `person` is undefined if a sign-in link opened the session.
@@ -34,7 +34,7 @@ export const forgetSession = (): void => sessionStorage.removeItem(KEPT);
 export const session: { person: string | undefined } = { person: undefined };
 
 /**
- * Sends a POST with `input` as its body, or a GET if there is no `input`. Throws {@link Refusal} for an error
+ * Sends a POST with `input` as its body, or a GET if there is no `input`. Throws {@link ResponseError} for an error
  * response, or the error of `fetch` if the daemon cannot be reached.
  */
 export async function fetched(
@@ -46,14 +46,14 @@ export async function fetched(
     signal,
     method: input === undefined ? 'GET' : 'POST',
     headers: {
-      authorization: `Bearer ${sessionStorage.getItem(KEPT) ?? ''}`,
+      authorization: `Bearer ${sessionStorage.getItem(SESSION_STORAGE_KEY) ?? ''}`,
       'content-type': 'application/json',
     },
     body: input === undefined ? null : JSON.stringify(input),
   });
   if (response.ok) return response;
   const { code, message, hint } = await response.json();
-  throw new Refusal(code, message, hint);
+  throw new ResponseError(code, message, hint);
 }
 
 /** Like {@link fetched}, but parses the response as JSON. */

@@ -2,27 +2,30 @@
  * The Cluster page. It shows the parties and their connections, charts of signatures and signing times, and
  * the newest audit records.
  */
-import type { Chart, Span } from '../sections/cluster.js';
+import type { Chart, ChartSpan } from '../sections/cluster.js';
 import type { ConsoleState } from '../state.js';
 import { charts, duration, number } from './chart.js';
 import { ask } from './client.js';
 import { badge, card, empty, head, notice, quiet, rows, section, table } from './components.js';
-import { element, type Part } from './elements.js';
+import { type DomContent, element } from './elements.js';
 import { figure, figures } from './figures.js';
-import { addressOf, type Page } from './page.js';
+import { addressOf, type ConsolePage } from './page.js';
 import { record } from './records.js';
 import { titled } from './rules.js';
 import { capital, count, time } from './words.js';
 
 type Status = ConsoleState['status'];
 
-const SPANS = { '1h': 'Hour', '24h': 'Day', '30d': 'Month' } satisfies Record<Span, string>;
-const SPAN_WORDS = { '1h': 'an hour', '24h': '24 hours', '30d': '30 days' } satisfies Record<Span, string>;
+const SPANS = { '1h': 'Hour', '24h': 'Day', '30d': 'Month' } satisfies Record<ChartSpan, string>;
+const SPAN_WORDS = { '1h': 'an hour', '24h': '24 hours', '30d': '30 days' } satisfies Record<
+  ChartSpan,
+  string
+>;
 
-const spanOf = (query: URLSearchParams): Span =>
-  (Object.keys(SPANS) as Span[]).find((span) => span === query.get('span')) ?? '24h';
+const spanOf = (query: URLSearchParams): ChartSpan =>
+  (Object.keys(SPANS) as ChartSpan[]).find((span) => span === query.get('span')) ?? '24h';
 
-export const CLUSTER: Page<Chart> = {
+export const CLUSTER: ConsolePage<Chart> = {
   name: 'cluster',
   title: 'Cluster',
   icon: 'M4 4h16v6H4zm0 10h16v6H4zm4-7h.01M8 17h.01',
@@ -59,7 +62,7 @@ export const CLUSTER: Page<Chart> = {
   },
 };
 
-const spans = (shown: Span): HTMLElement =>
+const spans = (shown: ChartSpan): HTMLElement =>
   element(
     'nav',
     { class: 'spans', 'aria-label': 'Chart period' },
@@ -72,7 +75,7 @@ const spans = (shown: Span): HTMLElement =>
     ),
   );
 
-const signatures = (chart: Chart, self: string): Part => [
+const signatures = (chart: Chart, self: string): DomContent => [
   chart.warnings.map((warning) => notice('caution', warning)),
   chart.cutAt &&
     notice('caution', 'There are too many requests: the chart omits those before ', time(chart.cutAt), '.'),
@@ -83,7 +86,7 @@ const signatures = (chart: Chart, self: string): Part => [
 
 function parties(status: Status): HTMLElement {
   const { party, version, certificateExpires, links, approvalPolicy } = status;
-  const row = (link: Status['links'][number], state: Part) => ({
+  const row = (link: Status['links'][number], state: DomContent) => ({
     id: `link-${link.peer}`,
     cells: [
       element('strong', {}, link.peer),
@@ -119,7 +122,7 @@ function parties(status: Status): HTMLElement {
 /** A certificate's expiry date is highlighted when fewer than this many days are left. */
 const WARN_DAYS = 30;
 
-function certificate(end: string): Part {
+function certificate(end: string): DomContent {
   const days = Math.floor((Date.parse(end) - Date.now()) / 86_400_000);
   return [
     time(end),

@@ -1,10 +1,10 @@
 /** The UI components from which pages are built. Their CSS is in `../style.ts`. */
-import { element, type Part } from './elements.js';
+import { type DomContent, element } from './elements.js';
 
 export type Tone = 'plain' | 'good' | 'caution' | 'bad';
 
 /** The header of a page, with its title, an optional subtitle and its buttons. */
-export const head = (title: Part, line?: Part, ...actions: readonly Part[]): HTMLElement =>
+export const head = (title: DomContent, line?: DomContent, ...actions: readonly DomContent[]): HTMLElement =>
   element(
     'div',
     { class: 'head', id: 'head' },
@@ -18,7 +18,7 @@ export const head = (title: Part, line?: Part, ...actions: readonly Part[]): HTM
   );
 
 /** A section of a page with a heading. */
-export function section(title: string, ...parts: readonly Part[]): HTMLElement {
+export function section(title: string, ...parts: readonly DomContent[]): HTMLElement {
   const id = title.toLowerCase().replaceAll(/[^a-z0-9]+/g, '-');
   return element(
     'section',
@@ -28,27 +28,30 @@ export function section(title: string, ...parts: readonly Part[]): HTMLElement {
   );
 }
 
-export const card = (...parts: readonly Part[]): HTMLElement => element('div', { class: 'card' }, parts);
+export const card = (...parts: readonly DomContent[]): HTMLElement =>
+  element('div', { class: 'card' }, parts);
 
 /** A grid that places as many cards side by side as fit. */
-export const cards = (...parts: readonly Part[]): HTMLElement => element('div', { class: 'cards' }, parts);
+export const cards = (...parts: readonly DomContent[]): HTMLElement =>
+  element('div', { class: 'cards' }, parts);
 
 /** A placeholder card that is shown instead of an empty list. */
-export const empty = (...parts: readonly Part[]): HTMLElement =>
+export const empty = (...parts: readonly DomContent[]): HTMLElement =>
   element('div', { class: 'card empty' }, parts);
 
 /** A list with separator lines. The items must be `li` elements. */
-export const rows = (...items: readonly Part[]): HTMLElement => element('ul', { class: 'rows' }, items);
+export const rows = (...items: readonly DomContent[]): HTMLElement => element('ul', { class: 'rows' }, items);
 
-export const badge = (text: Part, tone: Tone = 'plain'): HTMLElement =>
+export const badge = (text: DomContent, tone: Tone = 'plain'): HTMLElement =>
   element('span', { class: `badge ${tone}` }, text);
 
-export const notice = (tone: Tone, ...parts: readonly Part[]): HTMLElement =>
+export const notice = (tone: Tone, ...parts: readonly DomContent[]): HTMLElement =>
   element('p', { class: `notice ${tone}` }, parts);
 
-export const quiet = (...parts: readonly Part[]): HTMLElement => element('span', { class: 'quiet' }, parts);
+export const quiet = (...parts: readonly DomContent[]): HTMLElement =>
+  element('span', { class: 'quiet' }, parts);
 
-export const buttons = (...parts: readonly Part[]): HTMLElement =>
+export const buttons = (...parts: readonly DomContent[]): HTMLElement =>
   element('div', { class: 'buttons' }, parts);
 
 /**
@@ -56,7 +59,7 @@ export const buttons = (...parts: readonly Part[]): HTMLElement =>
  * (the primary button), `danger` and `plain`.
  */
 export const button = (
-  text: Part,
+  text: DomContent,
   action: string,
   value = '',
   attributes: Readonly<Record<string, string | undefined>> = {},
@@ -72,7 +75,7 @@ export const field = (label: string, control: HTMLElement): HTMLElement =>
  */
 export const table = (
   columns: readonly string[],
-  lines: readonly { readonly id?: string; readonly cells: readonly Part[] }[],
+  lines: readonly { readonly id?: string; readonly cells: readonly DomContent[] }[],
 ): HTMLElement =>
   element(
     'table',

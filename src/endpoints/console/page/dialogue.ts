@@ -2,14 +2,14 @@
  * The confirmation dialog. It shows an action once more before it runs, which usually involves a passkey
  * prompt.
  */
-import { Refusal } from './client.js';
-import { element, type Part } from './elements.js';
+import { ResponseError } from './client.js';
+import { type DomContent, element } from './elements.js';
 import { capital } from './words.js';
 
-export interface Question {
+export interface ConfirmationOptions {
   readonly title: string;
   /** The details of the action to confirm. */
-  readonly content: Part;
+  readonly content: DomContent;
   /** The label of the confirmation button. */
   readonly verb: string;
   /** Whether the action is destructive, that is, it stops or removes something. */
@@ -19,7 +19,7 @@ export interface Question {
 }
 
 /** Shows the dialog. Resolves when the action has succeeded or the user has cancelled it. */
-export async function confirm({ title, content, verb, isDanger, act }: Question): Promise<void> {
+export async function confirm({ title, content, verb, isDanger, act }: ConfirmationOptions): Promise<void> {
   const problem = element('p', { role: 'alert', class: 'warning' });
   const yes = element('button', { class: isDanger ? 'first danger' : 'first' }, verb);
   const no = element('button', {}, 'Cancel');
@@ -60,7 +60,7 @@ export async function confirm({ title, content, verb, isDanger, act }: Question)
 
 /** Formats an error and its hint as sentences for the user. */
 export const errorText = (error: unknown): string =>
-  `${capital(whatIsWrong(error))}.${error instanceof Refusal && error.hint ? ` ${capital(error.hint)}` : ''}`;
+  `${capital(whatIsWrong(error))}.${error instanceof ResponseError && error.hint ? ` ${capital(error.hint)}` : ''}`;
 
 /**
  * Returns the message for an error. The passkey errors of browsers are written for programmers, so they are

@@ -3,7 +3,7 @@
  * preserved.
  */
 
-export type Part = Node | string | undefined | readonly Part[];
+export type DomContent = Node | string | undefined | readonly DomContent[];
 
 /**
  * Creates an element. Attributes whose value is undefined are omitted. Strings in `parts` become text nodes
@@ -12,7 +12,7 @@ export type Part = Node | string | undefined | readonly Part[];
 export function element<K extends keyof HTMLElementTagNameMap>(
   name: K,
   attributes: Readonly<Record<string, string | undefined>> = {},
-  ...parts: readonly Part[]
+  ...parts: readonly DomContent[]
 ): HTMLElementTagNameMap[K] {
   const made = document.createElement(name);
   for (const [key, value] of Object.entries(attributes))
@@ -45,15 +45,15 @@ function isolated(text: string): Node | string {
       );
 }
 
-const flat = (parts: readonly Part[]): (Node | string)[] =>
+const flat = (parts: readonly DomContent[]): (Node | string)[] =>
   parts.flatMap((part) => (part === undefined ? [] : isList(part) ? flat(part) : [part]));
 
-const isList = (part: Part): part is readonly Part[] => Array.isArray(part);
+const isList = (part: DomContent): part is readonly DomContent[] => Array.isArray(part);
 
 /**
  * The attributes that reflect user interaction, such as an expanded section. An update must not remove them.
  */
-const THEIRS = ['open', 'disabled'];
+const USER_ATTRIBUTES = ['open', 'disabled'];
 
 /**
  * Updates the children of `shown` to match those of `wanted`. Existing nodes are reused, so they keep their
@@ -92,7 +92,7 @@ const isAlike = (one: Node, other: Node): boolean =>
 
 function copyAttributes(shown: Element, wanted: Element): void {
   for (const name of shown.getAttributeNames())
-    if (!wanted.hasAttribute(name) && !THEIRS.includes(name)) shown.removeAttribute(name);
+    if (!wanted.hasAttribute(name) && !USER_ATTRIBUTES.includes(name)) shown.removeAttribute(name);
   for (const name of wanted.getAttributeNames()) {
     const value = wanted.getAttribute(name)!;
     if (shown.getAttribute(name) !== value) shown.setAttribute(name, value);

@@ -6,12 +6,12 @@ import type { ConsoleState } from '../state.js';
 import { session } from './client.js';
 import { address, badge, button, card, rows, section } from './components.js';
 import { confirm } from './dialogue.js';
-import { element, type Part } from './elements.js';
-import { type Enrolment, enrol, useFirst } from './passkeys.js';
+import { type DomContent, element } from './elements.js';
+import { confirmFirstUse, type Enrolment, enrol } from './passkeys.js';
 import { line } from './rules.js';
 import { list } from './words.js';
 
-export function enrolments({ status, approvals }: ConsoleState, canPropose: boolean): Part {
+export function enrolments({ status, approvals }: ConsoleState, canPropose: boolean): DomContent {
   const known = new Set(approvals.people.flatMap(({ passkeys }) => passkeys.map((each) => each.id)));
   const waiting = approvals.enrolments.filter(({ passkey }) => !known.has(passkey.id));
   const person = element('input', {
@@ -86,7 +86,7 @@ export function askToConfirm(
         'parties that it is yours.',
     ),
     verb: 'Confirm with passkey',
-    act: () => useFirst(enrolment),
+    act: () => confirmFirstUse(enrolment),
   });
 }
 

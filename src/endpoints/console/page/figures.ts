@@ -1,8 +1,8 @@
 /** Renders the key figures at the top of a page. */
 import { card } from './components.js';
-import { element, type Part } from './elements.js';
+import { type DomContent, element } from './elements.js';
 
-export const figures = (...parts: readonly Part[]): HTMLElement =>
+export const figures = (...parts: readonly DomContent[]): HTMLElement =>
   element('div', { id: 'figures', class: 'cards figures' }, parts);
 
 export const figure = (label: string, value: string, isBad = false): HTMLElement =>

@@ -1,7 +1,7 @@
 /** The layout around every page: the party's name, the navigation, and the name of the signed-in approver. */
 import { button, icon } from './components.js';
-import { element, type Part } from './elements.js';
-import { addressOf, type Page, type Visit } from './page.js';
+import { type DomContent, element } from './elements.js';
+import { addressOf, type ConsolePage, type PageContext } from './page.js';
 import { PAGES } from './pages.js';
 
 /** The `data-do` of the button that ends the session. */
@@ -11,10 +11,14 @@ export const SIGN_OUT = 'sign-out';
  * The number of requests that wait for the signed-in approver. In a session without an approver, the number
  * of all waiting requests.
  */
-export const waitingOf = ({ person, waiting, waitingForMe }: Visit['state']): number =>
+export const waitingOf = ({ person, waiting, waitingForMe }: PageContext['state']): number =>
   person === undefined ? waiting : waitingForMe;
 
-export const frame = (shown: Page<unknown>, { state, person }: Visit, content: Part): HTMLElement =>
+export const frame = (
+  shown: ConsolePage<unknown>,
+  { state, person }: PageContext,
+  content: DomContent,
+): HTMLElement =>
   element(
     'div',
     { id: 'frame', class: 'frame' },
@@ -55,7 +59,7 @@ export const brand = (name: string): HTMLElement =>
     element('span', {}, element('strong', {}, name), element('span', { class: 'quiet small' }, 'ecdsa-mpc')),
   );
 
-const link = (page: Page<unknown>, isShown: boolean, waiting: number): HTMLElement =>
+const link = (page: ConsolePage<unknown>, isShown: boolean, waiting: number): HTMLElement =>
   element(
     'li',
     {},

@@ -7,8 +7,8 @@ import type { ConsoleState } from '../state.js';
 import { ask } from './client.js';
 import { button } from './components.js';
 import { confirm } from './dialogue.js';
-import { element, type Part } from './elements.js';
-import type { Visit } from './page.js';
+import { type DomContent, element } from './elements.js';
+import type { PageContext } from './page.js';
 import { freeze } from './passkeys.js';
 import { proposed } from './proposals.js';
 import { fact, list, time } from './words.js';
@@ -16,7 +16,7 @@ import { fact, list, time } from './words.js';
 export const nameOf = ({ keyId, name }: ShownKey): string => name ?? keyId.slice(0, 8);
 
 /** Shows who has frozen the key, and whether the key can still sign. */
-export function frozenFacts(key: ShownKey, canPropose: boolean): Part {
+export function frozenFacts(key: ShownKey, canPropose: boolean): DomContent {
   const { keyId, name = keyId, frozen } = key;
   if (frozen === undefined) return undefined;
   const { operators, people, at, others, othersCanSign } = frozen;
@@ -46,12 +46,16 @@ export function frozenFacts(key: ShownKey, canPropose: boolean): Part {
  * The button that freezes a key. Freezing needs a passkey, so the button is omitted if the policy has no
  * approvers.
  */
-export const freezeButton = (key: ShownKey, { people }: ConsoleState['approvals'], look: string): Part =>
+export const freezeButton = (
+  key: ShownKey,
+  { people }: ConsoleState['approvals'],
+  look: string,
+): DomContent =>
   people.length === 0
     ? undefined
     : button('Freeze…', 'freeze', key.keyId, { class: look, 'aria-label': `Freeze ${nameOf(key)}` });
 
-export function askToFreeze(key: ShownKey, { state, tell, refresh }: Visit): Promise<void> {
+export function askToFreeze(key: ShownKey, { state, tell, refresh }: PageContext): Promise<void> {
   const before = key.frozen?.people.map(({ person }) => person) ?? [];
   return confirm({
     title: `Freeze the key ${nameOf(key)}?`,
@@ -80,7 +84,7 @@ export function askToFreeze(key: ShownKey, { state, tell, refresh }: Visit): Pro
   });
 }
 
-export const askToLift = (key: ShownKey, id: string, visit: Visit): Promise<void> =>
+export const askToLift = (key: ShownKey, id: string, visit: PageContext): Promise<void> =>
   confirm({
     title: `Request to unfreeze ${nameOf(key)}?`,
     content: element(

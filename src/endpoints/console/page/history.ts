@@ -3,13 +3,13 @@
  * request.
  */
 import type { EndState } from '../../../storage/history/entry.js';
-import type { Found } from '../sections/history.js';
-import type { Row, Story } from '../sections/history-story.js';
+import type { HistorySearchResult } from '../sections/history.js';
+import type { HistoryDetails, HistoryRow } from '../sections/history-story.js';
 import { ask, fetched } from './client.js';
 import { button, buttons, card, empty, field, head, notice, table } from './components.js';
-import { element, type Part } from './elements.js';
+import { type DomContent, element } from './elements.js';
 import { keyOf, requesterOf } from './messages.js';
-import { addressOf, type Page, type Visit } from './page.js';
+import { addressOf, type ConsolePage, type PageContext } from './page.js';
 import { STATES, stateBadges, stateLabel, story, titleOf } from './story.js';
 import { readable } from './text.js';
 import { capital, list, time } from './words.js';
@@ -38,26 +38,29 @@ function searchOf(query: URLSearchParams): URLSearchParams {
  * it is not repeated when the daemon's state changes. Only the unfiltered list of the newest requests is
  * reloaded.
  */
-const loaded = new WeakMap<AbortSignal, Found | Story>();
+const loaded = new WeakMap<AbortSignal, HistorySearchResult | HistoryDetails>();
 
-async function load({ rest, query }: Visit, signal: AbortSignal): Promise<Found | Story> {
+async function load(
+  { rest, query }: PageContext,
+  signal: AbortSignal,
+): Promise<HistorySearchResult | HistoryDetails> {
   const known = loaded.get(signal);
   if (known !== undefined) return known;
   const search = searchOf(query);
   if (query.has('after')) search.set('after', query.get('after')!);
   const path = rest === '' ? `/history-page?${search}` : `/history-story/${encodeURIComponent(rest)}`;
-  const data = await ask<Found | Story>(path, undefined, signal);
+  const data = await ask<HistorySearchResult | HistoryDetails>(path, undefined, signal);
   if (path !== '/history-page?') loaded.set(signal, data);
   return data;
 }
 
-export const HISTORY: Page<Found | Story> = {
+export const HISTORY: ConsolePage<HistorySearchResult | HistoryDetails> = {
   name: 'history',
   title: 'History',
   icon: 'M3 12a9 9 0 1 0 3-6.7L3 8m0-5v5h5m4-1v5l3 2',
   load,
   draw(visit, data) {
-    if (visit.rest !== '') return story(data as Story | undefined);
+    if (visit.rest !== '') return story(data as HistoryDetails | undefined);
     return [
       head(
         'History',
@@ -67,7 +70,7 @@ export const HISTORY: Page<Found | Story> = {
       form(visit),
       data === undefined
         ? element('p', { class: 'quiet searching' }, 'Searching…')
-        : results(visit, data as Found),
+        : results(visit, data as HistorySearchResult),
     ];
   },
   actions: {
@@ -94,7 +97,7 @@ export const HISTORY: Page<Found | Story> = {
   },
 };
 
-function form({ query, state: { status, approvals } }: Visit): HTMLElement {
+function form({ query, state: { status, approvals } }: PageContext): HTMLElement {
   const input = (name: string, attributes: Record<string, string> = {}): HTMLElement =>
     element('input', {
       name,
@@ -157,7 +160,7 @@ function form({ query, state: { status, approvals } }: Visit): HTMLElement {
   );
 }
 
-function results({ query }: Visit, { rows, more, warnings }: Found): Part {
+function results({ query }: PageContext, { rows, more, warnings }: HistorySearchResult): DomContent {
   const isSearch = Object.keys(filtersOf(query)).length > 0 || query.has('after');
   return [
     warnings.map((warning) => notice('caution', `${capital(warning)}.`)),
@@ -177,7 +180,7 @@ function results({ query }: Visit, { rows, more, warnings }: Found): Part {
   ];
 }
 
-function line(row: Row): { readonly id: string; readonly cells: readonly Part[] } {
+function line(row: HistoryRow): { readonly id: string; readonly cells: readonly DomContent[] } {
   const decided = (wanted: string): string[] => {
     const names = row.people.flatMap(({ person, decision }) => (decision === wanted ? [person] : []));
     return names.length === 0 ? [] : [`${wanted} by ${list(names)}`];

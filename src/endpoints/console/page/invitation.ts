@@ -4,20 +4,20 @@
  */
 import type { Challenge } from '../challenge.js';
 import type { InvitationView } from '../invitations.js';
-import { ask, Refusal } from './client.js';
+import { ask, ResponseError } from './client.js';
 import { address, button, buttons, card, notice } from './components.js';
 import { errorText } from './dialogue.js';
-import { element, type Part, update } from './elements.js';
+import { type DomContent, element, update } from './elements.js';
 import { brand } from './frame.js';
 import { createPasskey, sign } from './passkeys.js';
 import { LAST_NAME } from './sign-in.js';
 
 const POLL_MILLIS = 1_000;
 
-const step = (title: string, text: string): Part => [element('h2', {}, title), element('p', {}, text)];
-const signInLink = (): Part => buttons(element('a', { class: 'button', href: '/' }, 'Sign in'));
+const step = (title: string, text: string): DomContent => [element('h2', {}, title), element('p', {}, text)];
+const signInLink = (): DomContent => buttons(element('a', { class: 'button', href: '/' }, 'Sign in'));
 
-function unused({ party, enrolments }: InvitationView): Part {
+function unused({ party, enrolments }: InvitationView): DomContent {
   const created = enrolments.filter(({ seenAt }) => !seenAt.includes(party));
   if (created.length === 0)
     return [
@@ -46,7 +46,7 @@ function unused({ party, enrolments }: InvitationView): Part {
   ];
 }
 
-function steps(view: InvitationView): Part {
+function steps(view: InvitationView): DomContent {
   const { used, enrolments, otherParties, isActive } = view;
   if (used === undefined) return unused(view);
   // Show the fingerprint only in the browser that enrolled the passkey. If somebody else used the invitation,
@@ -126,7 +126,7 @@ export async function showInvitation(root: HTMLElement, secret: string): Promise
       view = await ask<InvitationView>('/invitation', { secret });
       if (!isBusy) draw();
     } catch (error) {
-      if (error instanceof Refusal) {
+      if (error instanceof ResponseError) {
         [view, problem] = [undefined, errorText(error)];
         return draw();
       }

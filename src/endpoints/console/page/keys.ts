@@ -16,16 +16,16 @@ import {
   section,
   table,
 } from './components.js';
-import { element, type Part } from './elements.js';
+import { type DomContent, element } from './elements.js';
 import { figure, figures } from './figures.js';
 import { askToFreeze, askToLift, freezeButton, frozenFacts, nameOf } from './freezes.js';
-import { addressOf, type Page, type Visit } from './page.js';
+import { addressOf, type ConsolePage, type PageContext } from './page.js';
 import { line } from './rules.js';
 import { capital, count, fact, list, time } from './words.js';
 
 type Status = ConsoleState['status'];
 
-export const KEYS: Page<KeysView> = {
+export const KEYS: ConsolePage<KeysView> = {
   name: 'keys',
   title: 'Keys',
   icon: 'M8 20a4.5 4.5 0 1 0 0-9 4.5 4.5 0 0 0 0 9m3.2-7.7L20 3.5M16.5 7l3 3',
@@ -34,7 +34,7 @@ export const KEYS: Page<KeysView> = {
   draw(visit, data) {
     if (visit.rest === '') return [head('Keys'), overview(visit, data)];
     const key = data?.keys[0];
-    return key === undefined ? head('Key') : whole(key, visit, data!);
+    return key === undefined ? head('Key') : keyDetails(key, visit, data!);
   },
   actions: {
     freeze: (keyId, visit, data) => askToFreeze(keyIn(data, keyId), visit),
@@ -53,7 +53,7 @@ export const KEYS: Page<KeysView> = {
 const keyIn = (data: KeysView | undefined, id: string): ShownKey =>
   data!.keys.find(({ keyId }) => keyId === id)!;
 
-function overview(visit: Visit, data: KeysView | undefined): Part {
+function overview(visit: PageContext, data: KeysView | undefined): DomContent {
   const { status } = visit.state;
   const { keys, complete } = status.backups;
   const find = visit.query.get('find') ?? '';
@@ -89,7 +89,7 @@ function overview(visit: Visit, data: KeysView | undefined): Part {
       (data.found === 0
         ? empty('No key matches.')
         : card(rows(data.keys.map((key) => item(key, visit, data))))),
-    data && turner(data, find),
+    data && pagination(data, find),
   ];
 }
 
@@ -99,7 +99,7 @@ function overview(visit: Visit, data: KeysView | undefined): Part {
  */
 const FIRST_PROBLEMS = 3;
 
-function problemsOf(status: Status): Part {
+function problemsOf(status: Status): DomContent {
   const { recovery = [], damagedKeys = [], staleShares = [], moreStaleShares, refresh } = status;
   const notices = [
     ...recovery,
@@ -115,7 +115,7 @@ function problemsOf(status: Status): Part {
   return [notices, rest.length === 0 ? undefined : element('details', {}, summary, rest)];
 }
 
-function missingBackups({ keys, complete, missing }: Status['backups']): Part {
+function missingBackups({ keys, complete, missing }: Status['backups']): DomContent {
   const named = missing
     .slice(0, FIRST_PROBLEMS)
     .map(({ key, name = key, parties }) => `${name} (${parties.join(', ')})`);
@@ -125,7 +125,7 @@ function missingBackups({ keys, complete, missing }: Status['backups']): Part {
 }
 
 /** Renders the backup hints. A hint has its command between backquotes, and that part is shown as code. */
-const backupHints = ({ hints = [] }: Status['backups']): Part =>
+const backupHints = ({ hints = [] }: Status['backups']): DomContent =>
   hints.map((hint) =>
     notice(
       'caution',
@@ -133,8 +133,8 @@ const backupHints = ({ hints = [] }: Status['backups']): Part =>
     ),
   );
 
-function turner({ page, pages, found }: KeysView, find: string): Part {
-  const link = (text: string, to: number): Part =>
+function pagination({ page, pages, found }: KeysView, find: string): DomContent {
+  const link = (text: string, to: number): DomContent =>
     to < 1 || to > pages
       ? undefined
       : element('a', { class: 'button', href: addressOf('keys', { find, page: String(to) }) }, text);
@@ -156,7 +156,7 @@ const badges = ({
   network = 'mainnet',
   onceWhole,
   awaitsTerms: awaitsAttributes,
-}: ShownKey): Part => [
+}: ShownKey): DomContent => [
   frozen && badge('frozen', 'bad'),
   state === 'enabled' ? undefined : badge(deletedAt === undefined ? state : 'deletion scheduled', 'caution'),
   share === 'complete' ? undefined : badge(share, 'caution'),
@@ -174,7 +174,7 @@ const ownAddresses = ({ addresses, kinds }: ShownKey): [string, string][] =>
     kinds.some((kind) => kind === 'digest' || kind.startsWith(chain)),
   );
 
-const factsOf = (key: ShownKey, { noProposals }: KeysView): Part => [
+const factsOf = (key: ShownKey, { noProposals }: KeysView): DomContent => [
   frozenFacts(key, noProposals === undefined),
   ownAddresses(key).map(([chain, text]) => fact(capital(chain), address(text))),
   key.solana === undefined ? undefined : fact('Solana', address(key.solana)),
@@ -184,7 +184,7 @@ const factsOf = (key: ShownKey, { noProposals }: KeysView): Part => [
   fact('backups', coverage(key)),
 ];
 
-const item = (key: ShownKey, { state }: Visit, data: KeysView): HTMLElement =>
+const item = (key: ShownKey, { state }: PageContext, data: KeysView): HTMLElement =>
   element(
     'li',
     { id: `key-${key.keyId}`, class: 'key' },
@@ -200,7 +200,7 @@ const item = (key: ShownKey, { state }: Visit, data: KeysView): HTMLElement =>
     element('dl', {}, factsOf(key, data)),
   );
 
-function whole(key: ShownKey, { state }: Visit, data: KeysView): Part {
+function keyDetails(key: ShownKey, { state }: PageContext, data: KeysView): DomContent {
   const { keyId, publicKey, backups, unfinished } = key;
   const ready = state.status.presignatures.filter((level) => level.key === keyId);
   return [
@@ -253,7 +253,7 @@ function whole(key: ShownKey, { state }: Visit, data: KeysView): Part {
   ];
 }
 
-function signs({ state, deletedAt, kinds, curve }: ShownKey): Part {
+function signs({ state, deletedAt, kinds, curve }: ShownKey): DomContent {
   if (state === 'enabled') return `${list(kinds)}, on ${curve}`;
   if (deletedAt === undefined) return element('strong', { class: 'warning' }, `nothing: it is ${state}`);
   return element(
@@ -266,7 +266,7 @@ function signs({ state, deletedAt, kinds, curve }: ShownKey): Part {
 
 const DAY_MILLIS = 86_400_000;
 
-function age({ sharesSince, epoch }: ShownKey): Part {
+function age({ sharesSince, epoch }: ShownKey): DomContent {
   const renewed = epoch === 0 ? 'never refreshed' : `epoch ${epoch}`;
   if (sharesSince === undefined) return `of unknown age, ${renewed}`;
   const days = Math.floor((Date.now() - Date.parse(sharesSince)) / DAY_MILLIS);
@@ -276,7 +276,7 @@ function age({ sharesSince, epoch }: ShownKey): Part {
   ];
 }
 
-const coverage = ({ withoutBackup }: ShownKey): Part =>
+const coverage = ({ withoutBackup }: ShownKey): DomContent =>
   withoutBackup.length === 0
     ? 'verified by all holders'
     : element('span', { class: 'warning' }, `missing at ${list(withoutBackup)}`);

@@ -10,28 +10,28 @@
  * - `sign-in.ts` and `invitation.ts` are the screens that need no session.
  */
 import type { ConsoleState } from '../state.js';
-import { ask, forgetSession, isSignedIn, openSession, Refusal, session } from './client.js';
+import { ask, forgetSession, isSignedIn, openSession, ResponseError, session } from './client.js';
 import { notice } from './components.js';
 import { errorText, whatIsWrong } from './dialogue.js';
-import { element, type Part, update } from './elements.js';
+import { type DomContent, element, update } from './elements.js';
 import { frame, SIGN_OUT, waitingOf } from './frame.js';
 import { showInvitation } from './invitation.js';
-import { announce, forgetRequests, news, tell } from './news.js';
-import type { Page, Visit } from './page.js';
+import type { ConsolePage, PageContext } from './page.js';
 import { PAGES } from './pages.js';
 import { askToSignIn } from './sign-in.js';
+import { announce, forgetRequests, statusMessage, tell } from './status-message.js';
 import { capital } from './words.js';
 
 /** The delay between attempts to reach the daemon. */
 const RETRY_MILLIS = 2_000;
 
 const root = element('div', {});
-document.body.append(root, news);
-const show = (...parts: readonly Part[]): void => update(root, element('div', {}, parts));
+document.body.append(root, statusMessage);
+const show = (...parts: readonly DomContent[]): void => update(root, element('div', {}, parts));
 
 /** The page and parameters that the URL names, with the data that has been loaded for them. */
-interface PageLocation extends Pick<Visit, 'rest' | 'query'> {
-  readonly page: Page<unknown>;
+interface PageLocation extends Pick<PageContext, 'rest' | 'query'> {
+  readonly page: ConsolePage<unknown>;
   /** Aborted when the user navigates away. */
   readonly left: AbortController;
   data?: unknown;
@@ -52,7 +52,7 @@ function pageLocationOf(hash: string): PageLocation {
 let current = pageLocationOf(location.hash);
 let state: ConsoleState | undefined;
 
-const visitOf = ({ rest, query }: PageLocation, state: ConsoleState): Visit => ({
+const visitOf = ({ rest, query }: PageLocation, state: ConsoleState): PageContext => ({
   state,
   person: state.person,
   rest,
@@ -85,7 +85,7 @@ async function load(at: PageLocation): Promise<void> {
     at.data = await at.page.load(visitOf(at, state), at.left.signal);
     at.fault = undefined;
   } catch (error) {
-    at.fault = error instanceof Refusal ? errorText(error) : 'The page could not be loaded.';
+    at.fault = error instanceof ResponseError ? errorText(error) : 'The page could not be loaded.';
   }
   const isOld = (at as PageLocation).loading === 'again';
   at.loading = undefined;
@@ -174,11 +174,11 @@ async function follow(): Promise<void> {
       announce(state);
       void load(at);
     } catch (error) {
-      if (error instanceof Refusal && error.code === 'FORBIDDEN') throw error;
+      if (error instanceof ResponseError && error.code === 'FORBIDDEN') throw error;
       seen = 0;
       if (at.left.signal.aborted) continue;
       root.classList.add('stale');
-      tell(error instanceof Refusal ? error.message : 'No connection to the daemon. Trying again…');
+      tell(error instanceof ResponseError ? error.message : 'No connection to the daemon. Trying again…');
       await new Promise((resolve) => setTimeout(resolve, RETRY_MILLIS));
     }
   }

@@ -3,15 +3,19 @@ import type { Mark } from '../../../content/marks.js';
 import type { ShownMessage } from '../sections/history-story.js';
 import { changeList, wholeFile } from './changes.js';
 import { notice } from './components.js';
-import { element, type Part } from './elements.js';
-import { fieldSegments, isMoney, moneySegments, type Segment, textSegments } from './segments.js';
+import { type DomContent, element } from './elements.js';
+import { fieldSegments, isMoney, moneySegments, type TextSegment, textSegments } from './segments.js';
 import { drawn, readable } from './text.js';
 import { capital, fact } from './words.js';
 
-type Marked = Pick<ShownMessage, 'marks'> & { readonly kind: string | undefined };
+type MarkedMessage = Pick<ShownMessage, 'marks'> & { readonly kind: string | undefined };
 
 /** Formats a message's summary as a heading. */
-export const headingOf = (summary: string, { kind, marks = [] }: Marked, isSpelt: boolean): Segment[] =>
+export const headingOf = (
+  summary: string,
+  { kind, marks = [] }: MarkedMessage,
+  isSpelt: boolean,
+): TextSegment[] =>
   isMoney(kind) || kind === 'approvals'
     ? moneySegments(
         capital(summary),
@@ -20,10 +24,10 @@ export const headingOf = (summary: string, { kind, marks = [] }: Marked, isSpelt
       )
     : textSegments(capital(summary), isSpelt);
 
-export const riskNotices = (warnings: readonly string[]): Part =>
+export const riskNotices = (warnings: readonly string[]): DomContent =>
   warnings.map((words) => element('p', { class: 'notice bad grave' }, words));
 
-export const messagesOf = (messages: readonly ShownMessage[], isSpelt: boolean): Part =>
+export const messagesOf = (messages: readonly ShownMessage[], isSpelt: boolean): DomContent =>
   messages.length === 1
     ? message(messages[0]!, isSpelt)
     : messages.map((each) =>
@@ -36,7 +40,10 @@ export const messagesOf = (messages: readonly ShownMessage[], isSpelt: boolean):
         ),
       );
 
-function message({ kind, path, fields, marks = [], message: file }: ShownMessage, isSpelt: boolean): Part {
+function message(
+  { kind, path, fields, marks = [], message: file }: ShownMessage,
+  isSpelt: boolean,
+): DomContent {
   if (kind === 'approvals' && file !== undefined)
     return [changeList(fields, marks), wholeFile('New policy file', atob(file))];
   const byField = fields.map((): Mark[] => []);
@@ -56,7 +63,7 @@ function message({ kind, path, fields, marks = [], message: file }: ShownMessage
   );
 }
 
-export const noteFact = (note: string | undefined): Part =>
+export const noteFact = (note: string | undefined): DomContent =>
   note === undefined
     ? undefined
     : fact('note', [

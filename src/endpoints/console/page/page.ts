@@ -3,10 +3,10 @@
  * styles.
  */
 import type { ConsoleState } from '../state.js';
-import type { Part } from './elements.js';
+import type { DomContent } from './elements.js';
 
 /** The context that a page gets while it is shown. */
-export interface Visit {
+export interface PageContext {
   readonly state: ConsoleState;
   /** The approver who has signed in with a passkey. Undefined if a sign-in link opened the session. */
   readonly person: string | undefined;
@@ -22,7 +22,7 @@ export interface Visit {
   refresh(): void;
 }
 
-export interface Page<Data = undefined> {
+export interface ConsolePage<Data = undefined> {
   /** The page is at `#/NAME`. */
   readonly name: string;
   readonly title: string;
@@ -32,23 +32,23 @@ export interface Page<Data = undefined> {
    * Fetches the page's data from its server routes. Called whenever the address or the daemon's state
    * changes.
    */
-  load?(visit: Visit, signal: AbortSignal): Promise<Data>;
+  load?(visit: PageContext, signal: AbortSignal): Promise<Data>;
   /**
    * Renders the whole page, starting with `head`. `data` is undefined until the first `load` for this address
    * has finished. The page is redrawn often, which loses event listeners, so use `actions` and `forms`
    * instead of listeners.
    */
-  draw(visit: Visit, data: Data | undefined): Part;
+  draw(visit: PageContext, data: Data | undefined): DomContent;
   /**
    * The handlers of buttons, by their `data-do` attribute. `value` is the button's value. An error that a
    * handler throws is shown to the user.
    */
   readonly actions?: Readonly<
-    Record<string, { act(value: string, visit: Visit, data: Data | undefined): unknown }['act']>
+    Record<string, { act(value: string, visit: PageContext, data: Data | undefined): unknown }['act']>
   >;
   /** The handlers of forms, by their `data-do` attribute. */
   readonly forms?: Readonly<
-    Record<string, { act(form: HTMLFormElement, visit: Visit, data: Data | undefined): unknown }['act']>
+    Record<string, { act(form: HTMLFormElement, visit: PageContext, data: Data | undefined): unknown }['act']>
   >;
 }
 

@@ -4,7 +4,7 @@ import { PEOPLE } from './approvers.js';
 import { CLUSTER } from './cluster.js';
 import { HISTORY } from './history.js';
 import { KEYS } from './keys.js';
-import type { Page } from './page.js';
+import type { ConsolePage } from './page.js';
 import { REQUESTS } from './requests.js';
 
-export const PAGES: readonly Page<unknown>[] = [REQUESTS, HISTORY, KEYS, PEOPLE, CLUSTER];
+export const PAGES: readonly ConsolePage<unknown>[] = [REQUESTS, HISTORY, KEYS, PEOPLE, CLUSTER];

@@ -1,11 +1,11 @@
 /** The search field and page buttons of the list of open requests, which can have thousands of entries. */
 import type { ConsoleState } from '../state.js';
 import { field } from './components.js';
-import { element, type Part } from './elements.js';
+import { type DomContent, element } from './elements.js';
 import { count } from './words.js';
 
 /** The search field. It is shown only if the requests do not fit on one page or a search is active. */
-export const search = ({ pages, find }: ConsoleState): Part =>
+export const search = ({ pages, find }: ConsoleState): DomContent =>
   pages === 1 && find === ''
     ? undefined
     : element(
@@ -18,10 +18,10 @@ export const search = ({ pages, find }: ConsoleState): Part =>
         element('button', {}, 'Find'),
       );
 
-export function pager({ page, pages, moreRequests, find }: ConsoleState): Part {
+export function pager({ page, pages, moreRequests, find }: ConsoleState): DomContent {
   if (moreRequests === 0) return undefined;
   const others = `${count(moreRequests, 'other request')} ${moreRequests === 1 ? 'is' : 'are'} open.`;
-  const button = (text: string, to: number): Part =>
+  const button = (text: string, to: number): DomContent =>
     to === page || to < 1 || to > pages
       ? undefined
       : element('button', { id: `page-${text.toLowerCase()}`, 'data-do': 'page', value: String(to) }, text);

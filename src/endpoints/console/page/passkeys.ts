@@ -162,7 +162,7 @@ async function askWho(people: People): Promise<People[number]> {
 /** Creates a passkey for an approver, and offers it to all parties. */
 export async function enrol(person: string, { rpId, people }: ConsoleState['approvals']): Promise<void> {
   const own = people.find(({ name }) => name === person)?.passkeys ?? [];
-  await useFirst({ person, passkey: await createPasskey(person, rpId!, own) });
+  await confirmFirstUse({ person, passkey: await createPasskey(person, rpId!, own) });
 }
 
 /**
@@ -194,7 +194,10 @@ export async function createPasskey(person: string, rpId: string, own: readonly 
  * Prompts an approver to use a new passkey for the first time at this console. The passkey may have been
  * created at another party's console.
  */
-export async function useFirst({ person, passkey }: Pick<Enrolment, 'person' | 'passkey'>): Promise<void> {
+export async function confirmFirstUse({
+  person,
+  passkey,
+}: Pick<Enrolment, 'person' | 'passkey'>): Promise<void> {
   const challenge = await ask<Challenge>('/challenge', { person, passkey });
   const proof = await sign(challenge, new Map([[passkey.id, person]]));
   await ask('/enrol', { person, passkey, proof });

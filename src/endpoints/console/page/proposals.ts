@@ -3,13 +3,13 @@
  * submits the proposal.
  */
 import type { PolicyView } from '../sections/policy-view.js';
-import type { PolicyEdit, Preview } from '../sections/proposals.js';
+import type { PolicyEdit, ProposalPreview } from '../sections/proposals.js';
 import { changeList } from './changes.js';
 import { ask } from './client.js';
 import { field, notice } from './components.js';
 import { confirm } from './dialogue.js';
-import { element, type Part } from './elements.js';
-import { addressOf, type Visit } from './page.js';
+import { type DomContent, element } from './elements.js';
+import { addressOf, type PageContext } from './page.js';
 import { capital } from './words.js';
 
 /**
@@ -20,12 +20,16 @@ const MAX_ABI = 500_000;
 const MAX_FILE_BYTES = 64 * 1024 * 1024;
 
 /** Goes to the Requests page, where the new proposal appears as a request. */
-export function proposed({ tell }: Visit): void {
+export function proposed({ tell }: PageContext): void {
   location.hash = addressOf('requests');
   tell('Proposed. Nothing changes until the request has enough approvals.');
 }
 
-function show(edit: PolicyEdit, { hash, fields, marks, remarks }: Preview, visit: Visit): Promise<void> {
+function show(
+  edit: PolicyEdit,
+  { hash, fields, marks, remarks }: ProposalPreview,
+  visit: PageContext,
+): Promise<void> {
   return confirm({
     title: 'Propose this change?',
     content: [
@@ -47,14 +51,14 @@ function show(edit: PolicyEdit, { hash, fields, marks, remarks }: Preview, visit
 }
 
 /** Previews an edit that needs no form, and proposes it if the user confirms. */
-export const review = async (edit: PolicyEdit, visit: Visit): Promise<void> =>
+export const review = async (edit: PolicyEdit, visit: PageContext): Promise<void> =>
   show(edit, await ask('/proposals/preview', edit), visit);
 
 async function fillIn(
   title: string,
-  fields: Part,
-  editOf: (values: Values) => PolicyEdit | Promise<PolicyEdit>,
-  visit: Visit,
+  fields: DomContent,
+  editOf: (values: FormValues) => PolicyEdit | Promise<PolicyEdit>,
+  visit: PageContext,
 ): Promise<void> {
   const form = element('form', {}, fields);
   let next: (() => Promise<void>) | undefined;
@@ -64,8 +68,8 @@ async function fillIn(
     verb: 'Preview change',
     async act() {
       if (!form.reportValidity()) throw new Error('a field is empty or invalid');
-      const edit = await editOf(new Values(form));
-      const preview = await ask<Preview>('/proposals/preview', edit);
+      const edit = await editOf(new FormValues(form));
+      const preview = await ask<ProposalPreview>('/proposals/preview', edit);
       next = () => show(edit, preview, visit);
     },
   });
@@ -73,7 +77,7 @@ async function fillIn(
 }
 
 /** The values that were entered in a form. */
-class Values extends FormData {
+class FormValues extends FormData {
   text(name: string): string {
     return String(this.get(name) ?? '').trim();
   }
@@ -94,13 +98,14 @@ const input = (
   label: string,
   name: string,
   attributes: Readonly<Record<string, string | undefined>> = {},
-): Part => field(label, element('input', { name, required: '', maxlength: '200', ...PLAIN, ...attributes }));
+): DomContent =>
+  field(label, element('input', { name, required: '', maxlength: '200', ...PLAIN, ...attributes }));
 
 const select = (
   label: string,
   name: string,
   options: readonly (readonly [value: string, text: string])[],
-): Part =>
+): DomContent =>
   field(
     label,
     element(
@@ -110,7 +115,7 @@ const select = (
     ),
   );
 
-const choices = (legend: string, name: string, values: readonly string[]): Part =>
+const choices = (legend: string, name: string, values: readonly string[]): DomContent =>
   values.length === 0
     ? undefined
     : element(
@@ -122,14 +127,14 @@ const choices = (legend: string, name: string, values: readonly string[]): Part 
         ),
       );
 
-const chain = (): Part =>
+const chain = (): DomContent =>
   input('Chain id (1 is Ethereum)', 'chain', { type: 'number', min: '1', value: '1' });
 
 /**
  * Shows the form that adds an approver. `wanted` is the fingerprint of the passkey that the user has already
  * chosen. If it is empty, the form preselects no passkey.
  */
-export function addApprover(wanted: string, visit: Visit, { groups }: PolicyView): Promise<void> {
+export function addApprover(wanted: string, visit: PageContext, { groups }: PolicyView): Promise<void> {
   const { enrolments, consoles } = visit.state.approvals;
   const ready = enrolments.filter(({ confirmedAt }) => confirmedAt.length > 0);
   if (ready.length === 0)
@@ -161,7 +166,7 @@ export function addApprover(wanted: string, visit: Visit, { groups }: PolicyView
   );
 }
 
-export const addPayee = (visit: Visit, { payeeLists }: PolicyView): Promise<void> =>
+export const addPayee = (visit: PageContext, { payeeLists }: PolicyView): Promise<void> =>
   fillIn(
     'Add a payee',
     [
@@ -187,7 +192,7 @@ export const addPayee = (visit: Visit, { payeeLists }: PolicyView): Promise<void
     visit,
   );
 
-export const addToken = (visit: Visit): Promise<void> =>
+export const addToken = (visit: PageContext): Promise<void> =>
   fillIn(
     'Add a token',
     [
@@ -206,7 +211,7 @@ export const addToken = (visit: Visit): Promise<void> =>
     visit,
   );
 
-export const addContract = (visit: Visit): Promise<void> =>
+export const addContract = (visit: PageContext): Promise<void> =>
   fillIn(
     'Add a contract',
     [
@@ -226,7 +231,7 @@ export const addContract = (visit: Visit): Promise<void> =>
     visit,
   );
 
-async function abiOf(values: Values): Promise<string> {
+async function abiOf(values: FormValues): Promise<string> {
   const [file, pasted] = [values.get('file') as File, values.text('abi')];
   if (file.name !== '' && pasted !== '') throw new Error('give the ABI as text or as a file, not both');
   if (file.size > MAX_FILE_BYTES) throw new Error('the file has more than 64 MiB: give the ABI alone');

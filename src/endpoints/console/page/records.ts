@@ -3,10 +3,10 @@ import type { ConsoleState } from '../state.js';
 import { element } from './elements.js';
 import { count, list, shortId, time } from './words.js';
 
-type Words = ConsoleState['words'];
+type OperationWords = ConsoleState['words'];
 type AuditRecord = ConsoleState['records'][number];
 
-export const record = (each: AuditRecord, words: Words): HTMLElement =>
+export const record = (each: AuditRecord, words: OperationWords): HTMLElement =>
   element(
     'li',
     { id: `record-${each.n}` },
@@ -23,7 +23,7 @@ const DECIDERS = {
   policy: 'the approval policy',
 };
 
-function sentence(record: AuditRecord, words: Words): string {
+function sentence(record: AuditRecord, words: OperationWords): string {
   switch (record.event) {
     case 'opened':
       return `the daemon started, version ${record.version}`;

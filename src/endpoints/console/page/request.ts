@@ -1,19 +1,19 @@
 /** Renders an open request for approvers. */
 import type { CommandResult } from '../../../service/schemas.js';
-import type { Progress } from '../progress.js';
+import type { RuleProgress } from '../progress.js';
 import type { ConsoleState } from '../state.js';
 import { badge, buttons, notice } from './components.js';
-import { element, type Part } from './elements.js';
+import { type DomContent, element } from './elements.js';
 import { headingOf, inWords, keyOf, messagesOf, noteFact, requesterOf, riskNotices } from './messages.js';
 import { addressOf } from './page.js';
-import { plainOf, type Segment } from './segments.js';
+import { plainOf, type TextSegment } from './segments.js';
 import { drawn, readable } from './text.js';
 import { count, fact, list, shortId, time } from './words.js';
 
-export type Request = ConsoleState['requests'][number];
-export type Messages = CommandResult<'request'>['messages'];
+export type ConsoleRequest = ConsoleState['requests'][number];
+export type RequestMessages = CommandResult<'request'>['messages'];
 
-function titleSegments(request: Request): Segment[] {
+function titleSegments(request: ConsoleRequest): TextSegment[] {
   const { contents, more = 0, summary, kind, isSpelt, operation } = request;
   const only = contents.length + more === 1 ? contents[0] : undefined;
   // Only a message to sign and a policy change contain text from other authors. The daemon writes all other
@@ -23,10 +23,10 @@ function titleSegments(request: Request): Segment[] {
 }
 
 /** The request's one-line title, as plain text. */
-export const title = (request: Request): string => plainOf(titleSegments(request));
+export const title = (request: ConsoleRequest): string => plainOf(titleSegments(request));
 
 /** Renders the key, the requester and the time, with the title below them. */
-export const heading = (request: Request): Part => [
+export const heading = (request: ConsoleRequest): DomContent => [
   element(
     'p',
     { class: 'about' },
@@ -41,7 +41,7 @@ export const heading = (request: Request): Part => [
  * Renders the content of a request: its risk warnings, each message as this daemon has decoded it, and the
  * requester's note.
  */
-export function content(request: Request, messages: Messages | undefined): Part {
+export function content(request: ConsoleRequest, messages: RequestMessages | undefined): DomContent {
   const facts = [noteFact(request.note), signers(request)].filter((each) => each !== undefined);
   return [
     riskNotices(request.warnings),
@@ -61,7 +61,7 @@ export function content(request: Request, messages: Messages | undefined): Part 
   ];
 }
 
-const earlierRejections = (request: Request): Part =>
+const earlierRejections = (request: ConsoleRequest): DomContent =>
   request.earlierRejections?.map(({ id, person, time: when, reason }) =>
     notice(
       'caution',
@@ -78,13 +78,13 @@ const earlierRejections = (request: Request): Part =>
  * Shows which parties will sign. Decisions at this console count even if this party is not in the proposed
  * quorum.
  */
-function signers({ quorum, receivers = [], isAnyQuorum }: Request): Part {
+function signers({ quorum, receivers = [], isAnyQuorum }: ConsoleRequest): DomContent {
   if (quorum === undefined) return undefined;
   const named = `${list(quorum)}, for ${list(receivers)}`;
   return fact('signers', isAnyQuorum ? `any quorum that has approved; proposed: ${named}` : named);
 }
 
-function stateText({ state, waitingFor, until, explanation }: Request): Part {
+function stateText({ state, waitingFor, until, explanation }: ConsoleRequest): DomContent {
   if (state === 'running') return 'The request is running.';
   if (state !== 'waiting') return until === undefined ? 'Approved.' : ['Approved until ', time(until), '.'];
   // While approvals are missing, the rules already say whose. Listing the parties that wait for those
@@ -94,7 +94,7 @@ function stateText({ state, waitingFor, until, explanation }: Request): Part {
 }
 
 /** Shows who has decided, what the request waits for, and the verdict of each rule. */
-export function standing(request: Request): Part {
+export function approvalStatus(request: ConsoleRequest): DomContent {
   const text = stateText(request);
   const { verdicts = [], given = [] } = request.explanation ?? {};
   const open = verdicts.filter(({ state }) => state !== 'refuses');
@@ -147,7 +147,7 @@ export function standing(request: Request): Part {
  * Describes the approvals that a rule still needs, and who can give them. For a large team, only the first
  * few approvers are named.
  */
-function missingText({ given, needed, people }: Progress): string {
+function missingText({ given, needed, people }: RuleProgress): string {
   if (given === needed) return 'needs an approval on one more console';
   const few = people.length > 8 ? [...people.slice(0, 6), `${people.length - 6} others`] : people;
   return `needs ${needed - given} more from ${needed - given < people.length ? 'any of ' : ''}${list(few)}`;
@@ -157,7 +157,7 @@ function missingText({ given, needed, people }: Progress): string {
  * Shows the progress of the rule that needs the fewest further approvals. If an approval must come from
  * another console, adds links to the request at those consoles.
  */
-export function progressLine({ id, progress: [nearest] }: Request): Part {
+export function progressLine({ id, progress: [nearest] }: ConsoleRequest): DomContent {
   if (nearest === undefined) return undefined;
   const { given, needed, elsewhere } = nearest;
   const links = elsewhere.map(({ party, origin }) =>

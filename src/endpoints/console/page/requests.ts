@@ -3,16 +3,24 @@
  * wait for others, and those in progress.
  */
 import type { CommandResult } from '../../../service/schemas.js';
-import type { Story } from '../sections/history-story.js';
+import type { HistoryDetails } from '../sections/history-story.js';
 import type { ConsoleState } from '../state.js';
 import { ask } from './client.js';
 import { button, buttons, empty, field, head, notice, section } from './components.js';
 import { confirm } from './dialogue.js';
-import { element, type Part } from './elements.js';
-import { addressOf, type Page, type Visit } from './page.js';
+import { type DomContent, element } from './elements.js';
+import { addressOf, type ConsolePage, type PageContext } from './page.js';
 import { pager, search } from './paging.js';
 import { decide } from './passkeys.js';
-import { content, heading, type Messages, progressLine, type Request, standing, title } from './request.js';
+import {
+  approvalStatus,
+  type ConsoleRequest,
+  content,
+  heading,
+  progressLine,
+  type RequestMessages,
+  title,
+} from './request.js';
 import { story } from './story.js';
 import { count } from './words.js';
 
@@ -22,21 +30,22 @@ const HISTORY_MILLIS = 1_000;
  * A cache of the messages of open requests, by request id. The id is a hash that covers the messages, so they
  * cannot change.
  */
-const messageCache = new Map<string, Messages>();
+const messageCache = new Map<string, RequestMessages>();
 /**
  * The policy hash and summaries that were current when each cache entry was fetched. If they change, the
  * entry is fetched again, because the daemon decodes a request again when the policy's lists change.
  */
-const fetchedWith = new WeakMap<Messages, string>();
+const fetchedWith = new WeakMap<RequestMessages, string>();
 
-export const REQUESTS: Page<Story | null> = {
+export const REQUESTS: ConsolePage<HistoryDetails | null> = {
   name: 'requests',
   title: 'Requests',
   icon: 'M3 13h5l2 3h4l2-3h5M3 13l3-8h12l3 8v6H3z',
   async load({ state, rest }, signal) {
     await fetchMessages(state);
     if (rest === '' || state.requests.some(({ id }) => id === rest)) return null;
-    const ended = (): Promise<Story> => ask(`/history-story/${encodeURIComponent(rest)}`, undefined, signal);
+    const ended = (): Promise<HistoryDetails> =>
+      ask(`/history-story/${encodeURIComponent(rest)}`, undefined, signal);
     // Retry once, because a request appears in the history only a moment after it has ended.
     return await ended()
       .catch(() => new Promise((resolve) => setTimeout(resolve, HISTORY_MILLIS)).then(ended))
@@ -54,7 +63,7 @@ export const REQUESTS: Page<Story | null> = {
   },
 };
 
-const overview = (state: ConsoleState): Part => [
+const overview = (state: ConsoleState): DomContent => [
   head('Requests', summary(state)),
   modeNotice(state),
   passkeyNotice(state),
@@ -69,7 +78,7 @@ const overview = (state: ConsoleState): Part => [
  * Renders the single request that a notification or another console links to. `ended` is null if the request
  * is not in the history.
  */
-function single(id: string, state: ConsoleState, ended: Story | null | undefined): Part {
+function single(id: string, state: ConsoleState, ended: HistoryDetails | null | undefined): DomContent {
   const request = state.requests.find((each) => each.id === id);
   if (request !== undefined)
     return [head('Request'), modeNotice(state), element('ul', {}, item(request, state))];
@@ -78,7 +87,7 @@ function single(id: string, state: ConsoleState, ended: Story | null | undefined
   return [head('Request'), empty(`This request is not open on ${state.status.party}. `, history, '.')];
 }
 
-const modeNotice = ({ status: { approval, party } }: ConsoleState): Part =>
+const modeNotice = ({ status: { approval, party } }: ConsoleState): DomContent =>
   approval === 'policy'
     ? undefined
     : notice(
@@ -90,7 +99,7 @@ const modeNotice = ({ status: { approval, party } }: ConsoleState): Part =>
  * Points new approvers to the enrolment form. A sign-in link opens this page even for a user who only wants
  * to create or confirm a passkey.
  */
-const passkeyNotice = ({ person }: ConsoleState): Part =>
+const passkeyNotice = ({ person }: ConsoleState): DomContent =>
   person === undefined
     ? notice(
         'plain',
@@ -109,9 +118,9 @@ function summary({ person, waiting, waitingForMe }: ConsoleState): string | unde
   return `${all}, ${waitingForMe || 'none'} of them for you.`;
 }
 
-function groups(state: ConsoleState): Part {
+function groups(state: ConsoleState): DomContent {
   const others = state.person === undefined ? 'Waiting' : 'Waiting for others';
-  const groupOf = (request: Request): string =>
+  const groupOf = (request: ConsoleRequest): string =>
     state.forMe.includes(request.id)
       ? 'Waiting for me'
       : request.state === 'waiting'
@@ -123,7 +132,7 @@ function groups(state: ConsoleState): Part {
   });
 }
 
-const item = (request: Request, state: ConsoleState): HTMLElement =>
+const item = (request: ConsoleRequest, state: ConsoleState): HTMLElement =>
   element(
     'li',
     { id: `request-${request.id}`, class: 'request card' },
@@ -138,14 +147,14 @@ const item = (request: Request, state: ConsoleState): HTMLElement =>
         content(request, messageCache.get(request.id)),
       ),
     ),
-    element('div', { class: 'stand' }, standing(request)),
+    element('div', { class: 'stand' }, approvalStatus(request)),
     element('div', { class: 'decide' }, progressLine(request), decisions(request, state)),
   );
 
 function decisions(
-  { id, state, explanation, isCommitted, progress: [nearest] }: Request,
+  { id, state, explanation, isCommitted, progress: [nearest] }: ConsoleRequest,
   { person, forMe }: ConsoleState,
-): Part {
+): DomContent {
   if (explanation === undefined) return undefined;
   const isWanted = person === undefined || forMe.includes(id);
   const isLastElsewhere =
@@ -166,7 +175,7 @@ function decisions(
 function askToDecide(
   id: string,
   decision: 'approved' | 'rejected',
-  { state, tell }: Visit,
+  { state, tell }: PageContext,
 ): Promise<void> | undefined {
   const request = state.requests.find((each) => each.id === id);
   if (request === undefined) return undefined;

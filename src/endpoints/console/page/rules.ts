@@ -2,27 +2,27 @@
  * Renders the parts of the approval policy other than the approvers: the rules with their limits, allowlists,
  * tokens and contracts.
  */
-import type { Limit, PolicyView, RuleView } from '../sections/policy-view.js';
+import type { DailyLimitView, PolicyView, RuleView } from '../sections/policy-view.js';
 import { bullets, grouped } from './changes.js';
 import { address, badge, button, buttons, card, quiet, rows, section } from './components.js';
-import { element, type Part } from './elements.js';
+import { type DomContent, element } from './elements.js';
 import { capital, count } from './words.js';
 
 /** The number of items that an allowlist shows until the user expands it. */
 const FIRST_ITEMS = 10;
 
 /** A section with a button beside its heading. */
-export function titled(title: string, action: Part, ...parts: readonly Part[]): HTMLElement {
+export function titled(title: string, action: DomContent, ...parts: readonly DomContent[]): HTMLElement {
   const made = section(title, action === undefined ? undefined : buttons(action), parts);
   made.className = 'titled';
   return made;
 }
 
 /** A row with content on the left and buttons on the right. */
-export const line = (left: Part, ...right: readonly Part[]): HTMLElement =>
+export const line = (left: DomContent, ...right: readonly DomContent[]): HTMLElement =>
   element('div', { class: 'line' }, element('div', {}, left), buttons(right));
 
-export const rules = ({ rules }: PolicyView, self: string): Part =>
+export const rules = ({ rules }: PolicyView, self: string): DomContent =>
   section(
     'Rules',
     card(
@@ -63,7 +63,7 @@ const rule = ({ name, approvals, sentence, onlyIf, also, limits }: RuleView): HT
         ),
   );
 
-function bar({ sum, unit, most, spent, left, share }: Limit, name: string): HTMLElement {
+function bar({ sum, unit, most, spent, left, share }: DailyLimitView, name: string): HTMLElement {
   const what = sum === 'fee' ? ' for fees' : '';
   return element(
     'div',
@@ -83,12 +83,12 @@ function bar({ sum, unit, most, spent, left, share }: Limit, name: string): HTML
  * Creates the buttons that propose a change. Both methods return nothing if this session cannot make
  * proposals.
  */
-export interface Proposing {
-  add(text: string, action: string): Part;
-  remove(what: string, edit: object): Part;
+export interface ProposalButtons {
+  add(text: string, action: string): DomContent;
+  remove(what: string, edit: object): DomContent;
 }
 
-export const proposing = (canPropose: boolean): Proposing => ({
+export const proposalButtons = (canPropose: boolean): ProposalButtons => ({
   add: (text, action) => (canPropose ? button(text, action) : undefined),
   remove: (what, edit) =>
     canPropose
@@ -96,9 +96,13 @@ export const proposing = (canPropose: boolean): Proposing => ({
       : undefined,
 });
 
-const none = (text: string): Part => card(quiet(text));
+const none = (text: string): DomContent => card(quiet(text));
 
-export const lists = ({ lists }: PolicyView, { add, remove }: Proposing, opened: string | null): Part =>
+export const lists = (
+  { lists }: PolicyView,
+  { add, remove }: ProposalButtons,
+  opened: string | null,
+): DomContent =>
   titled(
     'Allowlists',
     add('Add a payee', 'add-payee'),
@@ -128,7 +132,7 @@ export const lists = ({ lists }: PolicyView, { add, remove }: Proposing, opened:
     }),
   );
 
-export const tokens = ({ tokens }: PolicyView, { add, remove }: Proposing): Part =>
+export const tokens = ({ tokens }: PolicyView, { add, remove }: ProposalButtons): DomContent =>
   titled(
     'Tokens',
     add('Add a token', 'add-token'),
@@ -153,7 +157,7 @@ export const tokens = ({ tokens }: PolicyView, { add, remove }: Proposing): Part
 const named = (name: string, remark: string): HTMLElement =>
   element('p', {}, element('strong', {}, name), ' ', quiet(remark));
 
-export const contracts = ({ contracts }: PolicyView, { add, remove }: Proposing): Part =>
+export const contracts = ({ contracts }: PolicyView, { add, remove }: ProposalButtons): DomContent =>
   titled(
     'Contracts',
     add('Add a contract', 'add-contract'),
@@ -186,7 +190,7 @@ export const contracts = ({ contracts }: PolicyView, { add, remove }: Proposing)
         ),
   );
 
-export const others = ({ chains, wallets }: PolicyView): Part =>
+export const others = ({ chains, wallets }: PolicyView): DomContent =>
   chains.length + wallets.length === 0
     ? undefined
     : section(

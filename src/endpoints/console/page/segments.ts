@@ -7,7 +7,7 @@
 import type { Mark } from '../../../content/marks.js';
 import type { DisplayField } from '../../../content/message-type.js';
 
-export interface Segment {
+export interface TextSegment {
   readonly is: 'text' | 'spelt' | 'address' | Mark['is'];
   readonly text: string;
 }
@@ -30,8 +30,8 @@ function lettersOf(escaped: string): string | undefined {
 }
 
 /** Splits a text from any author into segments. If `isSpelt` is true, no escape is converted to a letter. */
-export const textSegments = (text: string, isSpelt = false): Segment[] =>
-  text.split(ESCAPE).flatMap((piece, at): Segment[] => {
+export const textSegments = (text: string, isSpelt = false): TextSegment[] =>
+  text.split(ESCAPE).flatMap((piece, at): TextSegment[] => {
     const letters = at % 2 === 0 ? piece : isSpelt ? undefined : lettersOf(piece);
     return piece === ''
       ? []
@@ -61,7 +61,7 @@ export const splitAtAddresses = (line: string): string[] =>
  * amount, or say whether an address is on an allowlist. Addresses are recognised by their format, except
  * between the first and the last double quote, because quoted text comes from an untrusted author.
  */
-export function moneySegments(line: string, marks: readonly Mark[], isSpelt = false): Segment[] {
+export function moneySegments(line: string, marks: readonly Mark[], isSpelt = false): TextSegment[] {
   const [first, last] = [line.indexOf('"'), line.lastIndexOf('"')];
   // A truncated line may end inside a quotation or inside a mark.
   const isCut = line.endsWith('...');
@@ -75,7 +75,7 @@ export function moneySegments(line: string, marks: readonly Mark[], isSpelt = fa
       to: index + found.length,
     })).filter(({ from }) => !isQuoted(from)),
   ].sort((a, b) => a.from - b.from);
-  const segments: Segment[][] = [];
+  const segments: TextSegment[][] = [];
   let end = 0;
   for (const { is, from, to } of parts) {
     if (from < end) continue;
@@ -102,9 +102,10 @@ export const fieldSegments = (
   { name, value }: DisplayField,
   marks: readonly Mark[],
   isSpelt = false,
-): Segment[] =>
+): TextSegment[] =>
   isMoney(kind) && name !== 'memo' && name !== 'as text'
     ? moneySegments(value, marks, isSpelt)
     : textSegments(value, isSpelt);
 
-export const plainOf = (segments: readonly Segment[]): string => segments.map(({ text }) => text).join('');
+export const plainOf = (segments: readonly TextSegment[]): string =>
+  segments.map(({ text }) => text).join('');

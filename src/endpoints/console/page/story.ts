@@ -4,9 +4,9 @@
  */
 
 import type { EndState } from '../../../storage/history/entry.js';
-import type { Row, Story } from '../sections/history-story.js';
+import type { HistoryDetails, HistoryRow } from '../sections/history-story.js';
 import { badge, card, head, notice, section, type Tone } from './components.js';
-import { element, type Part } from './elements.js';
+import { type DomContent, element } from './elements.js';
 import { headingOf, inWords, keyOf, messagesOf, noteFact, requesterOf, riskNotices } from './messages.js';
 import { addressOf } from './page.js';
 import { textSegments } from './segments.js';
@@ -32,7 +32,7 @@ const DECIDERS: Readonly<Record<string, string>> = {
 
 const EXACT = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'long' });
 
-const SENDING: Readonly<Record<NonNullable<Row['transaction']>['state'], Tone>> = {
+const SENDING: Readonly<Record<NonNullable<HistoryRow['transaction']>['state'], Tone>> = {
   queued: 'caution',
   sent: 'caution',
   mined: 'good',
@@ -42,15 +42,15 @@ const SENDING: Readonly<Record<NonNullable<Row['transaction']>['state'], Tone>> 
   withdrawn: 'plain',
 };
 
-export const stateLabel = (state: Row['state']): string =>
+export const stateLabel = (state: HistoryRow['state']): string =>
   state === 'undecided' ? 'Outcome unknown' : capital(state);
 
-export const stateBadges = ({ state, transaction }: Row): Part => [
+export const stateBadges = ({ state, transaction }: HistoryRow): DomContent => [
   badge(stateLabel(state), STATES[state]),
   transaction && [' ', badge(capital(transaction.state), SENDING[transaction.state])],
 ];
 
-export const titleOf = (row: Row): Part =>
+export const titleOf = (row: HistoryRow): DomContent =>
   drawn(
     headingOf(
       row.operation === 'sign' || row.operation === 'approvals' ? row.title : inWords(row.title, row),
@@ -59,7 +59,7 @@ export const titleOf = (row: Row): Part =>
     ),
   );
 
-export function story(details: Story | undefined): Part {
+export function story(details: HistoryDetails | undefined): DomContent {
   const back = element('a', { class: 'back', href: addressOf('history') }, 'All history');
   if (details === undefined) return [back, head('Request')];
   const { messages, note, isKept, key } = details;
@@ -95,7 +95,7 @@ export function story(details: Story | undefined): Part {
   ];
 }
 
-const step = (tone: Tone, what: Part, when: string | undefined, reason?: Part): HTMLElement =>
+const step = (tone: Tone, what: DomContent, when: string | undefined, reason?: DomContent): HTMLElement =>
   element(
     'li',
     { class: tone },
@@ -111,7 +111,7 @@ const step = (tone: Tone, what: Part, when: string | undefined, reason?: Part): 
 
 const strong = (text: string): HTMLElement => element('strong', {}, text);
 
-function steps(details: Story): Part {
+function steps(details: HistoryDetails): DomContent {
   const { since, lot: batchOperation, people, by, rule, rules = rule === undefined ? [] : [rule] } = details;
   const decider = by && `Decided at this party by ${DECIDERS[by] ?? by}`;
   return [
@@ -148,12 +148,12 @@ function steps(details: Story): Part {
  * Shows why the request ended, unless an approver's rejection already gives the reason. The reason may quote
  * untrusted text, so its escapes are not converted to letters.
  */
-const reasonOf = ({ state, reason, people }: Story): Part =>
+const reasonOf = ({ state, reason, people }: HistoryDetails): DomContent =>
   state === 'rejected' && people.some(({ decision }) => decision === 'rejected')
     ? undefined
     : reason && drawn(textSegments(reason, true));
 
-function endOf({ state, operation, quorum, receivers, unneeded }: Story): Part {
+function endOf({ state, operation, quorum, receivers, unneeded }: HistoryDetails): DomContent {
   if (state === 'undecided')
     return [strong('Outcome unknown'), ': the request may have been signed, or may have taken effect'];
   if (state !== 'done') return strong(capital(state));
@@ -167,10 +167,10 @@ function endOf({ state, operation, quorum, receivers, unneeded }: Story): Part {
   ];
 }
 
-const codes = (name: string, values: readonly (string | undefined)[] = []): Part =>
+const codes = (name: string, values: readonly (string | undefined)[] = []): DomContent =>
   values.map((value) => value && fact(name, element('code', {}, value)));
 
-const record = ({ id, key, code, hashes, signatures }: Story): HTMLElement =>
+const record = ({ id, key, code, hashes, signatures }: HistoryDetails): HTMLElement =>
   element(
     'dl',
     {},

@@ -3,15 +3,15 @@
  * separators, and addresses are split into groups.
  */
 import { address } from './components.js';
-import { element, type Part } from './elements.js';
-import { type Segment, textSegments } from './segments.js';
+import { type DomContent, element } from './elements.js';
+import { type TextSegment, textSegments } from './segments.js';
 
 export { amount } from './segments.js';
 
 /** A text with more segments than this is rendered without styling, so that it cannot slow the page down. */
 const MAX_PIECES = 2_000;
 
-export const drawn = (segments: readonly Segment[]): Part =>
+export const drawn = (segments: readonly TextSegment[]): DomContent =>
   segments.length > MAX_PIECES
     ? segments.map(({ text }) => text).join('')
     : segments.map(({ is, text }) =>
@@ -22,5 +22,5 @@ export const drawn = (segments: readonly Segment[]): Part =>
  * Renders an escaped text that is not part of a sentence, in the writing direction of its language. Remaining
  * escapes are highlighted.
  */
-export const readable = (text: string, isSpelt = false): Part =>
+export const readable = (text: string, isSpelt = false): DomContent =>
   element('bdi', {}, drawn(textSegments(text, isSpelt)));

@@ -1,5 +1,5 @@
 /** Small text formatting helpers that several pages use. */
-import { element, type Part } from './elements.js';
+import { type DomContent, element } from './elements.js';
 
 const FORMAT = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' });
 
@@ -21,4 +21,7 @@ export const capital = (text: string): string => text.charAt(0).toUpperCase() + 
 export const shortId = (id: string): HTMLElement => element('code', { title: id }, id.slice(0, 8));
 
 /** One name and value for a description list (`dl`). */
-export const fact = (name: string, value: Part): Part => [element('dt', {}, name), element('dd', {}, value)];
+export const fact = (name: string, value: DomContent): DomContent => [
+  element('dt', {}, name),
+  element('dd', {}, value),
+];

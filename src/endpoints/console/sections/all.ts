@@ -14,6 +14,6 @@ import { CLUSTER } from './cluster.js';
 import { HISTORY } from './history.js';
 import { KEYS } from './keys.js';
 import { REQUESTS } from './requests.js';
-import type { Section } from './section.js';
+import type { ConsoleSection } from './section.js';
 
-export const SECTIONS: readonly Section[] = [REQUESTS, HISTORY, KEYS, PEOPLE, CLUSTER];
+export const SECTIONS: readonly ConsoleSection[] = [REQUESTS, HISTORY, KEYS, PEOPLE, CLUSTER];

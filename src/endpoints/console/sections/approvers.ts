@@ -2,7 +2,7 @@
 import { MpcError } from '../../../core/errors.js';
 import { type PolicyView, viewOf } from './policy-view.js';
 import { preview, proposeChange, proposeLifting, proposerOf } from './proposals.js';
-import type { Asked, Section } from './section.js';
+import type { ConsoleCall, ConsoleSection } from './section.js';
 import { suspend, suspensionChallenge } from './suspending.js';
 
 export interface ApproversView {
@@ -13,7 +13,7 @@ export interface ApproversView {
   readonly noProposals: string | undefined;
 }
 
-export function whyNoProposals(asked: Asked): string | undefined {
+export function whyNoProposals(asked: ConsoleCall): string | undefined {
   try {
     proposerOf(asked);
     return undefined;
@@ -23,7 +23,7 @@ export function whyNoProposals(asked: Asked): string | undefined {
   }
 }
 
-function describe(asked: Asked): ApproversView {
+function describe(asked: ConsoleCall): ApproversView {
   const { context } = asked.service;
   const { file, isInForce } = context.policyApprovals;
   return {
@@ -33,7 +33,7 @@ function describe(asked: Asked): ApproversView {
   };
 }
 
-export const PEOPLE: Section = {
+export const PEOPLE: ConsoleSection = {
   routes: {
     'GET /people': describe,
     'POST /people/:name/suspension-challenge': suspensionChallenge,

@@ -8,7 +8,7 @@ import type { PublicContext } from '../../../daemon/context.js';
 import { parse } from '../../../service/parse.js';
 import type { StoredHistoryEntry } from '../../../storage/history/entry.js';
 import { search } from '../../../storage/history/search.js';
-import type { Asked, Section } from './section.js';
+import type { ConsoleCall, ConsoleSection } from './section.js';
 
 const MINUTE = 60_000;
 const SPANS = {
@@ -16,7 +16,7 @@ const SPANS = {
   '24h': { bars: 24, millis: 60 * MINUTE },
   '30d': { bars: 30, millis: 24 * 60 * MINUTE },
 };
-export type Span = keyof typeof SPANS;
+export type ChartSpan = keyof typeof SPANS;
 
 /** The maximum number of requests that are read for one chart. */
 const MAX_REQUESTS = 20_000;
@@ -24,10 +24,10 @@ const MAX_REQUESTS = 20_000;
  * A chart is cached for this multiple of the time that it took to compute, so that open windows cannot keep
  * the daemon busy.
  */
-const REST = 20;
+const CACHE_FACTOR = 20;
 
 const querySchema = z.strictObject({
-  span: z.enum(Object.keys(SPANS) as Span[]).default('24h'),
+  span: z.enum(Object.keys(SPANS) as ChartSpan[]).default('24h'),
   /**
    * The number of minutes by which the browser's time zone is behind UTC. The days of the chart begin at
    * midnight in that zone.
@@ -35,7 +35,7 @@ const querySchema = z.strictObject({
   offset: z.coerce.number().int().min(-900).max(900).multipleOf(15).default(0),
 });
 
-export interface Figures {
+export interface SigningFigures {
   readonly signed: number;
   /** The number of messages in requests that ended without a signature. */
   readonly unsigned: number;
@@ -48,10 +48,10 @@ export interface Figures {
 }
 
 export interface Chart {
-  readonly span: Span;
+  readonly span: ChartSpan;
   /** The bars, oldest first. `from` is in milliseconds since 1970. */
-  readonly bars: readonly (Figures & { readonly from: number })[];
-  readonly whole: Figures;
+  readonly bars: readonly (SigningFigures & { readonly from: number })[];
+  readonly whole: SigningFigures;
   /**
    * Set if there were too many requests to read. The chart omits the requests that ended before this time.
    */
@@ -59,7 +59,7 @@ export interface Chart {
   readonly warnings: readonly string[];
 }
 
-class Tally {
+class SigningTally {
   #signed = 0;
   #unsigned = 0;
   readonly #times: number[] = [];
@@ -73,7 +73,7 @@ class Tally {
     }
   }
 
-  get figures(): Figures {
+  get figures(): SigningFigures {
     const times = this.#times.toSorted((a, b) => a - b);
     const median = times[(times.length - 1) >> 1];
     return { signed: this.#signed, unsigned: this.#unsigned, median, slowest: times.at(-1) };
@@ -89,7 +89,7 @@ export async function chartOf(
 ): Promise<Omit<Chart, 'warnings'>> {
   const { bars, millis } = SPANS[span];
   const start = (Math.floor((now - offset * MINUTE) / millis) + 1 - bars) * millis + offset * MINUTE;
-  const [whole, tallies] = [new Tally(), Array.from({ length: bars }, () => new Tally())];
+  const [whole, tallies] = [new SigningTally(), Array.from({ length: bars }, () => new SigningTally())];
   let [count, cutAt] = [0, undefined as string | undefined];
   for await (const entry of since(new Date(start).toISOString())) {
     count += 1;
@@ -104,15 +104,15 @@ export async function chartOf(
   return { span, bars: drawn, whole: whole.figures, cutAt };
 }
 
-const keptOf = memoized((_: PublicContext, _span: Span, _offset: number) => ({
+const chartCacheOf = memoized((_: PublicContext, _span: ChartSpan, _offset: number) => ({
   until: Number.NEGATIVE_INFINITY,
   chart: undefined as Promise<Chart> | undefined,
 }));
 
-function signatures({ service: { context }, input }: Asked): Promise<Chart> {
+function signatures({ service: { context }, input }: ConsoleCall): Promise<Chart> {
   const { clock, store, signal } = context;
   const query = parse(querySchema, input);
-  const kept = keptOf(context, query.span, query.offset);
+  const kept = chartCacheOf(context, query.span, query.offset);
   const begin = clock.millis();
   if (kept.chart !== undefined && begin < kept.until) return kept.chart;
   const warnings: string[] = [];
@@ -127,12 +127,12 @@ function signatures({ service: { context }, input }: Asked): Promise<Chart> {
     .then(() => chartOf((since) => search({ since }, options), query, clock.now().getTime()))
     .then((chart) => ({ ...chart, warnings }))
     .finally(() => {
-      kept.until = begin + REST * (clock.millis() - begin);
+      kept.until = begin + CACHE_FACTOR * (clock.millis() - begin);
     });
   return kept.chart;
 }
 
-export const CLUSTER: Section = {
+export const CLUSTER: ConsoleSection = {
   routes: { 'GET /signatures': signatures },
   style: `
 .spans { display: flex; gap: 0.25rem; }

@@ -17,7 +17,7 @@ import { keptOf, keyNameOf, nameOf, partsOf } from './history-story.js';
 const TURN_MILLIS = 10;
 
 export const searchSchema = filterSchema.extend({ text: z.string().max(200).optional() });
-export type Search = z.output<typeof searchSchema>;
+export type HistorySearch = z.output<typeof searchSchema>;
 
 /**
  * A recipient filter that looks like an address, or like the start of one, is treated as an address and not
@@ -31,7 +31,7 @@ const ADDRESS = /^(0x[0-9a-f]*|[0-9a-z]{26,})$/i;
  */
 export function entriesOf(
   context: PublicContext,
-  { text = '', payee, ...others }: Search,
+  { text = '', payee, ...others }: HistorySearch,
   signal: AbortSignal | undefined,
   warn: (warning: string) => void = () => {},
 ): AsyncGenerator<StoredHistoryEntry> {

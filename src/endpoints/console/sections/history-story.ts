@@ -25,7 +25,7 @@ import { withBatchTitle } from '../batch-title.js';
 import { hasOwnEscapes } from '../escapes.js';
 
 /** One row of the history list. */
-export interface Row
+export interface HistoryRow
   extends Pick<
     StoredHistoryEntry,
     'id' | 'time' | 'from' | 'client' | 'operation' | 'state' | 'key' | 'keyName' | 'note' | 'transaction'
@@ -50,7 +50,7 @@ export interface ShownMessage {
   readonly message?: string | undefined;
 }
 
-export interface Story extends Row, Omit<StoredHistoryEntry, keyof Row | 'messages'> {
+export interface HistoryDetails extends HistoryRow, Omit<StoredHistoryEntry, keyof HistoryRow | 'messages'> {
   /**
    * True if `messages` is the stored copy that the approvers saw. Otherwise it is built from the decoded
    * fields in the audit log.
@@ -124,7 +124,7 @@ export function rowOf(
   entry: StoredHistoryEntry,
   payee?: string,
   kept = keptOf(context, entry),
-): Row {
+): HistoryRow {
   const { id, time, from, client, operation, state, key, note = kept?.note, people = [] } = entry;
   const [first, ...others] = kept?.messages ?? [];
   const more = others.length === 0 ? '' : `, and ${countOf(others.length, 'more message')}`;
@@ -173,7 +173,7 @@ function recorded(
   return withMarks({ kind, path, grave: riskFlags, summary: `${kind}, ${countOf(bytes, 'byte')}`, fields });
 }
 
-export function storyOf(context: PublicContext, entry: StoredHistoryEntry): Story {
+export function historyDetailsOf(context: PublicContext, entry: StoredHistoryEntry): HistoryDetails {
   const kept = keptOf(context, entry);
   const messages: readonly ShownMessage[] =
     kept?.messages.map(({ kind, path, summary, fields, marks, grave: riskFlags, message }) => ({

@@ -4,16 +4,16 @@ import { MpcError } from '../../../core/errors.js';
 import { parse } from '../../../service/parse.js';
 import { CSV_HEAD, csvRows } from '../../../storage/history/csv.js';
 import { entriesOf, searchSchema } from './history-search.js';
-import { type Row, rowOf, type Story, storyOf } from './history-story.js';
-import { type Asked, Download, type Section } from './section.js';
+import { type HistoryDetails, type HistoryRow, historyDetailsOf, rowOf } from './history-story.js';
+import { type ConsoleCall, type ConsoleSection, Download } from './section.js';
 
 const PAGE_SIZE = 25;
 /** The CSV is sent in chunks of about this many characters. */
 const PIECE = 64 * 1024;
 
-export interface Found {
+export interface HistorySearchResult {
   /** The rows, newest first. */
-  readonly rows: readonly Row[];
+  readonly rows: readonly HistoryRow[];
   /** Whether older requests follow. */
   readonly more: boolean;
   /** The reasons why the result may be incomplete. */
@@ -23,9 +23,9 @@ export interface Found {
 /** `after` is the id of the last request on the previous page. */
 const pageSchema = searchSchema.extend({ after: z.string().max(64).optional() });
 
-async function page({ service: { context }, input, user }: Asked): Promise<Found> {
+async function page({ service: { context }, input, user }: ConsoleCall): Promise<HistorySearchResult> {
   const { after, ...wanted } = parse(pageSchema, input);
-  const rows: Row[] = [];
+  const rows: HistoryRow[] = [];
   const warnings: string[] = [];
   let isOnPage = after === undefined;
   for await (const entry of entriesOf(context, wanted, user.signal, (each) => warnings.push(each))) {
@@ -36,16 +36,20 @@ async function page({ service: { context }, input, user }: Asked): Promise<Found
   return { rows, more: false, warnings };
 }
 
-async function story({ service: { context }, params: { id = '' }, user }: Asked): Promise<Story> {
+async function story({
+  service: { context },
+  params: { id = '' },
+  user,
+}: ConsoleCall): Promise<HistoryDetails> {
   for await (const entry of entriesOf(context, { id }, user.signal))
-    if (entry.id === id) return storyOf(context, entry);
+    if (entry.id === id) return historyDetailsOf(context, entry);
   throw new MpcError('USAGE', 'the history of this party has no request with that id', {
     hint: 'a request appears in the history once it has finished',
   });
 }
 
 /** Streams all results of a search, in the format of `ecdsa-mpc history --csv`. */
-function csv({ service: { context }, input, check }: Asked): Download {
+function csv({ service: { context }, input, check }: ConsoleCall): Download {
   // The search needs no abort signal. Closing the window cancels the stream, which ends the search without an
   // error.
   const entries = entriesOf(context, parse(searchSchema, input), undefined);
@@ -63,7 +67,7 @@ function csv({ service: { context }, input, check }: Asked): Download {
   return new Download('text/csv; charset=utf-8', pieces());
 }
 
-export const HISTORY: Section = {
+export const HISTORY: ConsoleSection = {
   routes: {
     'GET /history': ({ service, input: { limit, ...filter }, user }) =>
       service.run('history', { ...filter, limit: limit === undefined ? undefined : Number(limit) }, user),

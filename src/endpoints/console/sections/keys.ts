@@ -19,7 +19,7 @@ import type { KeyDescription } from '../../../service/schemas.js';
 import type { Service } from '../../../service/service.js';
 import type { ListedKey, PublicStore } from '../../../storage/keystore/keystore.js';
 import { whyNoProposals } from './approvers.js';
-import type { Asked, Section } from './section.js';
+import type { ConsoleCall, ConsoleSection } from './section.js';
 
 export const KEYS_ON_PAGE = 20;
 
@@ -104,7 +104,7 @@ const BY_NAME = new Intl.Collator('en', { numeric: true });
  * Returns one page of keys. Frozen keys come first, then named keys, then unnamed keys, and archived keys
  * last.
  */
-async function listKeys(asked: Asked): Promise<KeysView> {
+async function listKeys(asked: ConsoleCall): Promise<KeysView> {
   const { service, user } = asked;
   const { store } = service.context;
   const query = parse(querySchema, asked.input);
@@ -134,7 +134,7 @@ async function walletOf(store: PublicStore, listed: ListedKey): Promise<KeysView
   return { 'internal key': internalKey, xpub, fingerprint, descriptor: descriptors?.wallet };
 }
 
-export const KEYS: Section = {
+export const KEYS: ConsoleSection = {
   routes: {
     'GET /keys': listKeys,
     'GET /keys/:key': async (asked): Promise<KeysView> => {

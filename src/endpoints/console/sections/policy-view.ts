@@ -18,7 +18,7 @@ import type { PublicContext } from '../../../daemon/context.js';
 /**
  * A daily limit and its use, according to this party's spend totals. The amounts have thousands separators.
  */
-export interface Limit {
+export interface DailyLimitView {
   readonly sum: TotalName;
   readonly unit: string;
   readonly most: string;
@@ -29,7 +29,7 @@ export interface Limit {
 }
 
 export interface RuleView extends RuleDescription, Pick<Rule, 'name' | 'approvals'> {
-  readonly limits: readonly Limit[];
+  readonly limits: readonly DailyLimitView[];
 }
 
 /** The parts of the view that depend only on the policy file, and can therefore be cached. */
@@ -81,7 +81,12 @@ export const viewOf = (policy: ApprovalPolicy, context: PublicContext): PolicyVi
   })),
 });
 
-function limitOf(rule: Rule, sum: TotalName, policy: ApprovalPolicy, context: PublicContext): Limit[] {
+function limitOf(
+  rule: Rule,
+  sum: TotalName,
+  policy: ApprovalPolicy,
+  context: PublicContext,
+): DailyLimitView[] {
   const most = sum === 'fee' ? rule.feesPerDay : rule.perDay;
   if (most === undefined) return [];
   const spent = context.policyApprovals.spent(rule.name, sum);

@@ -17,7 +17,7 @@ import type { PublicContext } from '../../../daemon/context.js';
 import { parse } from '../../../service/parse.js';
 import type { Service } from '../../../service/service.js';
 import { hashOfContent } from '../../../storage/audit/request-id.js';
-import type { Asked } from './section.js';
+import type { ConsoleCall } from './section.js';
 
 /**
  * The limits for one approver at one console: the number of open proposals, and the number of proposals per
@@ -55,7 +55,7 @@ const editSchema = z.discriminatedUnion('edit', [
 ]);
 export type PolicyEdit = z.output<typeof editSchema>;
 
-export interface Preview {
+export interface ProposalPreview {
   /**
    * The hash of the new policy file. The proposal must repeat this hash, so that the approver proposes
    * exactly the change that they previewed.
@@ -78,7 +78,7 @@ const noteOf = (person: string, self: string): string => `Proposed by ${person} 
  * Checks that the session's approver may make proposals at this console, and returns the approver and the
  * policy in force. Throws `FORBIDDEN` otherwise.
  */
-export function proposerOf({ service, person }: Pick<Asked, 'service' | 'person'>): {
+export function proposerOf({ service, person }: Pick<ConsoleCall, 'service' | 'person'>): {
   readonly person: string;
   readonly policy: ApprovalPolicy;
 } {
@@ -166,7 +166,7 @@ function edited(
 }
 
 /** Describes the proposed change in the words that the approvers will see. */
-export function preview(asked: Asked): Preview {
+export function preview(asked: ConsoleCall): ProposalPreview {
   const { context } = asked.service;
   const remarks: string[] = [];
   const next = edited(proposerOf(asked).policy, parse(editSchema, asked.input), context, remarks);
@@ -175,7 +175,7 @@ export function preview(asked: Asked): Preview {
   return { hash: hashOfContent(next), fields, marks, remarks };
 }
 
-export function proposeChange(asked: Asked): Promise<{ readonly id: string }> {
+export function proposeChange(asked: ConsoleCall): Promise<{ readonly id: string }> {
   const { person, policy } = proposerOf(asked);
   const { hash, ...edit } = asked.input;
   const text = edited(policy, parse(editSchema, edit), asked.service.context, []);
@@ -186,7 +186,7 @@ export function proposeChange(asked: Asked): Promise<{ readonly id: string }> {
   return propose(asked, person, 'approvals', { text });
 }
 
-export function proposeLifting(asked: Asked): Promise<{ readonly id: string }> {
+export function proposeLifting(asked: ConsoleCall): Promise<{ readonly id: string }> {
   const { person } = proposerOf(asked);
   return propose(asked, person, 'unfreeze', parse(z.strictObject({ key: text, id: text }), asked.input));
 }
@@ -198,7 +198,7 @@ export function proposeLifting(asked: Asked): Promise<{ readonly id: string }> {
 const tallyOf = memoized((_: Service, _person: string) => ({ times: [] as number[], underWay: 0 }));
 
 async function propose(
-  { service, user }: Asked,
+  { service, user }: ConsoleCall,
   person: string,
   operation: 'approvals' | 'unfreeze',
   input: object,

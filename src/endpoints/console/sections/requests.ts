@@ -1,7 +1,7 @@
 /** The routes and CSS of the Requests page. The History page uses the same CSS for messages. */
-import type { Section } from './section.js';
+import type { ConsoleSection } from './section.js';
 
-export const REQUESTS: Section = {
+export const REQUESTS: ConsoleSection = {
   routes: {
     'GET /requests/:id': ({ service, params: { id }, user }) => service.run('request', { id }, user),
   },

@@ -3,7 +3,7 @@ import type { User } from '../../../service/parts.js';
 import type { Service } from '../../../service/service.js';
 
 /** A call from a window that has a session. */
-export interface Asked {
+export interface ConsoleCall {
   readonly service: Service;
   /** The query of a GET, or the JSON body of a POST. It has not been validated. */
   readonly input: Readonly<Record<string, unknown>>;
@@ -39,11 +39,11 @@ export class Download {
  * Handles a call, and returns an object to send as JSON, or a {@link Download}. If it throws an `MpcError`,
  * the page gets the error's message and hint.
  */
-export type Route = (asked: Asked) => object | Promise<object>;
+export type ConsoleRoute = (asked: ConsoleCall) => object | Promise<object>;
 
-export interface Section {
+export interface ConsoleSection {
   /** The CSS that only this page needs. */
   readonly style: string;
   /** The routes by method and path, such as `GET /keys/:id`. Every route needs a session. */
-  readonly routes: Readonly<Record<`${'GET' | 'POST'} /${string}`, Route>>;
+  readonly routes: Readonly<Record<`${'GET' | 'POST'} /${string}`, ConsoleRoute>>;
 }

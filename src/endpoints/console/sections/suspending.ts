@@ -15,7 +15,7 @@ import { hash } from '../../../core/transcript.js';
 import type { PublicContext } from '../../../daemon/context.js';
 import { parse } from '../../../service/parse.js';
 import { passkeyAssertion } from '../../../storage/audit/fields.js';
-import type { Asked } from './section.js';
+import type { ConsoleCall } from './section.js';
 
 const CHALLENGE_MILLIS = 5 * 60_000;
 /**
@@ -54,7 +54,7 @@ export function suspensionChallenge({
   service: { context },
   params,
   person = '',
-}: Asked): SuspensionChallenge {
+}: ConsoleCall): SuspensionChallenge {
   const suspect = parse(approverField, params.name);
   const { rpId } = policyOf(context);
   const [challenges, nonce] = [challengesOf(context, person), toHex(context.random(16))];
@@ -68,7 +68,7 @@ export async function suspend({
   params,
   input,
   person: holder = '',
-}: Asked): Promise<object> {
+}: ConsoleCall): Promise<object> {
   const { self, clock, statements } = context;
   const [suspect, signed] = [parse(approverField, params.name), parse(signedSchema, input)];
   const { person, nonce } = signed;

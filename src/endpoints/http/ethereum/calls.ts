@@ -15,7 +15,7 @@ import { RequestError } from '../../../service/ethereum/signing.js';
 export const MAX_BATCH = 100;
 
 /** The error codes from JSON-RPC, EIP-1474 and EIP-1193. */
-export const NUMBERS = {
+export const JSON_RPC_CODES = {
   notJson: -32700,
   notACall: -32600,
   noMethod: -32601,
@@ -29,7 +29,7 @@ export const NUMBERS = {
 } as const;
 
 /** An error that has its own JSON-RPC error code, `number`. */
-export class CallError extends MpcError {
+export class JsonRpcError extends MpcError {
   constructor(
     readonly number: number,
     message: string,
@@ -43,48 +43,48 @@ export class CallError extends MpcError {
  * A parsed call, or the error of an invalid call. `id` and each parameter are JSON text. A call without an id
  * is a notification.
  */
-export type Call =
+export type JsonRpcCall =
   | { readonly id: string | undefined; readonly method: string; readonly params: readonly string[] }
-  | { readonly id: string; readonly fault: CallError };
+  | { readonly id: string; readonly fault: JsonRpcError };
 
-export interface Calls {
+export interface ParsedJsonRpcBody {
   readonly isBatch: boolean;
-  readonly calls: readonly Call[];
+  readonly calls: readonly JsonRpcCall[];
 }
 
 const FIELDS: readonly string[] = ['jsonrpc', 'id', 'method', 'params'];
 
 /** Parses a request body into its calls. Never throws: invalid input is returned as a call with a `fault`. */
-export function callsIn(body: Uint8Array): Calls {
-  const invalidCall = (number: number, message: string, hint?: string): Calls => ({
+export function parseCalls(body: Uint8Array): ParsedJsonRpcBody {
+  const invalidCall = (number: number, message: string, hint?: string): ParsedJsonRpcBody => ({
     isBatch: false,
-    calls: [{ id: 'null', fault: new CallError(number, message, hint) }],
+    calls: [{ id: 'null', fault: new JsonRpcError(number, message, hint) }],
   });
   const text = isUtf8(body) ? new TextDecoder().decode(body) : '';
   try {
     if (jsonOf(text, 'the body', 'USAGE') === undefined)
-      return invalidCall(NUMBERS.notJson, 'the body is not JSON');
+      return invalidCall(JSON_RPC_CODES.notJson, 'the body is not JSON');
   } catch (error) {
     const { message, hint } = asMpcError(error);
-    return invalidCall(NUMBERS.notACall, message, hint);
+    return invalidCall(JSON_RPC_CODES.notACall, message, hint);
   }
   const batch = entriesIn(text);
-  if (batch?.length === 0) return invalidCall(NUMBERS.notACall, 'the batch is empty');
+  if (batch?.length === 0) return invalidCall(JSON_RPC_CODES.notACall, 'the batch is empty');
   if (batch !== undefined && batch.length > MAX_BATCH)
     return invalidCall(
-      NUMBERS.notACall,
+      JSON_RPC_CODES.notACall,
       `the batch has more than ${MAX_BATCH} calls`,
       'send smaller batches',
     );
-  return { isBatch: batch !== undefined, calls: (batch ?? [text]).map(callIn) };
+  return { isBatch: batch !== undefined, calls: (batch ?? [text]).map(parseCall) };
 }
 
-function callIn(text: string): Call {
+function parseCall(text: string): JsonRpcCall {
   const fields = fieldsIn(text);
   const id = fields?.get('id');
-  const invalidCall = (message: string, number: number = NUMBERS.notACall): Call => ({
+  const invalidCall = (message: string, number: number = JSON_RPC_CODES.notACall): JsonRpcCall => ({
     id: id ?? 'null',
-    fault: new CallError(number, message),
+    fault: new JsonRpcError(number, message),
   });
   if (fields === undefined) return invalidCall('the call is not an object');
   const unknown = [...fields.keys()].find((name) => !FIELDS.includes(name));
@@ -96,7 +96,7 @@ function callIn(text: string): Call {
   const written = fields.get('params') ?? 'null';
   const params = written === 'null' ? [] : entriesIn(written);
   return params === undefined
-    ? invalidCall('params is not a list', NUMBERS.parameters)
+    ? invalidCall('params is not a list', JSON_RPC_CODES.parameters)
     : { id, method, params };
 }
 
@@ -104,12 +104,12 @@ function callIn(text: string): Call {
 export const resultAnswer = (id: string, result: string): string =>
   `{"jsonrpc":"2.0","id":${id},"result":${result}}`;
 
-const NUMBER_OF: Partial<Readonly<Record<ErrorCode, number>>> = {
-  USAGE: NUMBERS.parameters,
-  CONTENT: NUMBERS.unreadable,
-  REJECTED: NUMBERS.rejected,
-  FORBIDDEN: NUMBERS.forbidden,
-  BUG: NUMBERS.internal,
+const JSON_RPC_CODE_OF: Partial<Readonly<Record<ErrorCode, number>>> = {
+  USAGE: JSON_RPC_CODES.parameters,
+  CONTENT: JSON_RPC_CODES.unreadable,
+  REJECTED: JSON_RPC_CODES.rejected,
+  FORBIDDEN: JSON_RPC_CODES.forbidden,
+  BUG: JSON_RPC_CODES.internal,
 };
 
 /**
@@ -127,7 +127,11 @@ export function errorAnswer(id: string, error: MpcError, more: object = {}): str
   const { request, goesOn } =
     error instanceof RequestError ? error : { request: error.requestId, goesOn: false };
   const number =
-    error instanceof CallError ? error.number : goesOn ? NUMBERS.later : (NUMBER_OF[code] ?? NUMBERS.failed);
+    error instanceof JsonRpcError
+      ? error.number
+      : goesOn
+        ? JSON_RPC_CODES.later
+        : (JSON_RPC_CODE_OF[code] ?? JSON_RPC_CODES.failed);
   const data = JSON.stringify({ code, request, ...more });
   return answer(number, hint === undefined ? message : `${message} (hint: ${hint})`, data);
 }

@@ -21,15 +21,15 @@ import {
 import { hexOf, numberFrom } from '../../../service/ethereum/chain-node.js';
 import { signCallParams, signedBy } from '../../../service/ethereum/signing.js';
 import type { TransactionCaller, Transactions } from '../../../service/ethereum/transactions.js';
-import { CallError, NUMBERS } from './calls.js';
+import { JSON_RPC_CODES, JsonRpcError } from './calls.js';
 import type { ForwardingClient, HttpNode } from './node.js';
 import {
+  type AccountMessage,
   checkSwitch,
-  type Message,
+  parseEthSign,
+  parseTransactionParams,
+  parseTypedDataParams,
   passkeySignIn,
-  signIn,
-  transactionIn,
-  typedDataIn,
   withExactIntegers,
 } from './parameters.js';
 
@@ -37,7 +37,7 @@ import {
  * The context of a JSON-RPC call: the caller, the options from the URL, and the services that the call can
  * use.
  */
-export interface Scene {
+export interface JsonRpcContext {
   readonly context: ClientsContext;
   readonly accounts: EthereumAccounts;
   readonly transactions: Transactions;
@@ -89,57 +89,61 @@ export const FORWARDED_METHODS: readonly string[] = [
 
 const ABOUT_A_HASH: readonly string[] = ['eth_getTransactionByHash', 'eth_getTransactionReceipt'];
 
-type Method = (params: readonly string[], scene: Scene) => unknown;
+type JsonRpcMethod = (params: readonly string[], callContext: JsonRpcContext) => unknown;
 
-const METHODS: ReadonlyMap<string, Method> = new Map<string, Method>([
+const METHODS: ReadonlyMap<string, JsonRpcMethod> = new Map<string, JsonRpcMethod>([
   ['eth_chainId', (_, { chain }) => hexOf(chain)],
   ['net_version', (_, { chain }) => String(chain)],
   ['wallet_switchEthereumChain', (params, { chain }) => checkSwitch(params, chain)],
   ['eth_accounts', listAccounts],
   ['eth_requestAccounts', listAccounts],
-  ['eth_sign', (params, scene) => sign('ethereum-message', signIn(params), scene)],
-  ['personal_sign', (params, scene) => sign('ethereum-message', passkeySignIn(params), scene)],
-  ['eth_signTypedData', (params, scene) => signTypedData(params.map(withExactIntegers), scene)],
+  ['eth_sign', (params, callContext) => sign('ethereum-message', parseEthSign(params), callContext)],
+  ['personal_sign', (params, callContext) => sign('ethereum-message', passkeySignIn(params), callContext)],
+  ['eth_signTypedData', (params, callContext) => signTypedData(params.map(withExactIntegers), callContext)],
   ['eth_signTypedData_v4', signTypedData],
   ['eth_signTransaction', signTransaction],
-  ['eth_sendTransaction', (params, scene) => transact(params, scene, true)],
+  ['eth_sendTransaction', (params, callContext) => transact(params, callContext, true)],
 ]);
 
 export const OWN_METHODS: readonly string[] = [...METHODS.keys()];
 
 /** Executes a method and returns its result as JSON text. */
-export async function resultOf(method: string, params: readonly string[], scene: Scene): Promise<string> {
+export async function resultOf(
+  method: string,
+  params: readonly string[],
+  callContext: JsonRpcContext,
+): Promise<string> {
   const own = METHODS.get(method);
-  if (own !== undefined) return JSON.stringify(await own(params, scene));
+  if (own !== undefined) return JSON.stringify(await own(params, callContext));
   // Keep the wording of this message. ethers recognises it and falls back to another method.
   if (!FORWARDED_METHODS.includes(method))
-    throw new CallError(NUMBERS.noMethod, `the method ${quoted(method, 80)} does not exist here`);
+    throw new JsonRpcError(JSON_RPC_CODES.noMethod, `the method ${quoted(method, 80)} does not exist here`);
   // Only a client that may sign for Ethereum may use the node. `keysOf` throws for any other client.
-  const { caller, transactions } = scene;
+  const { caller, transactions } = callContext;
   const keys = keysOf(caller.session);
-  const node = nodeOf(method, scene);
+  const node = nodeOf(method, callContext);
   const [subject, block] = params
     .slice(0, 2)
     .map((each) => (each.startsWith('"') ? valueIn(each) : undefined));
   if (ABOUT_A_HASH.includes(method) && typeof subject === 'string')
     transactions.askedAbout(caller.session, subject);
-  const result = await node.pass(method, `[${params.join(',')}]`, scene.reader);
+  const result = await node.callRaw(method, `[${params.join(',')}]`, callContext.reader);
   if (method !== 'eth_getTransactionCount' || block !== 'pending' || typeof subject !== 'string')
     return result;
   const [pending, ids] = [numberFrom(node, valueIn(result), method), keys.map(({ keyId }) => printId(keyId))];
   return JSON.stringify(hexOf(await transactions.nextNonce(node, subject, pending, ids)));
 }
 
-function nodeOf(method: string, { node, chain }: Scene): HttpNode {
+function nodeOf(method: string, { node, chain }: JsonRpcContext): HttpNode {
   if (node !== undefined) return node;
-  throw new CallError(
-    NUMBERS.noMethod,
+  throw new JsonRpcError(
+    JSON_RPC_CODES.noMethod,
     `${method} needs a node, and the daemon has none for chain ${chain}`,
     `name one in its settings: "api": {"nodes": [{"chain": ${chain}, "url": "https://..."}]}`,
   );
 }
 
-async function listAccounts(_: unknown, { accounts, caller, choice }: Scene): Promise<string[]> {
+async function listAccounts(_: unknown, { accounts, caller, choice }: JsonRpcContext): Promise<string[]> {
   const all = await accounts.list(caller.session, choice);
   return [...new Set(all.filter(({ isEnabled }) => isEnabled).map(({ address }) => address))];
 }
@@ -148,29 +152,45 @@ async function listAccounts(_: unknown, { accounts, caller, choice }: Scene): Pr
  * Signs a message or typed data. A repeated call joins the first request, like any repeated API call from a
  * client.
  */
-async function sign(kind: EthereumKind, { from, message }: Message, scene: Scene): Promise<string> {
-  const { session, signal } = scene.caller;
-  const account = await scene.accounts.find(session, scene.choice, from, kind);
+async function sign(
+  kind: EthereumKind,
+  { from, message }: AccountMessage,
+  callContext: JsonRpcContext,
+): Promise<string> {
+  const { session, signal } = callContext.caller;
+  const account = await callContext.accounts.find(session, callContext.choice, from, kind);
   const { id } = await session.ask('sign', { ...signCallParams(account, kind, message), detach: true });
   return await signedBy(
-    scene.context.service,
+    callContext.context.service,
     { request: id, client: session.client.name, kind, message },
     signal,
   );
 }
 
-function signTypedData(params: readonly string[], scene: Scene): Promise<string> {
-  return sign('ethereum-typed-data', typedDataIn(params, scene.chain), scene);
+function signTypedData(params: readonly string[], callContext: JsonRpcContext): Promise<string> {
+  return sign('ethereum-typed-data', parseTypedDataParams(params, callContext.chain), callContext);
 }
 
-async function signTransaction(params: readonly string[], scene: Scene): Promise<string | object> {
-  const raw = await transact(params, scene, false);
-  return scene.signed === 'hex' ? raw : await signedObject(raw);
+async function signTransaction(
+  params: readonly string[],
+  callContext: JsonRpcContext,
+): Promise<string | object> {
+  const raw = await transact(params, callContext, false);
+  return callContext.signed === 'hex' ? raw : await signedObject(raw);
 }
 
-async function transact(params: readonly string[], scene: Scene, sends: boolean): Promise<string> {
-  if (sends) nodeOf('eth_sendTransaction', scene);
-  const { from, order: transaction } = transactionIn(params, scene.chain);
-  const account = await scene.accounts.find(scene.caller.session, scene.choice, from, 'ethereum');
-  return await scene.transactions.submit(scene.caller, account, transaction, sends);
+async function transact(
+  params: readonly string[],
+  callContext: JsonRpcContext,
+  sends: boolean,
+): Promise<string> {
+  if (sends) nodeOf('eth_sendTransaction', callContext);
+  const { from, order: transaction } = parseTransactionParams(params, callContext.chain);
+  const account = await callContext.accounts.find(
+    callContext.caller.session,
+    callContext.choice,
+    from,
+    'ethereum',
+  );
+  return await callContext.transactions.submit(callContext.caller, account, transaction, sends);
 }

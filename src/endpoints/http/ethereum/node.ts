@@ -22,7 +22,7 @@ import {
   numberFrom,
   type SharedNode,
 } from '../../../service/ethereum/chain-node.js';
-import { RateLimit } from './rate-limit.js';
+import { NodeRateLimit } from './rate-limit.js';
 
 export const NODE_MILLIS = 30_000;
 export const MAX_ANSWER_BYTES = 16 * 1024 * 1024;
@@ -67,7 +67,7 @@ export class HttpNode implements SharedNode {
   readonly #agents: { readonly own: HttpAgent; readonly clients: HttpAgent };
   /** Aborted when the daemon stops. */
   readonly #signal: AbortSignal;
-  readonly #limit: RateLimit;
+  readonly #limit: NodeRateLimit;
   #checked: { readonly until: number; readonly done: Promise<void> } | undefined;
 
   constructor({ chain, url }: NodeAddress, { clock, signal }: Pick<PublicContext, 'clock' | 'signal'>) {
@@ -76,14 +76,14 @@ export class HttpNode implements SharedNode {
     this.#secrets = secretsOf(this.#url);
     this.#clock = clock;
     this.#signal = signal;
-    this.#limit = new RateLimit(clock, signal);
+    this.#limit = new NodeRateLimit(clock, signal);
     const Agent = this.#url.protocol === 'https:' ? HttpsAgent : HttpAgent;
     const options = { keepAlive: true, maxSockets: MAX_CONNECTIONS };
     this.#agents = { own: new Agent(options), clients: new Agent(options) };
   }
 
   async call(method: string, ...params: readonly unknown[]): Promise<unknown> {
-    return valueIn(await this.pass(method, JSON.stringify(params)));
+    return valueIn(await this.callRaw(method, JSON.stringify(params)));
   }
 
   async turnToPoll(): Promise<ChainNode> {
@@ -99,7 +99,7 @@ export class HttpNode implements SharedNode {
    * Like {@link call}, but the parameters and the result are JSON text. `client` is given if the call is
    * forwarded for a client.
    */
-  async pass(method: string, params: string, client?: ForwardingClient): Promise<string> {
+  async callRaw(method: string, params: string, client?: ForwardingClient): Promise<string> {
     this.#checkSendable(method);
     if (this.#checked === undefined || this.#clock.millis() >= this.#checked.until) {
       const done = this.#checkChain();
@@ -151,8 +151,8 @@ export class HttpNode implements SharedNode {
     const [number, message] = ['code', 'message'].map((name) => valueIn(error?.get(name) ?? 'null'));
     if (typeof number === 'number' && Number.isSafeInteger(number) && typeof message === 'string') {
       const data = error?.get('data');
-      const isClean = data !== undefined && this.#cleaned(data) === data;
-      const words = printable(this.#cleaned(message), 1_000);
+      const isClean = data !== undefined && this.#redact(data) === data;
+      const words = printable(this.#redact(message), 1_000);
       const isOwnQuery = client === undefined && method !== SEND;
       if (
         TOO_MANY_CALLS.includes(number) ||
@@ -241,7 +241,7 @@ export class HttpNode implements SharedNode {
    * Removes the possibly secret parts of the node's URL from `text`. A node may quote an API key that it
    * rejects.
    */
-  #cleaned(text: string): string {
+  #redact(text: string): string {
     return this.#secrets.reduce((rest, secret) => rest.replaceAll(secret, '...'), text);
   }
 

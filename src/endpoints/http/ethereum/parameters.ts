@@ -68,7 +68,7 @@ const listOf =
  * Parses the fields of a JSON object, and tracks which fields have not been parsed. A `null` field counts as
  * missing.
  */
-class Fields {
+class ObjectParser {
   readonly #object: Readonly<Record<string, unknown>>;
   readonly #name: string;
   readonly #unread: Set<string>;
@@ -112,7 +112,7 @@ class Fields {
 }
 
 const access: ValueParser<AccessListItem> = (value, name) => {
-  const fields = new Fields(value, name);
+  const fields = new ObjectParser(value, name);
   const read = {
     address: fields.required('address', address),
     storageKeys: fields.required('storageKeys', listOf(word)),
@@ -128,7 +128,7 @@ const parity: ValueParser<number> = (value, name) => {
 };
 
 const authorization: ValueParser<SignedAuthorization> = (value, name) => {
-  const fields = new Fields(value, name);
+  const fields = new ObjectParser(value, name);
   const read = {
     chainId: fields.required('chainId', quantity),
     address: fields.required('address', address),
@@ -170,11 +170,11 @@ const transactionType: ValueParser<0 | 1 | 2 | 4> = (value, name) => {
 };
 
 /** Parses the parameters `[transaction]` of `eth_sendTransaction` and `eth_signTransaction`. */
-export function transactionIn(
+export function parseTransactionParams(
   params: readonly string[],
   chain: number,
 ): { readonly from: string; readonly order: TransactionParams } {
-  const fields = new Fields(valuesOf(params, 'transaction')[0], 'transaction');
+  const fields = new ObjectParser(valuesOf(params, 'transaction')[0], 'transaction');
   const filled = <T>(list: T[] | undefined): T[] | undefined => (list?.length ? list : undefined);
   const from = fields.required('from', address);
   checkChain('the transaction', fields.optional('chainId', quantity), chain);
@@ -222,7 +222,7 @@ function typeOf(given: Omit<TransactionParams, 'type'>): TransactionParams['type
   return given.accessList === undefined ? 0 : 1;
 }
 
-export interface Message {
+export interface AccountMessage {
   readonly from: string;
   readonly message: Uint8Array;
 }
@@ -237,7 +237,7 @@ function encoded(text: string, name: string): Uint8Array {
  * Parses an account and a message. The message is normally hex. A string without `0x` is taken as literal
  * text, as wallets do.
  */
-function messageOf(from: unknown, message: unknown): Message {
+function messageOf(from: unknown, message: unknown): AccountMessage {
   const isText = typeof message === 'string' && !/^0x/i.test(message);
   return {
     from: address(from, 'the account'),
@@ -246,7 +246,7 @@ function messageOf(from: unknown, message: unknown): Message {
 }
 
 /** Parses the parameters `[account, message]` of `eth_sign`. */
-export function signIn(params: readonly string[]): Message {
+export function parseEthSign(params: readonly string[]): AccountMessage {
   const [from, message] = valuesOf(params, 'account', 'message');
   return messageOf(from, message);
 }
@@ -255,7 +255,7 @@ export function signIn(params: readonly string[]): Message {
  * Parses the parameters `[message, account]` of `personal_sign`. Some tools swap the two or append an empty
  * password, and both are accepted.
  */
-export function passkeySignIn(params: readonly string[]): Message {
+export function passkeySignIn(params: readonly string[]): AccountMessage {
   const given = params.length === 3 && ['""', 'null'].includes(params[2]!) ? params.slice(0, 2) : params;
   const [first, second] = valuesOf(given, 'message', 'account');
   return isAddress(first) && !isAddress(second) ? messageOf(first, second) : messageOf(second, first);
@@ -274,7 +274,7 @@ export const withExactIntegers = (json: string): string =>
  * Parses the parameters `[account, typed data]` of `eth_signTypedData_v4`. The typed data is an object, or a
  * string that contains its JSON.
  */
-export function typedDataIn(params: readonly string[], chain: number): Message {
+export function parseTypedDataParams(params: readonly string[], chain: number): AccountMessage {
   const [from, given] = valuesOf(params, 'account', 'typed data');
   const text = typeof given === 'string' ? given : params[1]!;
   const data = jsonOf(text, 'the typed data', 'USAGE');

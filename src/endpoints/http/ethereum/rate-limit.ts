@@ -17,7 +17,7 @@ export const POLL_MILLIS = 66;
 const [FIRST_PAUSE_MILLIS, LAST_PAUSE_MILLIS] = [1_000, 60_000];
 const MAX_RETRY_AFTER_MILLIS = 3_600_000;
 
-export class RateLimit {
+export class NodeRateLimit {
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
   readonly #turn = new Semaphore(1);

@@ -12,9 +12,17 @@ import type { ClientSession } from '../../../service/clients/session.js';
 import { isKeyName } from '../../../storage/keystore/attributes.js';
 import { KmsError, waitsForApproval } from './errors.js';
 import { membersOf } from './input.js';
-import { checkKept, KEY_SPECS, KEY_USAGE, keyIdMember, keyNamed, metadataOf, uuidOf } from './keys.js';
+import {
+  checkNotPendingDeletion,
+  KEY_SPECS,
+  KEY_USAGE,
+  keyIdMember,
+  keyNamed,
+  metadataOf,
+  uuidOf,
+} from './keys.js';
 import { descriptionMember, distinct, tagsMember } from './labels.js';
-import { type Attempt, answerOnce } from './retries.js';
+import { answerOnce, type KmsAttempt } from './retries.js';
 
 const text = z.string().optional();
 
@@ -33,7 +41,11 @@ const CREATE_KEY = {
 };
 type KeyMembers = z.output<z.ZodObject<typeof CREATE_KEY>>;
 
-export async function CreateKey(session: ClientSession, input: unknown, attempt: Attempt): Promise<object> {
+export async function CreateKey(
+  session: ClientSession,
+  input: unknown,
+  attempt: KmsAttempt,
+): Promise<object> {
   checkPermission(session.client, 'keygen');
   const members = membersOf(CREATE_KEY, input);
   const curve = curveOf(members);
@@ -111,7 +123,11 @@ const CREATE_ALIAS = {
   DryRun: z.literal(false, 'CreateAlias has no dry run').optional(),
 };
 
-export async function CreateAlias(session: ClientSession, input: unknown, attempt: Attempt): Promise<object> {
+export async function CreateAlias(
+  session: ClientSession,
+  input: unknown,
+  attempt: KmsAttempt,
+): Promise<object> {
   checkPermission(session.client, 'keygen');
   const { AliasName, TargetKeyId } = membersOf(CREATE_ALIAS, input);
   const [, name = ''] = /^alias\/(.*)$/.exec(AliasName) ?? [];
@@ -122,14 +138,14 @@ export async function CreateAlias(session: ClientSession, input: unknown, attemp
     );
   const key = keyNamed(session, TargetKeyId);
   // Skip the replay check. A replayed request is harmless, because it finds the name already taken.
-  const unguarded: Attempt = { ...attempt, checkFresh: async () => {} };
+  const unguarded: KmsAttempt = { ...attempt, checkFresh: async () => {} };
   const result = await answerOnce(session, unguarded, [name, uuidOf(key)], async () => {
     if (session.isNameTaken(name))
       throw new KmsError(
         'AlreadyExistsException',
         `a key has the alias ${AliasName} already: choose another alias`,
       );
-    checkKept(key);
+    checkNotPendingDeletion(key);
     return await session.name(key, name);
   });
   if (result === undefined) throw waitsForApproval('the alias');

@@ -31,7 +31,7 @@ const PAGE = {
   Marker: z.string().min(1).max(1024).optional(),
 };
 
-export interface Page<T> {
+export interface KmsPage<T> {
   readonly entries: readonly T[];
   /** The response members that a client needs to fetch the next page. */
   readonly more: { readonly Truncated: boolean; readonly NextMarker?: string };
@@ -46,7 +46,7 @@ export function pageOf<T>(
   all: readonly T[],
   nameOf: (entry: T) => string,
   input: unknown,
-): Page<T> {
+): KmsPage<T> {
   const { Limit, Marker } = membersOf(PAGE, input);
   const last = Marker === undefined ? '' : lastIn(list, Marker);
   const rest = all

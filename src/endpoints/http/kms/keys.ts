@@ -15,7 +15,7 @@ import { KmsError } from './errors.js';
 
 export const KEY_USAGE = 'SIGN_VERIFY';
 
-interface Spec {
+interface KmsKeySpec {
   readonly curve: CurveName;
   readonly name: string;
   readonly algorithm: string;
@@ -25,18 +25,18 @@ interface Spec {
  * The AWS key spec and signing algorithm for each curve. AWS has none for BIP-340, so this endpoint does not
  * offer BIP-340 keys.
  */
-export const KEY_SPECS: readonly Spec[] = [
+export const KEY_SPECS: readonly KmsKeySpec[] = [
   { curve: 'P-256', name: 'ECC_NIST_P256', algorithm: 'ECDSA_SHA_256' },
   { curve: 'secp256k1', name: 'ECC_SECG_P256K1', algorithm: 'ECDSA_SHA_256' },
   { curve: 'Ed25519', name: 'ECC_NIST_EDWARDS25519', algorithm: 'ED25519_SHA_512' },
 ];
 
-const findSpec = ({ curve }: ListedKey): Spec | undefined =>
+const findSpec = ({ curve }: ListedKey): KmsKeySpec | undefined =>
   KEY_SPECS.find((spec) => spec.curve === curve.name);
 
 export const hasSpec = (key: ListedKey): boolean => findSpec(key) !== undefined;
 
-export function namesOf(key: ListedKey): Spec {
+export function requireKeySpec(key: ListedKey): KmsKeySpec {
   const spec = findSpec(key);
   if (spec !== undefined) return spec;
   throw new KmsError(
@@ -69,21 +69,21 @@ export function keyNamed(session: ClientSession, KeyId: string): StoredKey {
   const key = wanted === undefined ? undefined : session.key(wanted);
   if (key !== undefined) {
     checkComplete(key);
-    namesOf(key);
+    requireKeySpec(key);
     return key;
   }
   throw new KmsError('NotFoundException', `the client has no key ${JSON.stringify(KeyId.slice(0, 200))}`);
 }
 
 /** Throws the same error as AWS KMS if the key is scheduled for deletion. */
-export function checkKept({ terms: attributes }: StoredKey): void {
+export function checkNotPendingDeletion({ terms: attributes }: StoredKey): void {
   if (attributes.state === 'pending-deletion')
     throw new KmsError('KMSInvalidStateException', 'the key is to be deleted');
 }
 
 /** Throws the same error as AWS KMS if the key is not enabled. Such a key can neither sign nor verify. */
 export function checkEnabled(key: StoredKey): void {
-  checkKept(key);
+  checkNotPendingDeletion(key);
   if (key.terms.state !== 'enabled') throw new KmsError('DisabledException', 'the key is disabled');
 }
 
@@ -108,7 +108,7 @@ export const secondsOf = (time: Date): number => time.getTime() / 1000;
 
 /** Returns the response members that describe a key's curve and usage. */
 export function specOf(key: StoredKey): object {
-  const { name: spec, algorithm } = namesOf(key);
+  const { name: spec, algorithm } = requireKeySpec(key);
   return { KeySpec: spec, CustomerMasterKeySpec: spec, KeyUsage: KEY_USAGE, SigningAlgorithms: [algorithm] };
 }
 

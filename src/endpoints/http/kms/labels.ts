@@ -5,8 +5,8 @@ import { checkPermission } from '../../../service/clients/permissions.js';
 import type { ClientSession } from '../../../service/clients/session.js';
 import { KmsError } from './errors.js';
 import { membersOf } from './input.js';
-import { checkKept, keyIdMember, keyNamed } from './keys.js';
-import type { Attempt } from './retries.js';
+import { checkNotPendingDeletion, keyIdMember, keyNamed } from './keys.js';
+import type { KmsAttempt } from './retries.js';
 
 type Tags = KmsLabels['tags'];
 const MAX_TAGS = 50;
@@ -28,10 +28,10 @@ const changing =
     shape: S,
     change: (members: z.output<z.ZodObject<S>>, tags: Tags) => Partial<KmsLabels>,
   ) =>
-  async (session: ClientSession, input: unknown, attempt: Attempt): Promise<object> => {
+  async (session: ClientSession, input: unknown, attempt: KmsAttempt): Promise<object> => {
     checkPermission(session.client, 'keygen');
     const key = keyNamed(session, membersOf({ KeyId: keyIdMember }, input).KeyId);
-    checkKept(key);
+    checkNotPendingDeletion(key);
     await attempt.checkFresh();
     await session.labels.change(key, change(membersOf(shape, input), session.labels.of(key)?.tags ?? []));
     return {};

@@ -20,11 +20,11 @@ import { type ClientRequest, REMEMBERED_MILLIS } from '../../../service/clients/
 import type { ClientSession } from '../../../service/clients/session.js';
 import type { OperationResult } from '../../../service/schemas.js';
 import { AuthenticationError } from '../authenticate.js';
-import type { Guard } from '../replay.js';
+import type { RequestReplayGuard } from '../replay.js';
 import { KmsError } from './errors.js';
 
 /** One HTTP request. An AWS SDK makes one or more attempts for each call. */
-export interface Attempt {
+export interface KmsAttempt {
   /** The hash of the invocation id, which an AWS SDK sends with all attempts of one call. */
   readonly invocation: string | undefined;
   /** Whether the client has disconnected. */
@@ -40,10 +40,14 @@ export interface Attempt {
    * Calls `ask` to create a signing request. If the same signed HTTP request has arrived before, returns the
    * earlier signing request instead.
    */
-  readonly once: Guard['once'];
+  readonly once: RequestReplayGuard['once'];
 }
 
-export function attemptOf({ headers, socket }: IncomingMessage, clock: Clock, guard: Guard): Attempt {
+export function attemptOf(
+  { headers, socket }: IncomingMessage,
+  clock: Clock,
+  guard: RequestReplayGuard,
+): KmsAttempt {
   const invocation = headers['amz-sdk-invocation-id'];
   const orThrottled = async <T>(use: () => T | Promise<T>): Promise<T> => {
     try {
@@ -76,16 +80,16 @@ const hashOf = (text: string): string => toHex(messageDigest(Buffer.from(text)))
 /** The maximum number of open or remembered calls per client. */
 const MAX_CALLS = 2_000;
 
-interface Call {
+interface RememberedKmsCall {
   /** The hash of the call's parameters, which identifies equal calls. */
   readonly order: string;
   readonly request: Promise<ClientRequest>;
   /** The latest attempt. Its `state` is `left` if the client was told to retry or has disconnected. */
-  attempt: Attempt;
+  attempt: KmsAttempt;
   state: 'waiting' | 'left' | 'answered';
 }
 
-const callsOf = memoized((_client: Client) => new Set<Call>());
+const callsOf = memoized((_client: Client) => new Set<RememberedKmsCall>());
 
 /**
  * Finds the request that belongs to this attempt and these parameters (`params`), or calls `ask` to create
@@ -93,13 +97,13 @@ const callsOf = memoized((_client: Client) => new Set<Call>());
  */
 export async function answerOnce(
   session: ClientSession,
-  attempt: Attempt,
+  attempt: KmsAttempt,
   params: object,
   ask: () => Promise<ClientRequest>,
 ): Promise<OperationResult | undefined> {
   const calls = callsOf(session.client);
   const hash = hashOf(JSON.stringify(params));
-  const find = (isWanted: (call: Call) => boolean) =>
+  const find = (isWanted: (call: RememberedKmsCall) => boolean) =>
     [...calls].find((call) => call.order === hash && isWanted(call));
   const { invocation } = attempt;
   const retried = () => invocation && find((call) => call.attempt.invocation === invocation);
@@ -120,21 +124,21 @@ export async function answerOnce(
   }
 }
 
-const isAbandoned = ({ state, attempt }: Call): boolean =>
+const isAbandoned = ({ state, attempt }: RememberedKmsCall): boolean =>
   state === 'left' || (state === 'waiting' && attempt.isGone());
 
 function begin(
-  calls: Set<Call>,
+  calls: Set<RememberedKmsCall>,
   clock: Clock,
-  { order: params, attempt }: Pick<Call, 'order' | 'attempt'>,
+  { order: params, attempt }: Pick<RememberedKmsCall, 'order' | 'attempt'>,
   ask: () => Promise<ClientRequest>,
-): Call {
+): RememberedKmsCall {
   if (calls.size >= MAX_CALLS)
     throw new KmsError(
       'LimitExceededException',
       `the client has asked for ${MAX_CALLS} keys and aliases lately: ask again in ten minutes`,
     );
-  const call: Call = { order: params, request: ask(), attempt, state: 'waiting' };
+  const call: RememberedKmsCall = { order: params, request: ask(), attempt, state: 'waiting' };
   calls.add(call);
   const forget = (): void => void calls.delete(call);
   const forgetLater = (): void => void clock.after(REMEMBERED_MILLIS, forget);

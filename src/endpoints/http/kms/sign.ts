@@ -13,8 +13,8 @@ import type { ClientSession } from '../../../service/clients/session.js';
 import type { ListedKey } from '../../../storage/keystore/keystore.js';
 import { KmsError, waitsForApproval } from './errors.js';
 import { membersOf } from './input.js';
-import { arnOf, checkAvailable, checkEnabled, keyIdMember, keyNamed, namesOf } from './keys.js';
-import type { Attempt } from './retries.js';
+import { arnOf, checkAvailable, checkEnabled, keyIdMember, keyNamed, requireKeySpec } from './keys.js';
+import type { KmsAttempt } from './retries.js';
 
 const blob = base64Field.refine(({ length }) => length > 0, 'is empty, and must have at least 1 byte');
 
@@ -32,7 +32,7 @@ const VERIFY = {
   Signature: blob.refine(({ length }) => length <= 6144, 'has more than 6144 bytes'),
 };
 
-export async function Sign(session: ClientSession, input: unknown, attempt: Attempt): Promise<object> {
+export async function Sign(session: ClientSession, input: unknown, attempt: KmsAttempt): Promise<object> {
   const members = membersOf(SIGN, input);
   const key = keyNamed(session, members.KeyId);
   checkEnabled(key);
@@ -76,7 +76,7 @@ function digestOf(
   key: ListedKey,
   { Message, MessageType, SigningAlgorithm }: z.output<z.ZodObject<typeof SIGN>>,
 ): Uint8Array {
-  const { algorithm, curve } = namesOf(key);
+  const { algorithm, curve } = requireKeySpec(key);
   if (SigningAlgorithm !== algorithm)
     throw new KmsError('InvalidKeyUsageException', `the keys here on ${curve} sign by ${algorithm} only`);
   if (MessageType === 'RAW') return messageDigest(Message);

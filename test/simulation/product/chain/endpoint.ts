@@ -5,7 +5,7 @@ import { asMpcError } from '#src/core/errors.js';
 import { preload } from '#src/core/on-demand.js';
 import type { SentTransaction } from '#src/core/sent-transaction.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { EthereumEndpoint, type Posted } from '#src/endpoints/http/ethereum.js';
+import { EthereumEndpoint, type EthereumHttpRequest } from '#src/endpoints/http/ethereum.js';
 import type { AuditEvent } from '#src/storage/audit/record.js';
 import { approveByTwo } from '../approvers.js';
 import type { Cluster } from '../cluster.js';
@@ -116,7 +116,7 @@ export class Endpoint {
       outgoing,
     };
     const answer = this.site
-      .call(() => endpoint.answer(posted as unknown as Posted))
+      .call(() => endpoint.answer(posted as unknown as EthereumHttpRequest))
       .then(
         (body): RpcAnswer<T> => JSON.parse(body),
         (cause: unknown) => void (cause instanceof Disconnected || this.#failed(running, cause)),

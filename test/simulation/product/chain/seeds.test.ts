@@ -1,7 +1,7 @@
 // Seeds of the simulation of the whole product that pay through JSON-RPC, and bugs that are planted in the outbox on purpose.
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
-import { RateLimit } from '#src/endpoints/http/ethereum/rate-limit.js';
+import { NodeRateLimit } from '#src/endpoints/http/ethereum/rate-limit.js';
 import { RetryDetector } from '#src/service/ethereum/retries.js';
 import { Transactions } from '#src/service/ethereum/transactions.js';
 import { describeFinding, findingsOf } from '../findings.js';
@@ -116,6 +116,6 @@ describe('random seeds find', () => {
     'a daemon that ignores Retry-After',
     'G8 rate limit',
     (step) => step.action === 'throttle' && step.retryAfter !== undefined,
-    (mock) => mock.method(RateLimit.prototype, 'exceeded', () => {}),
+    (mock) => mock.method(NodeRateLimit.prototype, 'exceeded', () => {}),
   );
 });

@@ -1,36 +1,36 @@
 /** Notifies open console windows of changes in the daemon's state, by long polling. */
 import { pause } from '../../core/clock.js';
 import type { Service } from '../../service/service.js';
-import { Awaited } from './awaited.js';
-import type { View } from './paging.js';
-import { Snapshot } from './state.js';
+import { AwaitedApprovers } from './awaited.js';
+import type { RequestListView } from './paging.js';
+import { ConsoleSnapshot } from './state.js';
 
 /** The longest time for which a poll waits before it is answered with an unchanged state. */
 const WAIT_MILLIS = 25_000;
 /** The interval at which the state is checked for changes while a poll is waiting. */
 const CHECK_MILLIS = 1_000;
 
-export class News {
+export class StatePoller {
   readonly #service: Service;
-  readonly #awaited: Awaited;
+  readonly #awaited: AwaitedApprovers;
   /** The latest snapshot of the daemon, which all windows share. */
-  #look: { readonly at: number; readonly snapshot: Promise<Snapshot> } | undefined;
+  #look: { readonly at: number; readonly snapshot: Promise<ConsoleSnapshot> } | undefined;
 
   constructor(service: Service) {
     this.#service = service;
-    this.#awaited = new Awaited(service.context);
+    this.#awaited = new AwaitedApprovers(service.context);
   }
 
   /**
    * Returns the state as soon as its change number differs from `seen`, or after {@link WAIT_MILLIS}. Rejects
    * if `signal` is aborted or if `check` throws.
    */
-  async after(seen: number, view: View, signal: AbortSignal, check: () => void): Promise<string> {
+  async after(seen: number, view: RequestListView, signal: AbortSignal, check: () => void): Promise<string> {
     const { clock } = this.#service.context;
     const end = clock.millis() + WAIT_MILLIS;
     for (;;) {
       if (this.#look === undefined || clock.millis() - this.#look.at >= CHECK_MILLIS)
-        this.#look = { at: clock.millis(), snapshot: Snapshot.of(this.#service, this.#awaited) };
+        this.#look = { at: clock.millis(), snapshot: ConsoleSnapshot.of(this.#service, this.#awaited) };
       const { change, json } = await (await this.#look.snapshot).stateFor(view);
       check();
       if (change !== seen || clock.millis() >= end) return `{"change":${change},"state":${json()}}`;

@@ -1,29 +1,29 @@
 /** The status message that briefly reports to the user what has just happened. */
 import type { ConsoleState } from '../state.js';
 import { element } from './elements.js';
-import { type Request, title } from './request.js';
+import { type ConsoleRequest, title } from './request.js';
 
 /** How long a status message stays visible. */
-const NEWS_MILLIS = 15_000;
+const STATUS_MILLIS = 15_000;
 
 /** The element that shows the status message. Screen readers announce its changes. */
-export const news = element('p', { role: 'status', class: 'news' });
+export const statusMessage = element('p', { role: 'status', class: 'news' });
 
 let fading: ReturnType<typeof setTimeout> | undefined;
 
 /** Shows a status message until it times out or another message replaces it. */
 export function tell(text: string): void {
   clearTimeout(fading);
-  news.textContent = text;
+  statusMessage.textContent = text;
   fading = setTimeout(() => {
-    news.textContent = '';
-  }, NEWS_MILLIS);
+    statusMessage.textContent = '';
+  }, STATUS_MILLIS);
 }
 
 // On a phone the message covers the header, so the next touch dismisses it.
 document.addEventListener('pointerdown', () => tell(''));
 
-let known: ReadonlyMap<string, Request> | undefined;
+let known: ReadonlyMap<string, ConsoleRequest> | undefined;
 /** The creation time of the newest request that has been shown. */
 let newest = '';
 

@@ -9,7 +9,7 @@ import { Webhooks } from './webhooks.js';
  * Posts the results of clients' durable requests to their webhooks until the daemon stops. Call this before
  * the requests are resumed, so that no result is missed.
  */
-export function postEnds(
+export function startWebhooks(
   { context, daemon: { durable }, clients }: PublicParts,
   logger: TransportLogger,
 ): Webhooks {

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { MpcError } from '../core/errors.js';
 
 /** The default for how long a daemon may be unreachable. An upgrade takes less time than this. */
-export const AWAY_MILLIS = 5 * 60_000;
+export const MAX_UNREACHABLE_MILLIS = 5 * 60_000;
 
 /**
  * The pauses after the first, second and later consecutive failures. The last value applies to all further
@@ -17,9 +17,9 @@ const PAUSES_MILLIS = [250, 500, 1000, 2000];
  * The minimum time between two polls. It prevents a busy loop while the daemon is stopping, because the
  * daemon then responds immediately that the request is still open.
  */
-const LEAST_MILLIS = 100;
+const MIN_POLL_INTERVAL_MILLIS = 100;
 
-export interface Patience {
+export interface PollOptions {
   readonly signal: AbortSignal | undefined;
   /** How long consecutive failures may continue before the wait fails. */
   readonly awayMillis: number;
@@ -36,10 +36,10 @@ export interface Patience {
  * are retried, and other errors of `ask` are rethrown. Throws `UNREACHABLE` if the daemon is unreachable for
  * too long, and the abort reason if the signal is aborted.
  */
-export async function keepAsking<T>(
+export async function pollUntilEnded<T>(
   id: string,
   ask: () => Promise<T | undefined>,
-  { signal, awayMillis, isLost, hint, away }: Patience,
+  { signal, awayMillis, isLost, hint, away }: PollOptions,
 ): Promise<T> {
   let [failures, awaySince] = [0, 0];
   for (;;) {
@@ -49,7 +49,7 @@ export async function keepAsking<T>(
       const end = await ask();
       if (end !== undefined) return end;
       failures = 0;
-      pause = asked + LEAST_MILLIS - performance.now();
+      pause = asked + MIN_POLL_INTERVAL_MILLIS - performance.now();
     } catch (cause) {
       signal?.throwIfAborted();
       if (!(cause instanceof MpcError && isLost(cause))) throw cause;
