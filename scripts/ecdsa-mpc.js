@@ -7,9 +7,9 @@ const args = process.argv.slice(2);
 const serves = args.some((word, at) => word === 'serve' && !['--message', 'help'].includes(args[at - 1]));
 
 // A SIGHUP is kept for a daemon, whose program takes a while to load. Without a listener it would end the process.
-let isHungUp = false;
+let hasPendingHangUp = false;
 const keepHangUp = () => {
-  isHungUp = true;
+  hasPendingHangUp = true;
 };
 if (serves) process.on('SIGHUP', keepHangUp);
 // Otherwise Node.js starts its debugger.
@@ -63,7 +63,7 @@ if (isClone) await buildClone();
 try {
   await import('../dist/cli/main.js');
   process.off('SIGHUP', keepHangUp);
-  if (isHungUp) process.emit('SIGHUP');
+  if (hasPendingHangUp) process.emit('SIGHUP');
 } catch (error) {
   if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error;
   refuse(

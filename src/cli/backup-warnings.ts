@@ -5,7 +5,7 @@ import type { OperationName } from '../party/operations/table.js';
 import type { CommandParams, CommandResult, Status } from '../service/schemas.js';
 import { withSelf } from './with-self.js';
 
-type Backups = Status['backups'];
+type BackupStatusReport = Status['backups'];
 
 /** The operations that give a party new shares. */
 export const CREATE_SHARES: ReadonlySet<string> = new Set<OperationName>([
@@ -19,7 +19,7 @@ export const CREATE_SHARES: ReadonlySet<string> = new Set<OperationName>([
 
 export const warn = (text: string): void => void process.stderr.write(`warning: ${terminalSafe(text)}\n`);
 
-function missingText({ keys, complete, missing }: Backups, most = missing.length): string {
+function missingText({ keys, complete, missing }: BackupStatusReport, most = missing.length): string {
   const named = missing
     .slice(0, most)
     .map(({ key, name = key, parties }) => `${name} (${parties.join(', ')})`);
@@ -27,8 +27,8 @@ function missingText({ keys, complete, missing }: Backups, most = missing.length
   return `${named.join(', ')}${more > 0 ? `, and ${more} more` : ''}`;
 }
 
-/** Returns the `Backups` lines of `status`. They name at most `most` keys. */
-export function backupStatusLines(backups: Backups, most?: number): string[] {
+/** Returns the `BackupStatusReport` lines of `status`. They name at most `most` keys. */
+export function backupStatusLines(backups: BackupStatusReport, most?: number): string[] {
   const { keys, missing, problems = [], hints = [] } = backups;
   const coverage =
     missing.length > 0

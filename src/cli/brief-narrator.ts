@@ -10,7 +10,7 @@ import {
   type DoneEvent,
   Narrator,
   requesterOf,
-  voidBackups,
+  supersededBackupsLine,
   WITHOUT_SHARES,
 } from './narrator.js';
 
@@ -63,7 +63,7 @@ export class BriefNarrator extends Narrator {
       case 'reshared':
         return [
           `✓ Key ${this.#name(event.keyId) ?? event.keyId} is held by ${event.parties.join(', ')} now`,
-          event.holds ? voidBackups(event.backedUp) : '  This party has erased its share',
+          event.holds ? supersededBackupsLine(event.backedUp) : '  This party has erased its share',
         ];
       case 'freeze':
       case 'setup-void':

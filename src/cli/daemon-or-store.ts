@@ -12,12 +12,12 @@ import { noteField } from '../party/operations/fields.js';
 import type { OperationName, ParamsOf } from '../party/operations/table.js';
 import { idempotencyKeyField } from '../service/durable-schemas.js';
 import type { OperationResult } from '../service/schemas.js';
-import { askingFlagOf } from './asking.js';
 import { warnOfMissingBackups } from './backup-warnings.js';
 import { findDaemon, whenDaemonIsUp } from './daemon.js';
 import { detach, requestDurable } from './durable.js';
 import type { SharedOptions } from './options.js';
 import type { FindKey, PartyAccess, PartyKeys } from './party-keys.js';
+import { givenSubmitFlag } from './submit-flags.js';
 import { WaitingReporter } from './waiting.js';
 
 /**
@@ -35,7 +35,7 @@ export async function withDaemonOrStore<T>(
     throw error;
   });
   if (socket !== undefined) return await body(keysAt(socket, access));
-  const flag = askingFlagOf(access.options);
+  const flag = givenSubmitFlag(access.options);
   if (flag !== undefined) {
     const later = await whenDaemonIsUp(access, (found) => found).catch((error) => {
       if (!(error instanceof MpcError && error.code === 'UNREACHABLE')) throw error;
@@ -96,7 +96,7 @@ export async function runOperation<N extends OperationName>(
   how: OperationOptions<ParamsOf<N>>,
 ): Promise<OperationResult<N> | undefined> {
   await checkParams(name, params);
-  checkAsking(how.options);
+  checkSubmitFlags(how.options);
   return await withDaemonOrStore(how, async (party) => {
     const result = await party.operate(name, (await how.complete?.(party.findKey)) ?? params);
     if (result !== undefined && !how.options.json)
@@ -106,7 +106,7 @@ export async function runOperation<N extends OperationName>(
 }
 
 /** Throws `USAGE` for a note or an idempotency key that a daemon would reject. */
-function checkAsking({ note, idempotencyKey }: SharedOptions): void {
+function checkSubmitFlags({ note, idempotencyKey }: SharedOptions): void {
   for (const [flag, field, value] of [
     ['--note', noteField, note],
     ['--idempotency-key', idempotencyKeyField, idempotencyKey],

@@ -71,7 +71,7 @@ export async function whenDaemonIsUp<T>(
  * Returns the full id of the open or durable request whose id begins with `digits`. Throws `USAGE` unless
  * there is exactly one.
  */
-export async function wholeId(
+export async function fullRequestId(
   digits: string,
   options: SharedOptions,
   context: CommandContext,

@@ -18,7 +18,7 @@ import type { OperationName, ParamsOf } from '../party/operations/table.js';
 import type { OperationResult } from '../service/schemas.js';
 import type { SharedOptions } from './options.js';
 import type { PartyAccess } from './party-keys.js';
-import { printJson, printLine, printResult, voidBackups } from './ui.js';
+import { printJson, printLine, printResult, supersededBackupsLine } from './ui.js';
 
 /** An API call that starts an operation, and the connection to the daemon that receives it. */
 export interface OperationSubmission<N extends OperationName> {
@@ -30,7 +30,7 @@ export interface OperationSubmission<N extends OperationName> {
 
 const waitCommand = (id: string, self: PartyName): string => `ecdsa-mpc requests ${id} --wait --self ${self}`;
 
-const goesOn = (id: string | undefined, self: PartyName): string =>
+const requestContinuesHint = (id: string | undefined, self: PartyName): string =>
   id === undefined
     ? `the request may have been submitted, in which case it continues: see \`ecdsa-mpc requests --lasting --self ${self}\``
     : `the request goes on: \`${waitCommand(id, self)}\` waits for it, and ` +
@@ -42,7 +42,7 @@ const goesOn = (id: string | undefined, self: PartyName): string =>
  */
 function interrupted(id: string | undefined, { self, context: { signal } }: PartyAccess): MpcError {
   const reason: MpcError = signal.reason;
-  return new MpcError(reason.code, reason.message, { hint: goesOn(id, self), cause: reason });
+  return new MpcError(reason.code, reason.message, { hint: requestContinuesHint(id, self), cause: reason });
 }
 
 /** Submits a durable request and prints its id. Nothing else is written to standard output. */
@@ -108,7 +108,7 @@ export async function follow(
   { timeout, connectTimeout }: Pick<SharedOptions, 'timeout' | 'connectTimeout'>,
 ): Promise<RequestStateResult> {
   const { self, context } = access;
-  const hint = goesOn(id, self);
+  const hint = requestContinuesHint(id, self);
   using ending = anyOf(context.signal);
   const giveUp = (millis: number): void =>
     ending.abort(
@@ -133,5 +133,5 @@ export const doneLines = (
   `✓ Request done: ${command}`,
   ...(keyId === undefined ? [] : [`  Public Key: ${publicKey}`, `  Key ID: ${keyId}`]),
   ...(keyId !== undefined && verbose ? [`  Epoch: ${epoch}`] : []),
-  ...(command === 'refresh' || command === 'reshare' ? [voidBackups(backup !== undefined)] : []),
+  ...(command === 'refresh' || command === 'reshare' ? [supersededBackupsLine(backup !== undefined)] : []),
 ];

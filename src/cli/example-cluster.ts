@@ -20,7 +20,7 @@ const ROOT = fileURLToPath(new URL('../../', import.meta.url));
  * A script that runs a command under a lock. It exists in a clone of the repository, but not in an installed
  * package.
  */
-const ALONE = join(ROOT, 'scripts', 'alone.js');
+const LOCK_SCRIPT = join(ROOT, 'scripts', 'alone.js');
 
 /**
  * Whether `cluster` is the example cluster.json of the repository clone that is running, and has not been
@@ -28,7 +28,7 @@ const ALONE = join(ROOT, 'scripts', 'alone.js');
  */
 const isExampleOfClone = ({ path, parties }: ClusterConfig): boolean =>
   path === join(ROOT, 'cluster.json') &&
-  exists(ALONE) &&
+  exists(LOCK_SCRIPT) &&
   parties.every(
     ({ name, host, fingerprint }) => NAMES.includes(name) && host === HOST && fingerprint === undefined,
   );
@@ -45,7 +45,7 @@ export async function certifyExample(cluster: ClusterConfig, signal: AbortSignal
   const files = [cluster.caCertPath, ...cluster.parties.map(({ certPath }) => certPath)];
   if (!isExampleOfClone(cluster) || files.every(exists)) return;
   const certs = [join(ROOT, 'dist', 'cli', 'main.js'), 'certs', '--if-none'];
-  const child = spawn(process.execPath, [ALONE, process.execPath, ...certs], {
+  const child = spawn(process.execPath, [LOCK_SCRIPT, process.execPath, ...certs], {
     cwd: ROOT,
     stdio: ['ignore', 2, 2],
     signal,

@@ -8,13 +8,17 @@ import { runCommand } from '../endpoints/control/client.js';
 import type { CommandResult } from '../service/schemas.js';
 import { findDaemonOf } from './daemon.js';
 
-export type Kept = Omit<CommandResult<'kept-request'>, 'event' | 'party' | 'id'>;
+export type KeptRequestContent = Omit<CommandResult<'kept-request'>, 'event' | 'party' | 'id'>;
 
 /**
  * Fetches the retained content of a request. Throws `UNREACHABLE` if no daemon is running, and `USAGE` if the
  * daemon has not retained the request.
  */
-export async function askForKept(id: string, source: SettingsSource, signal: AbortSignal): Promise<Kept> {
+export async function fetchKeptContent(
+  id: string,
+  source: SettingsSource,
+  signal: AbortSignal,
+): Promise<KeptRequestContent> {
   const socket = (await findDaemonOf(source)) ?? loadSetting(source, 'control');
   const { summary, note, messages } = await runCommand({ socket, signal }, 'kept-request', { id });
   return { summary, note, messages };
@@ -22,7 +26,7 @@ export async function askForKept(id: string, source: SettingsSource, signal: Abo
 
 const WHOLE = Number.POSITIVE_INFINITY;
 
-export const keptLines = ({ summary, note, messages }: Kept): string[] => [
+export const keptLines = ({ summary, note, messages }: KeptRequestContent): string[] => [
   'What approvers saw:',
   ...folded(legible(summary, WHOLE), '  ', '    > '),
   ...(note === undefined ? [] : folded(`requester's note: ${quotedText(note, WHOLE)}`, '  ', '    > ')),

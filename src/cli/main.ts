@@ -37,12 +37,12 @@ let isCeremony = false;
 /**
  * Whether a SIGHUP has arrived that cannot be handled until the command is known or the service has started.
  */
-let isHungUp = false;
+let hasPendingHangUp = false;
 const program = buildProgram({
   signal: interruption.signal,
   becomeService: (given) => {
     service = given;
-    if (isHungUp) hangUp();
+    if (hasPendingHangUp) hangUp();
   },
 });
 
@@ -50,7 +50,7 @@ program.hook('preAction', (_program, chosen) => {
   command = chosen.name() === 'serve' ? 'serve' : 'other';
   toleratesClosedPipe = chosen.name() === 'history';
   isCeremony = ['run', 'demo'].includes(chosen.name());
-  if (isHungUp) hangUp();
+  if (hasPendingHangUp) hangUp();
 });
 
 /**
@@ -58,7 +58,7 @@ program.hook('preAction', (_program, chosen) => {
  * still starting reloads once it has started, because the files may have changed since it read them.
  */
 function hangUp(): void {
-  isHungUp = service === undefined && command !== 'other';
+  hasPendingHangUp = service === undefined && command !== 'other';
   if (service !== undefined) service.reload();
   else if (command === 'other') interrupt();
 }
@@ -95,15 +95,15 @@ async function end(status: number): Promise<void> {
   );
   const late = new Promise((resolve) => service && setTimeout(resolve, GRACE_MILLIS));
   await Promise.race([flushed, late]);
-  process.exit(status === 0 && unwritten !== undefined ? fail(unwritten) : status);
+  process.exit(status === 0 && stdoutError !== undefined ? fail(stdoutError) : status);
 }
 
 /** The error that occurred when writing to standard output, if any. */
-let unwritten: MpcError | undefined;
+let stdoutError: MpcError | undefined;
 
 function outputFailed({ code }: NodeJS.ErrnoException): void {
   // A service keeps running even if its output fails.
-  if (service !== undefined || unwritten !== undefined) return;
+  if (service !== undefined || stdoutError !== undefined) return;
   if (toleratesClosedPipe && code === 'EPIPE') process.exit(0);
   const reason =
     code === 'EPIPE'
@@ -111,10 +111,10 @@ function outputFailed({ code }: NodeJS.ErrnoException): void {
       : code === 'ENOSPC'
         ? 'the disk is full'
         : `the system says ${code}`;
-  unwritten = new MpcError('FILE', `standard output cannot be written: ${reason}`, {
+  stdoutError = new MpcError('FILE', `standard output cannot be written: ${reason}`, {
     hint: 'send the output elsewhere; the command may have changed or signed something: check before you repeat it',
   });
-  if (!interruption.signal.aborted) endSoon(unwritten);
+  if (!interruption.signal.aborted) endSoon(stdoutError);
 }
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, interrupt);

@@ -140,13 +140,13 @@ export class Narrator {
         return [
           '✓ Key refresh completed - shares are now updated',
           '  Verified: Refreshed key has same public key',
-          ...(event.backedUp === undefined ? [] : [voidBackups(event.backedUp)]),
+          ...(event.backedUp === undefined ? [] : [supersededBackupsLine(event.backedUp)]),
         ];
       case 'reshared':
         return [
           `✓ Key ${event.keyId} is held by ${event.parties.join(', ')} now (epoch ${event.epoch})`,
           '  Verified: The key has the same public key',
-          event.holds ? voidBackups(event.backedUp) : '  This party has erased its share',
+          event.holds ? supersededBackupsLine(event.backedUp) : '  This party has erased its share',
         ];
       case 'saved':
         return [
@@ -221,7 +221,7 @@ export class Narrator {
   }
 }
 
-export const voidBackups = (backedUp: boolean): string =>
+export const supersededBackupsLine = (backedUp: boolean): string =>
   `! All earlier backups are now superseded${backedUp ? '' : ': create a new one with `ecdsa-mpc backup setup PUBLIC-KEY`'}`;
 
 /** Formats the requester: the party, followed by its client if the party submitted the request for one. */

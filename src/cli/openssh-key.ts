@@ -33,7 +33,7 @@ const damaged = (): MpcError =>
   });
 
 /** Reads the data types of RFC 4251 §5 from a buffer. Byte fields are views into the buffer, not copies. */
-class Fields {
+class SshFieldReader {
   constructor(private rest: Uint8Array) {}
 
   bytes(length: number): Uint8Array {
@@ -59,7 +59,7 @@ class Fields {
 /** Calls `attempt` with passphrases until it returns a key. */
 export type Unlock = (attempt: (passphrase: Secret) => Secret | undefined) => Promise<Secret>;
 
-interface PublicKey {
+interface SshPublicKey {
   readonly curve: CurveName;
   readonly point: Uint8Array;
 }
@@ -72,7 +72,7 @@ export async function opensshKey(pem: string, unlock: Unlock): Promise<{ key: Se
   const bytes = savedBase64(/-----BEGIN OPENSSH PRIVATE KEY-----([^-]*)-----END/.exec(pem)?.[1] ?? '');
   if (bytes === undefined) throw damaged();
   using file = Secret.own(bytes);
-  const fields = new Fields(file.bytes);
+  const fields = new SshFieldReader(file.bytes);
   if (new TextDecoder().decode(fields.bytes(MAGIC.length)) !== MAGIC) throw damaged();
   const [cipher, kdf, options, count] = [fields.text(), fields.text(), fields.string(), fields.number()];
   if (count !== 1) throw damaged();
@@ -80,7 +80,7 @@ export async function opensshKey(pem: string, unlock: Unlock): Promise<{ key: Se
   const { curve } = publicKey;
   const sealed = fields.string();
   if (cipher !== 'none') {
-    const decrypt = decryptorOf(cipher, kdf, new Fields(options), sealed, fields);
+    const decrypt = decryptorOf(cipher, kdf, new SshFieldReader(options), sealed, fields);
     const key = await unlock((passphrase) => {
       using plain = decrypt(passphrase);
       return plain && keyIn(plain.bytes, publicKey);
@@ -96,8 +96,8 @@ export async function opensshKey(pem: string, unlock: Unlock): Promise<{ key: Se
  * Parses the public key, which is not encrypted. An unsupported key type is therefore refused before the user
  * is asked for a passphrase.
  */
-function publicKeyOf(blob: Uint8Array): PublicKey {
-  const fields = new Fields(blob);
+function publicKeyOf(blob: Uint8Array): SshPublicKey {
+  const fields = new SshFieldReader(blob);
   const type = fields.text();
   const curve = CURVES.get(type);
   if (curve === undefined) {
@@ -117,9 +117,9 @@ function publicKeyOf(blob: Uint8Array): PublicKey {
 function decryptorOf(
   cipher: string,
   kdf: string,
-  options: Fields,
+  options: SshFieldReader,
   sealed: Uint8Array,
-  after: Fields,
+  after: SshFieldReader,
 ): (passphrase: Secret) => Secret | undefined {
   const [, bits, mode] = /^aes(128|192|256)-(ctr|cbc|gcm)(?:@openssh\.com)?$/.exec(cipher) ?? [];
   const hint = 're-encrypt a copy of the file: ssh-keygen -p -Z aes256-ctr -a 24 -f COPY';
@@ -152,10 +152,10 @@ function decryptorOf(
  * Extracts the private key from the decrypted private section of the file. Returns undefined unless it is the
  * private key of `point`.
  */
-function keyIn(plain: Uint8Array, { curve, point }: PublicKey): Secret | undefined {
+function keyIn(plain: Uint8Array, { curve, point }: SshPublicKey): Secret | undefined {
   let key: Secret | undefined;
   try {
-    key = scalarIn(new Fields(plain), curve);
+    key = scalarIn(new SshFieldReader(plain), curve);
     const group = curveByName(curve);
     const x = key.toBigint();
     if (x > 0n && x < group.q && equalBytes(group.multiplyBase(x).toUncompressed(), point)) return key;
@@ -166,7 +166,7 @@ function keyIn(plain: Uint8Array, { curve, point }: PublicKey): Secret | undefin
   return undefined;
 }
 
-function scalarIn(fields: Fields, curve: CurveName): Secret {
+function scalarIn(fields: SshFieldReader, curve: CurveName): Secret {
   // Skip the two check numbers that reveal a wrong passphrase, and then the key type and the public key. The
   // caller compares the result with the public key, which is a stronger check.
   fields.bytes(8);

@@ -9,7 +9,7 @@ import { MpcError } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
 import type { ServiceControl } from '../endpoints/serve.js';
 import type { Multiplication } from '../protocol/multiplication/multiplication.js';
-import type { AskingOptions } from './asking.js';
+import type { SubmitFlags } from './submit-flags.js';
 
 export const LOG_LEVELS = ['silent', 'error', 'warn', 'info', 'debug', 'trace'] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
@@ -23,7 +23,7 @@ const MULTIPLICATIONS: readonly Multiplication['name'][] = ['paillier', 'ot'];
 export const SELF_VARIABLE = 'ECDSA_MPC_SELF';
 
 /** The values of the shared options. Durations are in milliseconds. */
-export interface SharedOptions extends AskingOptions {
+export interface SharedOptions extends SubmitFlags {
   /**
    * The party from `--self`, or else the party that the environment or the files on this machine identify.
    */
@@ -177,7 +177,7 @@ export function digitsOption(text: string): string {
 export const LISTED_REQUESTS = 5;
 
 /** The number of requests that `history` lists as text if `--limit` is not given. */
-export const LISTED_ENDS = 20;
+export const DEFAULT_HISTORY_LIMIT = 20;
 
 function kindsArgument(text: string): readonly MessageTypeName[] {
   const names = namesOption(text);

@@ -34,18 +34,18 @@ export function requireSelf({ self, selfDoubt }: SharedOptions, alternative = ''
 
 /**
  * Runs `body` with a sink that prints the events of the party `self`. If `body` fails, emits an `error` event
- * and rethrows. Human-readable output goes to the stream `talk`. `body` can call `nameKeys` to give the sink
+ * and rethrows. Human-readable output goes to the stream `textStream`. `body` can call `nameKeys` to give the sink
  * a function that looks up key names.
  */
 export async function asParty(
   self: PartyName,
   { json, detach, verbose }: SharedOptions,
   body: (emit: OutputSink, nameKeys: (nameOf: NameOfKey) => void) => Promise<void>,
-  talk: NodeJS.WriteStream = detach ? process.stderr : process.stdout,
+  textStream: NodeJS.WriteStream = detach ? process.stderr : process.stdout,
 ): Promise<void> {
   let nameOf: NameOfKey | undefined;
   const brief = verbose ? undefined : new BriefNarrator(self, (keyId) => nameOf?.(keyId));
-  const emit = json ? jsonSink : humanSink(self, talk, brief);
+  const emit = json ? jsonSink : humanSink(self, textStream, brief);
   try {
     await body(emit, (given) => {
       nameOf = given;

@@ -6,7 +6,7 @@ import type { CommandParams, CommandResult, OperationResult } from '../service/s
 import type { CommandContext, SharedOptions } from './options.js';
 
 /** The properties of a key that the parameters of an operation may depend on. */
-export interface KeyFacts {
+export interface KeyProperties {
   readonly keyId: string;
   readonly kinds: readonly string[];
   readonly curve: string;
@@ -18,7 +18,7 @@ export interface KeyFacts {
  * Finds a key by name or id prefix, in the same way as an API call. If `path` is given, the result has the
  * derived public key.
  */
-export type FindKey = (key: string | undefined, path: string | undefined) => Promise<KeyFacts>;
+export type FindKey = (key: string | undefined, path: string | undefined) => Promise<KeyProperties>;
 
 /** The API calls of a daemon that can also run directly on a state folder. */
 export type KeyCommand = 'keys' | 'public-key' | 'backup' | 'backup-status' | 'erase' | 'freeze';

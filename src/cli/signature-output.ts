@@ -2,24 +2,24 @@
 import { joined } from '../approvals/wording.js';
 import type { OperationResult } from '../service/schemas.js';
 import { checkNewFile, PUBLIC, writeNewFile } from '../storage/files/files.js';
-import type { Format, Output, Writer } from './signing.js';
+import type { SignatureFormat, SignatureOutput, SignatureWriter } from './signing.js';
 import { printResult } from './ui.js';
 
-export interface OutputOptions {
-  readonly format?: Format | undefined;
+export interface SignatureOutputOptions {
+  readonly format?: SignatureFormat | undefined;
   readonly out?: string;
   readonly json?: boolean;
 }
 
 /** Whether standard output holds only the signed messages, so that the next tool can read them. */
-const isPiped = ({ format, out, json }: OutputOptions): boolean =>
+const isPiped = ({ format, out, json }: SignatureOutputOptions): boolean =>
   format === 'signed' && out === undefined && !json;
 
 /**
  * Returns the stream for progress messages: standard error if standard output is reserved for signed
  * messages, and otherwise undefined, which selects the default.
  */
-export const talkOf = (options: OutputOptions): NodeJS.WriteStream | undefined =>
+export const progressStreamOf = (options: SignatureOutputOptions): NodeJS.WriteStream | undefined =>
   isPiped(options) ? process.stderr : undefined;
 
 /** Throws `FILE` unless the files for `count` outputs can be created. */
@@ -31,8 +31,8 @@ export function checkOutputFiles(out: string | undefined, count: number): void {
 export async function outputSignatures(
   { signatures, ...result }: OperationResult<'sign'>,
   signers: readonly string[],
-  write: Writer,
-  options: OutputOptions,
+  write: SignatureWriter,
+  options: SignatureOutputOptions,
 ): Promise<void> {
   const { format, out } = options;
   const print = (fields: object, lines: readonly string[]): void => {
@@ -68,7 +68,7 @@ export async function outputSignatures(
  * Writes the signed messages to standard output. If that fails, prints them on standard error, so that no
  * signature is lost.
  */
-function printData(outputs: readonly Output[]): void {
+function printData(outputs: readonly SignatureOutput[]): void {
   const text = outputs.map((each) => `${each.text.trimEnd()}\n`).join('');
   const isBinary = !process.stdout.isTTY && outputs.some((each) => each.isBinary);
   process.stdout.write(isBinary ? Buffer.concat(outputs.map(({ bytes }) => bytes)) : text, (error) => {

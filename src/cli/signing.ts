@@ -25,10 +25,10 @@ const ENCODINGS = {
     recovery === undefined ? undefined : r + s + (27 + recovery).toString(16),
 } as const satisfies Record<string, (signature: DescribedSignature) => string | undefined>;
 
-const onlyForEcdsa = (format: Format): MpcError =>
+const onlyForEcdsa = (format: SignatureFormat): MpcError =>
   noSuchForm(format, 'leave out --format, or choose compact or signed');
 
-export type Format = keyof typeof ENCODINGS | 'signed';
+export type SignatureFormat = keyof typeof ENCODINGS | 'signed';
 
 export interface SigningOptions extends MessageOptions {
   readonly key?: string;
@@ -37,11 +37,11 @@ export interface SigningOptions extends MessageOptions {
   readonly quorum?: readonly string[];
   readonly receiver?: string;
   /** The output format. Default: the usual format of the signature scheme. */
-  readonly format?: Format | undefined;
+  readonly format?: SignatureFormat | undefined;
 }
 
 /** One signature, or one signed message. */
-export interface Output {
+export interface SignatureOutput {
   readonly text: string;
   /** The bytes to write to a file. */
   readonly bytes: Uint8Array;
@@ -52,10 +52,10 @@ export interface Output {
 }
 
 /** Writes all signatures of a request in one format. */
-export type Writer = (signatures: readonly DescribedSignature[]) => Promise<Output[]>;
+export type SignatureWriter = (signatures: readonly DescribedSignature[]) => Promise<SignatureOutput[]>;
 
 export const signatureWriter =
-  (format: keyof typeof ENCODINGS | undefined): Writer =>
+  (format: keyof typeof ENCODINGS | undefined): SignatureWriter =>
   async (signatures) =>
     signatures.map((each) => {
       const text = format === undefined ? usualHex(each) : ENCODINGS[format](each);
@@ -71,7 +71,7 @@ export async function signedWriter(
   kind: MessageTypeName,
   messages: readonly Uint8Array[],
   publicKey: string,
-): Promise<Writer> {
+): Promise<SignatureWriter> {
   const { finisherOf, isSignedInBinary } = await import('../content/signed.js');
   const finish = finisherOf(kind, messages);
   const isBinary = isSignedInBinary(kind);
@@ -84,10 +84,10 @@ export async function signedWriter(
 
 type SignParams = ParamsOf<'sign'>;
 
-export class Signing {
+export class SignCommandRequest {
   readonly #options: SigningOptions;
   readonly #messages: readonly Uint8Array[];
-  #writer: Writer | undefined;
+  #writer: SignatureWriter | undefined;
   readonly params: SignParams;
 
   private constructor(options: SigningOptions, messages: readonly Uint8Array[], params: SignParams) {
@@ -101,10 +101,10 @@ export class Signing {
     options: SigningOptions,
     signal: AbortSignal,
     isForDaemon: () => Promise<boolean>,
-  ): Promise<Signing> {
+  ): Promise<SignCommandRequest> {
     const messages = await messagesOf(options, signal, isForDaemon);
     const kind = options.digest === undefined ? options.kind : 'digest';
-    return new Signing(options, messages, await paramsOf(options, messages, options.key, kind));
+    return new SignCommandRequest(options, messages, await paramsOf(options, messages, options.key, kind));
   }
 
   /**
@@ -129,7 +129,7 @@ export class Signing {
     return params;
   };
 
-  readonly write: Writer = (signatures) => {
+  readonly write: SignatureWriter = (signatures) => {
     invariant(this.#writer !== undefined, 'the request was not completed');
     return this.#writer(signatures);
   };

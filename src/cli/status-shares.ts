@@ -5,12 +5,12 @@
 import { formatPeriod } from '../core/duration.js';
 import type { Status } from '../service/schemas.js';
 
-type Line = readonly [name: string, text: string];
-type Stale = NonNullable<Status['staleShares']>[number];
+type ShareStatusLine = readonly [name: string, text: string];
+type StaleShareStatus = NonNullable<Status['staleShares']>[number];
 
-export function shareLines(status: Status): Line[] {
+export function shareLines(status: Status): ShareStatusLine[] {
   const { staleShares = [], moreStaleShares, differentAttributes = [], recovery = [], refresh } = status;
-  const groups = new Map<string, Stale[]>();
+  const groups = new Map<string, StaleShareStatus[]>();
   for (const stale of staleShares) {
     const group = `${stale.party} ${stale.epoch === undefined}`;
     groups.set(group, [...(groups.get(group) ?? []), stale]);
@@ -18,12 +18,12 @@ export function shareLines(status: Status): Line[] {
   return [
     ...[...groups.values()].map(staleLine),
     ...(moreStaleShares === undefined ? [] : [['Stale share', `and ${moreStaleShares} more`] as const]),
-    ...differentAttributes.map(({ message, hint }): Line => ['Attributes', `${message}: ${hint}`]),
-    ...(status.outboxProblems ?? []).map((text): Line => ['Outbox', text]),
+    ...differentAttributes.map(({ message, hint }): ShareStatusLine => ['Attributes', `${message}: ${hint}`]),
+    ...(status.outboxProblems ?? []).map((text): ShareStatusLine => ['Outbox', text]),
     ...(status.notifications?.problem ? [['Webhook', status.notifications.problem] as const] : []),
-    ...recovery.map((text): Line => ['Recovery', text]),
+    ...recovery.map((text): ShareStatusLine => ['Recovery', text]),
     ...(refresh === undefined ? [] : [refreshText(refresh), ...refresh.problems]).map(
-      (text): Line => ['Refresh', text],
+      (text): ShareStatusLine => ['Refresh', text],
     ),
   ];
 }
@@ -32,7 +32,7 @@ export function shareLines(status: Status): Line[] {
  * Returns one line for a group of keys: either all keys of which a party has no share, or all of which it has
  * only an outdated share.
  */
-function staleLine(group: readonly Stale[]): Line {
+function staleLine(group: readonly StaleShareStatus[]): ShareStatusLine {
   const { party, epoch, message, hint } = group[0]!;
   const title = epoch === undefined ? 'No share' : 'Stale share';
   if (group.length === 1) return [title, `${message}: ${hint}`];

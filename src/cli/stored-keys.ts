@@ -32,7 +32,7 @@ import { replacedKeyOfSettings } from './replaced-key.js';
 import { withKeystore } from './store.js';
 import { programVersion } from './version.js';
 
-type Handlers = {
+type KeyCommandHandlers = {
   readonly [N in KeyCommand]: (
     store: Keystore,
     params: CommandParams<N>,
@@ -54,7 +54,7 @@ function checkRecipient(store: Keystore, params: BackupFields, { options, self }
   if (replaced?.recipient === fingerprint(recipientFromText(to))) throw replaced.error;
 }
 
-const HANDLERS: Handlers = {
+const HANDLERS: KeyCommandHandlers = {
   keys: async (store, { after }) => ({
     event: 'keys',
     party: store.party,

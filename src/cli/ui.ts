@@ -9,7 +9,14 @@ import { type DoneEvent, Narrator } from './narrator.js';
 import { printToStandardError } from './standard-error.js';
 import { withSelf } from './with-self.js';
 
-export { type DoneEvent, Narrator, noteLines, requesterOf, STEP_TITLES, voidBackups } from './narrator.js';
+export {
+  type DoneEvent,
+  Narrator,
+  noteLines,
+  requesterOf,
+  STEP_TITLES,
+  supersededBackupsLine,
+} from './narrator.js';
 
 /** Prints one line on standard output, made safe for terminals. */
 export const printLine = (line: string): void => {
@@ -88,12 +95,12 @@ export type OutputSink = (event: PartyEvent | DoneEvent) => void;
 export const jsonSink: OutputSink = printJson;
 
 /** A step shows its progress only after it has run for this many milliseconds. */
-const PATIENCE_MILLIS = 1_000;
+const PROGRESS_DELAY_MILLIS = 1_000;
 
 /** Prints events as text. On a terminal, a long step has a progress line that is overwritten. */
 export function humanSink(
   party: PartyName,
-  output: Output = process.stdout,
+  output: TextStream = process.stdout,
   narrator = new Narrator(party),
 ): OutputSink {
   let stepBegan = Date.now();
@@ -102,14 +109,14 @@ export function humanSink(
     if (event.event === 'step' || event.event === 'connected') stepBegan = Date.now();
     if (passing) output.write('\r\u001b[K');
     passing =
-      output.isTTY === true && event.event === 'progress' && Date.now() - stepBegan >= PATIENCE_MILLIS;
+      output.isTTY === true && event.event === 'progress' && Date.now() - stepBegan >= PROGRESS_DELAY_MILLIS;
     if (passing && event.event === 'progress') output.write(`[${party}]   ${progressText(event)}`);
     for (const line of narrator.lines(event)) output.write(`${line}\n`);
   };
 }
 
 /** The part of a stream that is used here. */
-interface Output {
+interface TextStream {
   readonly isTTY?: boolean;
   write(text: string): unknown;
 }

@@ -7,7 +7,7 @@ import type { CommandResult } from '../service/schemas.js';
 import { shortId } from './brief.js';
 import type { SharedOptions } from './options.js';
 import type { PartyAccess } from './party-keys.js';
-import { type OutputOptions, talkOf } from './signature-output.js';
+import { progressStreamOf, type SignatureOutputOptions } from './signature-output.js';
 
 /**
  * The pause before each poll of the daemon. Most requests that need no manual approval finish before the
@@ -20,13 +20,13 @@ const PAUSE_MILLIS = 500;
  */
 const LISTED_RULES = 3;
 
-type Waits = Pick<CommandResult<'waits-for'>, 'rules' | 'parties' | 'keyTakenBy'>;
+type WaitingState = Pick<CommandResult<'waits-for'>, 'rules' | 'parties' | 'keyTakenBy'>;
 
 /** Describes what the request is waiting for. Returns no lines if it is not waiting for anybody. */
-export function waitingLines({ rules, parties, keyTakenBy }: Waits): string[] {
+export function waitingLines({ rules, parties, keyTakenBy }: WaitingState): string[] {
   if (keyTakenBy !== undefined)
     return [`Waiting until the request ${shortId(keyTakenBy)} is done with the key`];
-  const named = (isWanted: (party: Waits['parties'][number]) => boolean): PartyName[] =>
+  const named = (isWanted: (party: WaitingState['parties'][number]) => boolean): PartyName[] =>
     parties.filter(isWanted).map(({ name }) => name);
   const down = named(({ up }) => !up);
   const connecting = down.length === 0 ? [] : [`Waiting for ${down.join(', ')} to connect`];
@@ -44,7 +44,7 @@ export function waitingLines({ rules, parties, keyTakenBy }: Waits): string[] {
   ];
 }
 
-function ruleLines(rules: Waits['rules']): string[] {
+function ruleLines(rules: WaitingState['rules']): string[] {
   const more = rules.length - LISTED_RULES;
   return [
     ...rules
@@ -83,7 +83,7 @@ export class WaitingReporter {
     const { self, options } = this.#access;
     const { signal } = this.#over;
     const usual = 'all' in options ? process.stderr : process.stdout;
-    const talk = talkOf(options as SharedOptions & OutputOptions) ?? usual;
+    const textStream = progressStreamOf(options as SharedOptions & SignatureOutputOptions) ?? usual;
     const begin = `[${self}] `;
     let printed = '';
     while (await sleep(PAUSE_MILLIS, true, { signal }).catch(() => false)) {
@@ -96,7 +96,7 @@ export class WaitingReporter {
         .flatMap((line) => folded(terminalSafe(line), begin, `${begin}  > `, 1.5 * WIDTH))
         .map((line) => `${line}\n`)
         .join('');
-      if (text !== printed) talk.write(text);
+      if (text !== printed) textStream.write(text);
       printed = text;
     }
   }

@@ -12,7 +12,7 @@ import { rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { whenAborted } from '../core/abort-signal.js';
 import { MpcError } from '../core/errors.js';
-import type { ClusterDetails, Plan, Report } from './messages.js';
+import type { ClusterDetails, ClusterPlan, SupervisorMessage } from './messages.js';
 
 const SUPERVISOR = fileURLToPath(new URL('./supervisor.js', import.meta.url));
 
@@ -22,7 +22,7 @@ const SUPERVISOR = fileURLToPath(new URL('./supervisor.js', import.meta.url));
  */
 const NOT_INHERITED = /^(ECDSA_MPC_|NODE_(?!EXTRA_CA_CERTS$))/;
 
-export interface Launched {
+export interface RunningCluster {
   readonly details: ClusterDetails;
   /** Resolves with the cause when the cluster has exited. */
   readonly ended: Promise<MpcError>;
@@ -36,7 +36,7 @@ export interface Launched {
  * Starts the cluster, and resolves when it can sign. If the start fails or `signal` is aborted, cleans up and
  * throws the error or the abort reason.
  */
-export async function launch(plan: Plan, signal: AbortSignal | undefined): Promise<Launched> {
+export async function launch(plan: ClusterPlan, signal: AbortSignal | undefined): Promise<RunningCluster> {
   signal?.throwIfAborted();
   const child = spawn(process.execPath, [SUPERVISOR], {
     // Give the supervisor its own process group. It then survives a signal to this process's group, and can
@@ -61,7 +61,7 @@ export async function launch(plan: Plan, signal: AbortSignal | undefined): Promi
     failure = new MpcError('UNREACHABLE', `the local cluster cannot start: ${cause.message}`, { cause });
   });
   const ready = new Promise<ClusterDetails>((resolve) =>
-    child.on('message', (report: Report) => {
+    child.on('message', (report: SupervisorMessage) => {
       if ('folder' in report) folder = report.folder;
       else if ('ready' in report) resolve(report.ready);
       else failure = new MpcError(report.error.code, report.error.message, report.error);

@@ -21,7 +21,7 @@ export interface ClusterLists {
   readonly nodes?: readonly { readonly chain: number; readonly url: string }[] | undefined;
 }
 
-export interface Plan extends ClusterLists {
+export interface ClusterPlan extends ClusterLists {
   /** Whether to start a console at each party and create the key `treasury`, for `dev --people`. */
   readonly people?: boolean | undefined;
 }
@@ -53,7 +53,7 @@ export interface ClusterDetails {
   readonly keys: readonly ClusterKey[];
 }
 
-export type Report =
+export type SupervisorMessage =
   | { readonly folder: string }
   | { readonly ready: ClusterDetails }
   | { readonly error: ErrorDescription };

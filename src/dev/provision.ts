@@ -12,7 +12,7 @@ import type { ParamsOf } from '../party/operations/table.js';
 import { Keystore } from '../storage/keystore/keystore.js';
 import { readPassphrase } from '../storage/keystore/passphrase.js';
 import { PARTIES, settingsIn, socketIn, stateIn } from './folder.js';
-import type { ClusterDetails, ClusterKey, Plan } from './messages.js';
+import type { ClusterDetails, ClusterKey, ClusterPlan } from './messages.js';
 
 const HOST = '127.0.0.1';
 /**
@@ -48,7 +48,7 @@ const writeJson = (path: string, value: object): void => writeFileSync(path, JSO
  */
 export async function writeFiles(
   folder: string,
-  { people, nodes, tokens, contracts, chains }: Plan,
+  { people, nodes, tokens, contracts, chains }: ClusterPlan,
 ): Promise<string> {
   const [api, ...addresses] = (await freePorts(HOST, 1 + 2 * PARTIES.length)).map(
     (port) => `${HOST}:${port}`,
@@ -91,7 +91,7 @@ export async function writeFiles(
 }
 
 /** Creates the keys and the API client. The daemons must be running. */
-export async function createKeys(folder: string, url: string, plan: Plan): Promise<ClusterDetails> {
+export async function createKeys(folder: string, url: string, plan: ClusterPlan): Promise<ClusterDetails> {
   const socket = socketIn(folder, 'alice');
   const keys: ClusterKey[] = [];
   const wanted = KEYS.filter(({ name }) => plan.keys?.some((each) => each === name) ?? true);

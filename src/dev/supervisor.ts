@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { asMpcError, describeError, MpcError } from '../core/errors.js';
 import { runCommand } from '../endpoints/control/client.js';
 import { createFolder, PARTIES, socketIn } from './folder.js';
-import type { Plan, Report } from './messages.js';
+import type { ClusterPlan, SupervisorMessage } from './messages.js';
 import { createKeys, writeFiles } from './provision.js';
 
 const MAIN = fileURLToPath(new URL('../cli/main.js', import.meta.url));
@@ -25,7 +25,7 @@ const START_MILLIS = 120_000;
 const daemons = new Set<ChildProcess>();
 let isEnding = false;
 
-const sendToParent = (report: Report): Promise<unknown> =>
+const sendToParent = (report: SupervisorMessage): Promise<unknown> =>
   new Promise((resolve) => process.send!(report, resolve));
 
 /**
@@ -65,7 +65,7 @@ async function untilConnected(folder: string, exited: Promise<never>): Promise<v
     }
 }
 
-async function supervise(plan: Plan): Promise<void> {
+async function supervise(plan: ClusterPlan): Promise<void> {
   process.umask(0o077);
   const folder = createFolder();
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
@@ -101,4 +101,4 @@ async function end(cause?: unknown): Promise<void> {
 
 for (const event of ['disconnect', 'SIGINT', 'SIGTERM', 'SIGHUP']) process.on(event, () => end());
 process.on('uncaughtException', end);
-process.once('message', (plan: Plan) => process.connected && supervise(plan).catch(end));
+process.once('message', (plan: ClusterPlan) => process.connected && supervise(plan).catch(end));

@@ -16,7 +16,7 @@ import { requestOperation } from '../endpoints/control/operations.js';
 import { PARTIES, settingsIn, socketIn } from './folder.js';
 
 /** A sign-in link for the console of each party. */
-type Links = Record<string, string>;
+type SignInLinks = Record<string, string>;
 
 const [ACME, HOSTING, UNLISTED] = ['35'.repeat(20), '42'.repeat(20), '66'.repeat(20)];
 const PAYMENT = {
@@ -28,7 +28,7 @@ const PAYMENT = {
   to: '@suppliers',
 };
 
-const policyFor = (links: Links): object => ({
+const policyFor = (links: SignInLinks): object => ({
   version: 1,
   previous: null,
   rpId: 'localhost',
@@ -88,8 +88,8 @@ async function pay(
  * Installs the approval policy, and creates some history for the consoles: four payments that the rules
  * allow, and one that they deny.
  */
-export async function prepareTour(folder: string): Promise<Links> {
-  const links: Links = {};
+export async function prepareTour(folder: string): Promise<SignInLinks> {
+  const links: SignInLinks = {};
   for (const party of PARTIES) {
     const [socket, path] = [socketIn(folder, party), settingsIn(folder, party)];
     writeFileSync(
@@ -123,7 +123,11 @@ async function policyWithApprover(socket: string): Promise<string> {
   }
 }
 
-export async function runTour(folder: string, links: Links, say: (text: string) => void): Promise<void> {
+export async function runTour(
+  folder: string,
+  links: SignInLinks,
+  say: (text: string) => void,
+): Promise<void> {
   say(`
 The approval policy allows small payments to two suppliers. Larger ones need an approver. Your turn:
 1. Open the console of alice. Under "Approvers and rules", create a passkey for yourself:

@@ -34,10 +34,10 @@ import type {
   DetachedRequest,
   Endpoint,
   HttpsAddress,
-  KeyFacts,
   LastingRequest,
+  PublicKeyDetails,
   RequestFilter,
-  Signed,
+  SdkSignResult,
   SignParams,
 } from './endpoint.js';
 import { HttpsEndpoint } from './https.js';
@@ -114,11 +114,11 @@ export interface DetachOptions extends Omit<SignOptions, 'detach'> {
  * arguments of such a mock would be untyped.
  */
 // biome-ignore lint/suspicious/noExplicitAny: a mock may read `detach`, or pass its options on as `SignOptions`
-interface Call<Options = Omit<SignOptions, 'detach'> & { readonly detach?: any }, Result = unknown> {
+interface SignOverload<Options = Omit<SignOptions, 'detach'> & { readonly detach?: any }, Result = unknown> {
   readonly options: Options;
   readonly result: Result;
 }
-type Detached = Call<DetachOptions, DetachedRequest>;
+type DetachedOverload = SignOverload<DetachOptions, DetachedRequest>;
 
 /**
  * Creates a client for the daemon at `address`. Throws `USAGE` if the address is invalid. The daemon is not
@@ -210,54 +210,54 @@ export class Service {
  */
 export class Key {
   readonly #endpoint: Endpoint;
-  readonly #facts: KeyFacts;
+  readonly #details: PublicKeyDetails;
 
   /** Do not call this constructor directly. Use {@link Service.key}. */
-  constructor(endpoint: Endpoint, facts: KeyFacts) {
+  constructor(endpoint: Endpoint, facts: PublicKeyDetails) {
     this.#endpoint = endpoint;
-    this.#facts = facts;
+    this.#details = facts;
     ENDPOINTS.set(this, endpoint);
   }
 
   /** The key id, as 32 hex digits. A derived key has the id of the stored key that it is derived from. */
   get id(): string {
-    return this.#facts.keyId;
+    return this.#details.keyId;
   }
 
   /** The derivation path, such as `0/5`. Undefined if this is not a derived key. */
   get path(): string | undefined {
-    return this.#facts.path;
+    return this.#details.path;
   }
 
   get curve(): CurveName {
-    return this.#facts.curve as CurveName;
+    return this.#details.curve as CurveName;
   }
 
   /** The public key in PEM format (SubjectPublicKeyInfo). */
   get publicKey(): string {
-    return this.#facts.pem;
+    return this.#details.pem;
   }
 
   /**
    * The public key as bytes: 65 bytes in uncompressed SEC 1 format, or for Ed25519 the 32 bytes of RFC 8032.
    */
   get point(): Uint8Array {
-    return fromHex(this.#facts.publicKey)!;
+    return fromHex(this.#details.publicKey)!;
   }
 
   /** The Solana address. Undefined unless the key signs the message type `solana`. */
   get solanaAddress(): string | undefined {
-    return this.#facts.solana;
+    return this.#details.solana;
   }
 
   /** The Ethereum address. Undefined unless the key is on secp256k1. */
   get ethereumAddress(): `0x${string}` | undefined {
-    return this.#facts.ethereum as `0x${string}` | undefined;
+    return this.#details.ethereum as `0x${string}` | undefined;
   }
 
   /** The Bitcoin network of a key on secp256k1 or BIP-340: `mainnet`, `testnet`, `testnet4`, `signet` or `regtest`. */
   get network(): string | undefined {
-    return this.#facts.network;
+    return this.#details.network;
   }
 
   /**
@@ -265,12 +265,12 @@ export class Key {
    * BIP-340.
    */
   get bitcoinAddress(): string | undefined {
-    return this.#facts.bitcoin;
+    return this.#details.bitcoin;
   }
 
   /** The extended public key (BIP-32): `xpub…`, or `tpub…` on a test network. */
   get xpub(): string | undefined {
-    return this.#facts.xpub;
+    return this.#details.xpub;
   }
 
   /**
@@ -278,16 +278,16 @@ export class Key {
    * that it is derived from.
    */
   get fingerprint(): string | undefined {
-    return this.#facts.fingerprint;
+    return this.#details.fingerprint;
   }
 
   get descriptors(): Descriptors | undefined {
-    return this.#facts.descriptors;
+    return this.#details.descriptors;
   }
 
   /** The key expression `[fingerprint/path]xpub`, which adds the key to a multisig wallet as a cosigner. */
   get keyExpression(): string | undefined {
-    return this.#facts.keyExpression;
+    return this.#details.keyExpression;
   }
 
   /**
@@ -295,7 +295,7 @@ export class Key {
    * `tapBip32Derivation`.
    */
   get internalKey(): Uint8Array | undefined {
-    return this.#facts.internalKey === undefined ? undefined : fromHex(this.#facts.internalKey);
+    return this.#details.internalKey === undefined ? undefined : fromHex(this.#details.internalKey);
   }
 
   /**
@@ -303,7 +303,7 @@ export class Key {
    * verify against it.
    */
   get outputKey(): Uint8Array | undefined {
-    return this.#facts.outputKey === undefined ? undefined : fromHex(this.#facts.outputKey);
+    return this.#details.outputKey === undefined ? undefined : fromHex(this.#details.outputKey);
   }
 
   /**
@@ -319,17 +319,23 @@ export class Key {
    * Creates a durable request for a signature, and returns its id immediately. Call {@link Service.wait} to
    * get the signature.
    */
-  sign<C extends Call = Detached>(message: Message, options: C['options']): Promise<C['result']>;
+  sign<C extends SignOverload = DetachedOverload>(
+    message: Message,
+    options: C['options'],
+  ): Promise<C['result']>;
   /**
    * Signs a message. Waits until enough parties have approved the request and have signed. Throws an
    * {@link MpcError} on failure, with the code `REJECTED` if a party or an approver rejects the request.
    */
-  sign<_C extends Call = Detached>(message: Message, options?: SignOptions): Promise<Signature>;
+  sign<_C extends SignOverload = DetachedOverload>(
+    message: Message,
+    options?: SignOptions,
+  ): Promise<Signature>;
   async sign(
     message: Message,
     options: SignOptions | DetachOptions = {},
   ): Promise<Signature | DetachedRequest> {
-    const answer = await this.#ask([message], options);
+    const answer = await this.#requestSignatures([message], options);
     return Array.isArray(answer) ? answer[0]! : answer;
   }
 
@@ -337,7 +343,7 @@ export class Key {
    * Creates one durable request for up to 64 messages, and returns its id immediately. Call
    * {@link Service.wait} to get the signatures.
    */
-  signAll<C extends Call = Detached>(
+  signAll<C extends SignOverload = DetachedOverload>(
     messages: readonly Message[],
     options: C['options'],
   ): Promise<C['result']>;
@@ -345,7 +351,7 @@ export class Key {
    * Signs up to 64 messages in one request. For some message types, such as `bitcoin`, one message yields
    * several signatures.
    */
-  signAll<_C extends Call = Detached>(
+  signAll<_C extends SignOverload = DetachedOverload>(
     messages: readonly Message[],
     options?: SignOptions,
   ): Promise<Signature[]>;
@@ -353,10 +359,10 @@ export class Key {
     messages: readonly Message[],
     options: SignOptions | DetachOptions = {},
   ): Promise<Signature[] | DetachedRequest> {
-    return this.#ask(messages, options);
+    return this.#requestSignatures(messages, options);
   }
 
-  async #ask(
+  async #requestSignatures(
     messages: readonly Message[],
     options: SignOptions | DetachOptions,
   ): Promise<Signature[] | DetachedRequest> {
@@ -378,7 +384,7 @@ export class Key {
   }
 }
 
-function signaturesOf({ signatures }: Signed): Signature[] {
+function signaturesOf({ signatures }: SdkSignResult): Signature[] {
   if (signatures === undefined)
     throw new MpcError('UNDECIDED', 'the daemon did not get the signature', {
       hint: 'ask the receiver of the signature',

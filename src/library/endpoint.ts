@@ -7,14 +7,14 @@ import type { REQUEST_STATES } from '../core/request-states.js';
 import type { SentTransaction } from '../core/sent-transaction.js';
 
 export interface Endpoint {
-  publicKey(key: string | undefined, path: string | undefined): Promise<KeyFacts>;
+  publicKey(key: string | undefined, path: string | undefined): Promise<PublicKeyDetails>;
   /** Returns one page of the keys whose ids sort after `after`. */
   keys(after: string): Promise<{ readonly keys: readonly { keyId: string; kinds: readonly string[] }[] }>;
-  sign(params: SignParams, signal: AbortSignal | undefined): Promise<Signed>;
+  sign(params: SignParams, signal: AbortSignal | undefined): Promise<SdkSignResult>;
   /** Creates a durable request, and returns without waiting for its result. */
   detach(params: SignParams, signal: AbortSignal | undefined): Promise<DetachedRequest>;
   /** Waits for the result of a durable request, even across a restart of the daemon. */
-  wait(id: string, signal: AbortSignal | undefined): Promise<Signed>;
+  wait(id: string, signal: AbortSignal | undefined): Promise<SdkSignResult>;
   request(id: string, signal?: AbortSignal): Promise<LastingRequest>;
   /** Returns one page of the durable requests. */
   requests(
@@ -87,7 +87,7 @@ export interface ApiAddress extends Pick<HttpsAddress, 'url' | 'ca'> {
   readonly secret: string;
 }
 
-export interface KeyFacts {
+export interface PublicKeyDetails {
   readonly keyId: string;
   readonly curve: string;
   /** The public key in hex: uncompressed SEC 1 format, or RFC 8032 format for Ed25519. */
@@ -132,7 +132,7 @@ export interface SignParams {
   readonly idempotencyKey?: string | undefined;
 }
 
-export interface Signed {
+export interface SdkSignResult {
   /** The signatures, with `r` and `s` in hex. Undefined if they were delivered to another party. */
   readonly signatures?:
     | readonly { readonly r: string; readonly s: string; readonly recovery?: number | undefined }[]

@@ -2,7 +2,7 @@
 
 import { MpcError } from '../core/errors.js';
 import type { Key, OrderOptions, Signature } from './connect.js';
-import { lacks } from './key-kinds.js';
+import { lacksMessageType } from './key-kinds.js';
 
 /**
  * The options of an Ethereum signer. A signer with an `idempotencyKey` is for a single payment: signing any
@@ -60,7 +60,7 @@ export async function signDelegation(
     return await key.sign({ kind: AUTHORIZATION, message }, { note, idempotencyKey });
   } catch (error) {
     const lacksKind =
-      error instanceof MpcError && error.code === 'USAGE' && (await lacks(key, AUTHORIZATION));
+      error instanceof MpcError && error.code === 'USAGE' && (await lacksMessageType(key, AUTHORIZATION));
     throw lacksKind ? noDelegation(error.message) : error;
   }
 }

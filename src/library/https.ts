@@ -20,10 +20,10 @@ import {
   type DetachedRequest,
   type Endpoint,
   type HttpsAddress,
-  type KeyFacts,
   type LastingRequest,
+  type PublicKeyDetails,
   type RequestFilter,
-  type Signed,
+  type SdkSignResult,
   type SignParams,
   WAIT_AGAIN,
 } from './endpoint.js';
@@ -39,17 +39,17 @@ const MAX_ANSWER_BYTES = 1024 * 1024;
  */
 const WAIT_SECONDS = { usual: 30, short: 5 };
 /** A connection that receives no data for this long is treated as dead. */
-const SILENCE_MILLIS = 90_000;
+const IDLE_TIMEOUT_MILLIS = 90_000;
 /**
  * How long lost responses, for example from a failing proxy, are tolerated while waiting for a request that
  * is not durable.
  */
-const PROXY_AWAY_MILLIS = 3_500;
+const PROXY_OUTAGE_MILLIS = 3_500;
 
 // The schemas below accept unknown fields, because a newer daemon may send more fields.
 const scalar = z.string().regex(/^[0-9a-f]{64}$/);
 const text = z.string().optional();
-const keyFacts = z.looseObject({
+const publicKeyDetails = z.looseObject({
   keyId: z.string(),
   curve: z.enum(CURVE_NAMES),
   publicKey: z.string().regex(/^(?:04[0-9a-f]{64})?[0-9a-f]{64}$/),
@@ -99,7 +99,7 @@ const failure = z.looseObject({
   request: z.string().optional(),
 });
 
-interface Question {
+interface HttpCall {
   readonly method: 'GET' | 'POST';
   /** The path, relative to the daemon's URL. */
   readonly path: string;
@@ -107,7 +107,7 @@ interface Question {
   readonly signal?: AbortSignal | undefined;
 }
 
-interface Reply {
+interface HttpReply {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   /** The response body, or an empty string if the body is too long. */
@@ -158,16 +158,16 @@ export class HttpsEndpoint implements Endpoint {
     this.#ca = ca;
   }
 
-  publicKey(key: string | undefined, path: string | undefined): Promise<KeyFacts> {
-    return this.#ask(keyFacts, { method: 'POST', path: '/v1/public-key', body: { key, path } });
+  publicKey(key: string | undefined, path: string | undefined): Promise<PublicKeyDetails> {
+    return this.#call(publicKeyDetails, { method: 'POST', path: '/v1/public-key', body: { key, path } });
   }
 
   keys(after: string): Promise<z.output<typeof keyList>> {
-    return this.#ask(keyList, { method: 'POST', path: '/v1/keys', body: { after } });
+    return this.#call(keyList, { method: 'POST', path: '/v1/keys', body: { after } });
   }
 
-  async sign(params: SignParams, signal: AbortSignal | undefined): Promise<Signed> {
-    const answer = await this.#ask(progress, {
+  async sign(params: SignParams, signal: AbortSignal | undefined): Promise<SdkSignResult> {
+    const answer = await this.#call(progress, {
       method: 'POST',
       path: '/v1/sign',
       body: bodyOf(params),
@@ -179,7 +179,7 @@ export class HttpsEndpoint implements Endpoint {
 
   async detach(params: SignParams, signal: AbortSignal | undefined): Promise<DetachedRequest> {
     const body = { ...bodyOf(params), detach: true };
-    const { request: id, state } = await this.#ask(detached, {
+    const { request: id, state } = await this.#call(detached, {
       method: 'POST',
       path: '/v1/sign',
       body,
@@ -188,36 +188,36 @@ export class HttpsEndpoint implements Endpoint {
     return { id, state };
   }
 
-  wait(id: string, signal: AbortSignal | undefined): Promise<Signed> {
+  wait(id: string, signal: AbortSignal | undefined): Promise<SdkSignResult> {
     return this.#waitFor(id, signal, true);
   }
 
   request(id: string, signal?: AbortSignal): Promise<LastingRequest> {
-    return this.#ask(durableRequest, { method: 'POST', path: '/v1/request-state', body: { id }, signal });
+    return this.#call(durableRequest, { method: 'POST', path: '/v1/request-state', body: { id }, signal });
   }
 
   requests(filter: RequestFilter): Promise<z.output<typeof durableList>> {
-    return this.#ask(durableList, { method: 'POST', path: '/v1/lasting-requests', body: filter });
+    return this.#call(durableList, { method: 'POST', path: '/v1/lasting-requests', body: filter });
   }
 
   cancel(id: string, reason: string | undefined): Promise<unknown> {
-    return this.#ask(cancelled, { method: 'POST', path: '/v1/cancel', body: { id, reason } });
+    return this.#call(cancelled, { method: 'POST', path: '/v1/cancel', body: { id, reason } });
   }
 
   /**
    * Polls until the request has ended. `lasts` says whether the request is durable. A daemon of version 0.2
    * has no durable requests, and can be recognised by the missing `state` in its response.
    */
-  #waitFor(id: string, signal: AbortSignal | undefined, isDurable: boolean): Promise<Signed> {
+  #waitFor(id: string, signal: AbortSignal | undefined, isDurable: boolean): Promise<SdkSignResult> {
     let seconds = WAIT_SECONDS.usual;
-    const ask = async (): Promise<Signed | undefined> => {
+    const ask = async (): Promise<SdkSignResult | undefined> => {
       const path = `/v1/requests/${id}?wait=${seconds}`;
-      const answer = await this.#ask(progress, { method: 'GET', path, signal });
+      const answer = await this.#call(progress, { method: 'GET', path, signal });
       return 'request' in answer ? undefined : answer;
     };
     return pollUntilEnded(id, ask, {
       signal,
-      awayMillis: isDurable ? MAX_UNREACHABLE_MILLIS : PROXY_AWAY_MILLIS,
+      awayMillis: isDurable ? MAX_UNREACHABLE_MILLIS : PROXY_OUTAGE_MILLIS,
       hint: isDurable
         ? WAIT_AGAIN
         : 'repeat the call: within ten minutes of its end, the daemon answers with that request',
@@ -228,12 +228,12 @@ export class HttpsEndpoint implements Endpoint {
     });
   }
 
-  async #ask<T>(schema: z.ZodType<T>, { method, path, body, signal }: Question): Promise<T> {
+  async #call<T>(schema: z.ZodType<T>, { method, path, body, signal }: HttpCall): Promise<T> {
     const headers = {
       authorization: this.#authorization,
       ...(body && { 'content-type': 'application/json' }),
     };
-    const options = { method, headers, ca: this.#ca || undefined, signal, timeout: SILENCE_MILLIS };
+    const options = { method, headers, ca: this.#ca || undefined, signal, timeout: IDLE_TIMEOUT_MILLIS };
     const reply = await exchange(this.#base + path, options, body && JSON.stringify(body)).catch((cause) => {
       signal?.throwIfAborted();
       throw lostAnswer(
@@ -286,14 +286,14 @@ const bodyOf = ({ items, ...params }: SignParams): object => ({
 });
 
 /** Sends one HTTP request, and returns the response. Rejects with the underlying network error. */
-function exchange(url: string, options: RequestOptions, body: string | undefined): Promise<Reply> {
+function exchange(url: string, options: RequestOptions, body: string | undefined): Promise<HttpReply> {
   return new Promise((resolve, reject) => {
     let isAnswered = false;
     const sent = (url.startsWith('http:') ? plainRequest : request)(url, options, (response) => {
       isAnswered = true;
       resolve(replyOf(response));
     });
-    sent.on('timeout', () => sent.destroy(new Error(`silent for ${SILENCE_MILLIS / 1000} seconds`)));
+    sent.on('timeout', () => sent.destroy(new Error(`silent for ${IDLE_TIMEOUT_MILLIS / 1000} seconds`)));
     sent.on('error', (error: NodeJS.ErrnoException) => {
       // A server may close a keep-alive connection just as it is being reused. Retry in that case, which is
       // safe because every call of the SDK can be repeated.
@@ -305,7 +305,7 @@ function exchange(url: string, options: RequestOptions, body: string | undefined
   });
 }
 
-async function replyOf(response: IncomingMessage): Promise<Reply> {
+async function replyOf(response: IncomingMessage): Promise<HttpReply> {
   const { statusCode: status = 0, headers } = response;
   const body = new CollectedBytes();
   for await (const chunk of response) {
@@ -319,7 +319,7 @@ async function replyOf(response: IncomingMessage): Promise<Reply> {
  * Returns the error for a response that cannot come from a daemon. Redirects are not followed, because that
  * would send the secret to another address.
  */
-function unexpectedReplyError(base: string, { status, headers }: Reply): MpcError {
+function unexpectedReplyError(base: string, { status, headers }: HttpReply): MpcError {
   const { location, 'content-type': type = 'no content type' } = headers;
   if (status >= 300 && status < 400 && location !== undefined)
     return lostAnswer(

@@ -65,7 +65,11 @@ export function accountOf(key: Key, options: AccountOptions = {}): LocalAccount 
     },
     async signTypedData(data) {
       const hash = hexToBytes(hashTypedData(data));
-      return await signInHex({ kind: 'ethereum-typed-data', message: jsonOf(data as Definition), hash });
+      return await signInHex({
+        kind: 'ethereum-typed-data',
+        message: jsonOf(data as AnyTypedDataDefinition),
+        hash,
+      });
     },
   });
   return { ...account, publicKey: bytesToHex(key.point) };
@@ -102,16 +106,16 @@ function unsigned(transaction: TransactionSerializable): TransactionSerializable
   return (hasBlobs ? { ...fields, sidecars: false } : fields) as TransactionSerializable;
 }
 
-type Definition = TypedDataDefinition<TypedData, string>;
-type Types = Readonly<Record<string, readonly TypedDataParameter[]>>;
+type AnyTypedDataDefinition = TypedDataDefinition<TypedData, string>;
+type TypedDataTypes = Readonly<Record<string, readonly TypedDataParameter[]>>;
 
 /**
  * Converts typed data to the JSON format that wallets receive. viem ignores types and values that the message
  * does not use, but the daemon's decoder refuses them. So the JSON contains exactly the parts that viem
  * hashes.
  */
-function jsonOf({ types, primaryType, domain = {}, message }: Definition): string {
-  const all = { EIP712Domain: getTypesForEIP712Domain({ domain }), ...types } as Types;
+function jsonOf({ types, primaryType, domain = {}, message }: AnyTypedDataDefinition): string {
+  const all = { EIP712Domain: getTypesForEIP712Domain({ domain }), ...types } as TypedDataTypes;
   const used = new Map<string, readonly TypedDataParameter[]>();
   const use = (type: string): void => {
     if (used.has(type) || !Object.hasOwn(all, type)) return;

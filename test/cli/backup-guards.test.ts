@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { inFile, type OpenOptions, type RecoverOptions } from '#src/cli/actions/backup-files.js';
+import { type BackupOpenOptions, inFile, type RecoverOptions } from '#src/cli/actions/backup-files.js';
 import { answer, openWithTrustees } from '#src/cli/actions/backup-open.js';
 import { recover } from '#src/cli/actions/backup-recover.js';
 import { openAllWithTrustees } from '#src/cli/actions/backup-trustees.js';
@@ -114,7 +114,7 @@ test('refuses invalid options for the recovery of a single backup', async () => 
 
 test('open refuses backups that are not for this trustee or not of the named party', async () => {
   const opening = (path: string, shareOf = 'alice') =>
-    answer(path, { config, recoveryKey, request: '', shareOf } as OpenOptions, signal);
+    answer(path, { config, recoveryKey, request: '', shareOf } as BackupOpenOptions, signal);
   await assert.rejects(opening(fileOf(newest)), /is encrypted to a single/);
   await assert.rejects(opening(fileOf(guardedFile), 'bob'), /share of alice, not bob/);
   await assert.rejects(opening(folderOf(guardedFile), 'bob'), /no backup of bob/);
@@ -281,7 +281,7 @@ test("open fails if the trustee's part decrypts in no backup, and stops at once 
   const { salt } = parseBackup(newest).ciphertext;
   const folder = folderOf(encodeBackup(shared.subject, guarded.recipient, { ...guarded.ciphertext, salt }));
   const request = requestToText({ to: own.recipient, row: 0 });
-  const opening = (more: object) => answer(folder, { config, request, ...more } as OpenOptions, signal);
+  const opening = (more: object) => answer(folder, { config, request, ...more } as BackupOpenOptions, signal);
   await assert.rejects(opening({ recoveryKey: secretFile }), /the part of ann in row 1 does not open/);
   await assert.rejects(
     opening({ recoveryKey: publicFile, decryptWith: join(cwd, 'missing') }),

@@ -45,30 +45,34 @@ async function useAt(
   return { person, passkey: device.passkey, proof };
 }
 
-type Way = (self: Party, use: FirstUse) => Promise<Response>;
+type EnrolmentMethod = (self: Party, use: FirstUse) => Promise<Response>;
 
-const byInvitation: Way = async (self, { person, passkey, proof }) => {
+const byInvitation: EnrolmentMethod = async (self, { person, passkey, proof }) => {
   const secret = (await team.daemons.order(self, 'console', { person })).link.split('/').pop();
   return team.call(self, '/invitation', '', { secret, passkey, proof });
 };
 
-const byLink: Way = async (self, use) => {
+const byLink: EnrolmentMethod = async (self, use) => {
   const link = (await team.daemons.order(self, 'console', {})).link.split('#')[1];
   const { session } = (await (await team.call(self, '/session', '', { link })).json()) as { session: string };
   return team.call(self, '/enrol', session, use);
 };
 
 const signedIn =
-  (holder: string): Way =>
+  (holder: string): EnrolmentMethod =>
   async (self, use) =>
     team.call(self, '/enrol', await team.session(self, holder), use);
 
 /** Enrols a new passkey at both consoles. Returns its fingerprint. */
-async function enrol(person: string, way: Way, siteOf = (_: Party): object => ({})): Promise<string> {
+async function enrol(
+  person: string,
+  method: EnrolmentMethod,
+  siteOf = (_: Party): object => ({}),
+): Promise<string> {
   const device = new Authenticator();
   const fingerprint = enrolmentId(person, device.passkey);
   for (const self of PARTIES)
-    assert.equal((await way(self, await useAt(self, person, device, siteOf(self)))).status, 200);
+    assert.equal((await method(self, await useAt(self, person, device, siteOf(self)))).status, 200);
   for (const self of PARTIES)
     await until(async () => {
       const { enrolments, nextEnrolments = [] } = await known(self);
@@ -120,11 +124,11 @@ test('a signed-in approver cannot enrol under another name', async () => {
 });
 
 test('a passkey that a console session enrols for an existing approver is added only by its fingerprint', async () => {
-  for (const [person, way] of [
+  for (const [person, method] of [
     ['ann', signedIn('ann')],
     ['person0', byLink],
   ] as const) {
-    const fingerprint = await enrol(person, way);
+    const fingerprint = await enrol(person, method);
     await refuses(DOUBT, 'add-person', person);
     assert.deepEqual(await added('add-person', person, '--passkey', fingerprint, '--file'), [fingerprint]);
   }

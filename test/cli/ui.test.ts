@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { causeOf, type Failure } from '#src/cli/actions/demo.js';
+import { causeOf, type PartyFailure } from '#src/cli/actions/demo.js';
 import { summary } from '#src/cli/ceremony/demo-display.js';
 import { type DoneEvent, humanSink, Narrator, printError } from '#src/cli/ui.js';
 import { type ErrorCode, MpcError } from '#src/core/errors.js';
@@ -459,18 +459,18 @@ test('prints the summary of a demo', () => {
 
 test('blames a failed demo on the party that caused the failure, not on those that failed as a result', () => {
   let at = 0;
-  const failure = (name: string, code: ErrorCode, stopped = false): Failure => ({
+  const failure = (name: string, code: ErrorCode, stopped = false): PartyFailure => ({
     ...{ party: name, code, message: code, culprits: [], stopped },
     at: at++,
   });
-  const cause = (...failures: Failure[]) => causeOf(failures)?.party;
+  const cause = (...failures: PartyFailure[]) => causeOf(failures)?.party;
   assert.equal(cause(), undefined);
   assert.equal(cause(failure('a', 'PEER_LEFT'), failure('b', 'PEER_ABORTED'), failure('c', 'PROTOCOL')), 'c');
   assert.equal(cause(failure('a', 'PEER_LEFT'), failure('b', 'INTERRUPTED')), 'b');
   assert.equal(cause(failure('a', 'PEER_ABORTED'), failure('b', 'TIMEOUT')), 'b');
   assert.equal(cause(failure('a', 'UNREACHABLE'), failure('b', 'PORT')), 'b');
   assert.equal(cause(failure('a', 'DISAGREEMENT'), failure('b', 'DISAGREEMENT')), 'a');
-  const killed: Failure = { ...failure('b', 'PEER_LEFT'), culprits: ['b'] };
+  const killed: PartyFailure = { ...failure('b', 'PEER_LEFT'), culprits: ['b'] };
   assert.equal(cause({ ...failure('a', 'PEER_LEFT'), culprits: ['b'], at: -1 }, killed), 'b');
   assert.equal(cause(failure('a', 'PEER_LEFT'), failure('b', 'INTERRUPTED', true)), 'a');
   assert.equal(cause(failure('a', 'BUG', true), failure('b', 'PEER_LEFT')), 'b');

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { callOf } from '#src/cli/cosign/call.js';
+import { parseCosignCall } from '#src/cli/cosign/call.js';
 import { type DecodedMessage, decodeMessage, describe, type MessageTypeName } from '#src/content/content.js';
 import { jwkOf } from '#src/content/jwk.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
@@ -81,7 +81,7 @@ test('a spoiled call of cosign is refused, or names a key', () => {
   };
   fc.assert(
     fc.property(spoiledJson(call), (text) => {
-      const read = unlessRefused(() => callOf(['v1', text]), refusalWith('USAGE'));
+      const read = unlessRefused(() => parseCosignCall(['v1', text]), refusalWith('USAGE'));
       if (read !== undefined) assert.ok(/^[\w.-]+$/.test(read.key) && !Number.isNaN(read.deadline));
     }),
     cases(),

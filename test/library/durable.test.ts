@@ -12,7 +12,7 @@ import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
 import { until } from '../support/until.js';
 
-interface Way {
+interface TestEndpoint {
   readonly name: string;
   readonly service: Service;
   readonly key: Key;
@@ -20,7 +20,7 @@ interface Way {
 
 const makeFolder = clusterFolders();
 let daemons: DaemonProcesses;
-const ways: Way[] = [];
+const endpoints: TestEndpoint[] = [];
 
 before(async () => {
   const parties = ['alice', 'bob'];
@@ -39,7 +39,7 @@ before(async () => {
     https: { url: `https://localhost:${port}`, ca, ...secrets },
   })) {
     const service = await connect(address);
-    ways.push({ name, service, key: await service.key('main') });
+    endpoints.push({ name, service, key: await service.key('main') });
   }
 });
 after(() => daemons.stopAll());
@@ -56,7 +56,7 @@ const openAtBob = (count: number): Promise<string[]> =>
 
 test('calls keep waiting while the daemon is stopped or killed, and a repeated call gets the same signature', async () => {
   const options = { idempotencyKey: 'invoice-17', note: 'rent for März' };
-  const signed = ways.map(async ({ name, service, key }) => {
+  const signed = endpoints.map(async ({ name, service, key }) => {
     const { id, state } = await key.signAll([{ message: 'one' }, { message: name }], { detach: true });
     assert.equal(state, 'waiting');
     const [[one, two], three] = await Promise.all([service.wait(id), key.sign({ message: name }, options)]);
@@ -72,7 +72,7 @@ test('calls keep waiting while the daemon is stopped or killed, and a repeated c
     assert.equal((await daemons.requests('bob')).filter(({ note }) => note === options.note).length, 2);
     // Make one more round trip, to ensure that the calls above have received their request ids before alice
     // stops.
-    for (const { service } of ways) await service.requests();
+    for (const { service } of endpoints) await service.requests();
     for (const end of ['stop', 'kill'] as const) {
       await daemons[end]('alice');
       await daemons.start('alice');
@@ -84,7 +84,7 @@ test('calls keep waiting while the daemon is stopped or killed, and a repeated c
 });
 
 test('aborting the signal ends the wait but leaves the request open, and `cancel` ends the request', async () => {
-  for (const { service, key } of ways) {
+  for (const { service, key } of endpoints) {
     const { id } = await key.sign({ message: 'left' }, { detach: true, note: 'a note' });
     await assert.rejects(service.wait(id, { signal: AbortSignal.timeout(50) }), { name: 'TimeoutError' });
     const { state, note, key: keyId, ended } = await service.request(id);
@@ -98,7 +98,7 @@ test('aborting the signal ends the wait but leaves the request open, and `cancel
 
 test('`wait` throws REJECTED if a party refuses the request', async () => {
   await daemons.atRest();
-  for (const { service, key } of ways) {
+  for (const { service, key } of endpoints) {
     const { id } = await key.sign({ message: 'refused' }, { detach: true });
     await openAtBob(1);
     await daemons.order('bob', 'reject', { id, reason: 'no' });
@@ -107,7 +107,7 @@ test('`wait` throws REJECTED if a party refuses the request', async () => {
 });
 
 test('the operator lists all durable requests, and a client lists only its own', async () => {
-  const [operator, client] = ways.map(({ service }) => service) as [Service, Service];
+  const [operator, client] = endpoints.map(({ service }) => service) as [Service, Service];
   const own = await client.requests();
   assert.deepEqual(
     own.map(({ state }) => state),
@@ -121,7 +121,7 @@ test('the operator lists all durable requests, and a client lists only its own',
 });
 
 test('refuses invalid calls over both endpoints', async () => {
-  for (const { service, key } of ways) {
+  for (const { service, key } of endpoints) {
     const sign = (options: object) => () => key.sign({ message: 'x' }, options);
     for (const [call, message] of [
       [sign({ note: 5 }), /note is not a string/],

@@ -99,12 +99,12 @@ test('`keys` lists all keys, and reports the damaged ones', async () => {
       ids.push(printId(share.sharing.keyId));
     }
   }
-  const [damaged = '', ...sound] = ids;
+  const [damaged = '', ...intact] = ids;
   writeFileSync(join(state, `${damaged}.key`), 'nonsense');
   const { keys, damagedKeys } = JSON.parse((await list('--json')).stdout);
   assert.deepEqual(
     keys.map(({ keyId }: KeyDescription) => keyId),
-    sound.toSorted(),
+    intact.toSorted(),
   );
   assert.match(damagedKeys.join(), new RegExp(`^state/alice/${damaged}.key is damaged`));
   const { stdout, status } = await list();

@@ -14,11 +14,11 @@ import { findSelf } from '../find-self.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { printJson, printLine, printResult } from '../ui.js';
-import { noteStrayWhiteSpace, soundFile } from './approvals-check.js';
-import { inStateFolder, knownAtDaemon, newDraft } from './approvals-drafts.js';
+import { noteStrayWhiteSpace, readPolicyFile } from './approvals-check.js';
+import { fetchPolicyReport, inStateFolder, newDraft } from './approvals-drafts.js';
 
 export async function write(file: string, options: SharedOptions, context: CommandContext): Promise<void> {
-  const known = await knownAtDaemon(options, context);
+  const known = await fetchPolicyReport(options, context);
   const enrolments = known?.enrolments ?? [];
   const taken = firstApprovers(known?.people ?? [], enrolments);
   writeNewFile(file, withPasskeys(newDraft(options, known), taken), PUBLIC);
@@ -53,7 +53,7 @@ export async function installFile(
   options: SharedOptions,
   context: CommandContext,
 ): Promise<void> {
-  const policy = soundFile(file);
+  const policy = readPolicyFile(file);
   const installed = await askDaemon('install-approvals', { text: policy.text }, options, context);
   noteStrayWhiteSpace(file, policy);
   if (options.json) return printJson(installed);
@@ -69,7 +69,7 @@ export async function proposeFile(
   context: CommandContext,
 ): Promise<void> {
   requireSelf(options);
-  await propose(soundFile(file).text, options, context);
+  await propose(readPolicyFile(file).text, options, context);
 }
 
 /**

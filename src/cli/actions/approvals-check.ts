@@ -13,7 +13,7 @@ import type { SharedOptions } from '../options.js';
 import { printFolded, printJson, printLine } from '../ui.js';
 
 export async function checkFile(file: string, options: SharedOptions): Promise<void> {
-  const policy = soundFile(file);
+  const policy = readPolicyFile(file);
   noteStrayWhiteSpace(file, policy);
   const { hash, previous, tests } = policy;
   // Do not warn that the first policy has no approvers: they can enrol only after a policy is installed.
@@ -28,7 +28,7 @@ export async function checkFile(file: string, options: SharedOptions): Promise<v
 }
 
 /** Reads the approval policy in `file`. Throws if the policy is invalid or one of its tests fails. */
-export function soundFile(file: string): ApprovalPolicy {
+export function readPolicyFile(file: string): ApprovalPolicy {
   return readApprovalPolicy(readText(file), file);
 }
 

@@ -16,22 +16,23 @@ import { requireSelf } from '../party-command.js';
 import { partyFolder } from '../party-files.js';
 
 /** A daemon's report on its approval policy. */
-export type Known = CommandResult<'approval-policy'>;
+export type ApprovalPolicyReport = CommandResult<'approval-policy'>;
 
 export const inStateFolder = (options: SharedOptions, name: string): string =>
   join(partyFolder(options, requireSelf(options)), name);
 
 /** Returns the path of the default draft, which `approvals setup` uses if no `--file` is given. */
-export const usualDraft = (options: SharedOptions): string => inStateFolder(options, 'approvals-draft.json');
+export const defaultDraftPath = (options: SharedOptions): string =>
+  inStateFolder(options, 'approvals-draft.json');
 
 /**
  * Asks the daemon about its approval policy. Returns undefined if the options name no party, or if the
  * party's daemon is not running.
  */
-export async function knownAtDaemon(
+export async function fetchPolicyReport(
   options: SharedOptions,
   context: CommandContext,
-): Promise<Known | undefined> {
+): Promise<ApprovalPolicyReport | undefined> {
   const isUp = options.self !== undefined && (await findDaemon(options, options.self)) !== undefined;
   return isUp ? await askDaemon('approval-policy', {}, options, context) : undefined;
 }
@@ -40,7 +41,7 @@ export async function knownAtDaemon(
  * Returns the initial text of a new draft, which is based on the active approval policy. Uses the starter
  * draft instead if there is no active policy, or if that policy exists only to let approvers enrol.
  */
-export function newDraft(options: SharedOptions, known: Known | undefined): string {
+export function newDraft(options: SharedOptions, known: ApprovalPolicyReport | undefined): string {
   const inForce = known?.text === undefined ? undefined : parseAcceptedPolicy(known.text, 'approvals.json');
   const cluster = loadCluster(options.config);
   const parties = partiesOf(cluster);

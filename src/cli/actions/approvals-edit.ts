@@ -17,13 +17,19 @@ import { describe } from '../../content/content.js';
 import { MpcError } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { displayPath, exists, PUBLIC, putInPlace, readText } from '../../storage/files/files.js';
-import { askingFlagOf } from '../asking.js';
 import { askDaemon, noDaemon } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
+import { givenSubmitFlag } from '../submit-flags.js';
 import { printJson, printLine } from '../ui.js';
 import { propose } from './approvals-change.js';
-import { inStateFolder, type Known, knownAtDaemon, newDraft, usualDraft } from './approvals-drafts.js';
+import {
+  type ApprovalPolicyReport,
+  defaultDraftPath,
+  fetchPolicyReport,
+  inStateFolder,
+  newDraft,
+} from './approvals-drafts.js';
 import { reportedConsoles } from './approvals-settings.js';
 
 export interface EditOptions extends SharedOptions {
@@ -33,18 +39,18 @@ export interface EditOptions extends SharedOptions {
 }
 
 /** Applies one edit to the text of a draft, and returns the new text. */
-type Change = (text: string, known: Known | undefined) => string | Promise<string>;
+type DraftEdit = (text: string, known: ApprovalPolicyReport | undefined) => string | Promise<string>;
 
-async function change(options: EditOptions, context: CommandContext, apply: Change): Promise<void> {
-  const known = await knownAtDaemon(options, context);
+async function change(options: EditOptions, context: CommandContext, apply: DraftEdit): Promise<void> {
+  const known = await fetchPolicyReport(options, context);
   const isAdopted = known !== undefined && known.people.length > 0;
-  const file = options.file ?? (isAdopted ? undefined : usualDraft(options));
+  const file = options.file ?? (isAdopted ? undefined : defaultDraftPath(options));
   const isThere = file !== undefined && exists(file);
   // Only the daemon knows which policy is active. If a policy is installed, the command therefore needs the
   // daemon, unless --file names an existing draft.
   if (known === undefined && !(isThere && options.file) && hasPolicy(options))
     throw noDaemon(requireSelf(options));
-  const flag = file === undefined ? undefined : askingFlagOf(options);
+  const flag = file === undefined ? undefined : givenSubmitFlag(options);
   if (flag !== undefined && file !== undefined)
     throw new MpcError('USAGE', `${flag} is for a proposal, and this command changes ${displayPath(file)}`, {
       hint: `leave ${flag} out`,
@@ -107,7 +113,11 @@ export const addApprover = (name: string, options: ApproverOptions, context: Com
     return edits.addApprover(text, { name, passkeys, groups, asks }, 'draft');
   });
 
-function notEnrolled(name: string, { hash, enrolments, nextEnrolments }: Known, isKnown: boolean): MpcError {
+function notEnrolled(
+  name: string,
+  { hash, enrolments, nextEnrolments }: ApprovalPolicyReport,
+  isKnown: boolean,
+): MpcError {
   const usage = (message: string, hint: string): MpcError => new MpcError('USAGE', message, { hint });
   if (hash === undefined)
     return usage(

@@ -40,11 +40,11 @@ import { askDaemon } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { printJson } from '../ui.js';
-import { soundFile } from './approvals-check.js';
-import { type Known, newDraft, usualDraft } from './approvals-drafts.js';
+import { readPolicyFile } from './approvals-check.js';
+import { type ApprovalPolicyReport, defaultDraftPath, newDraft } from './approvals-drafts.js';
 import { letPolicyDecide, reportedConsoles, requireConsole } from './approvals-settings.js';
 
-export interface SetupOptions extends SharedOptions {
+export interface ApprovalsSetupOptions extends SharedOptions {
   readonly file?: string;
   readonly group?: string[];
   /** Prefixes of the fingerprints of the passkeys to use. */
@@ -59,11 +59,11 @@ const PAUSE_MILLIS = 300;
 
 export const setup = (
   names: readonly string[],
-  options: SetupOptions,
+  options: ApprovalsSetupOptions,
   context: CommandContext,
-): Promise<void> => new Setup([...new Set(names)], options, context).run();
+): Promise<void> => new ApprovalsSetup([...new Set(names)], options, context).run();
 
-class Setup {
+class ApprovalsSetup {
   readonly #self: PartyName;
   readonly #began = performance.now();
   readonly #printed = new Set<string>();
@@ -75,7 +75,7 @@ class Setup {
 
   constructor(
     private readonly names: readonly string[],
-    private readonly options: SetupOptions,
+    private readonly options: ApprovalsSetupOptions,
     private readonly context: CommandContext,
   ) {
     this.#self = requireSelf(options);
@@ -84,7 +84,8 @@ class Setup {
   async run(): Promise<void> {
     const { options, context } = this;
     const known = await this.#ask('approval-policy', {});
-    const policy = known.people.length > 0 ? await this.#keep(known) : await this.#adopt(known);
+    const policy =
+      known.people.length > 0 ? await this.#keepInstalledPolicy(known) : await this.#adopt(known);
     await letPolicyDecide(options, context);
     const { hash } = policy;
     if (options.json)
@@ -96,7 +97,7 @@ class Setup {
    * Handles the case that a policy with approvers is already installed, and keeps that policy. If the daemon
    * does not yet use it to decide on requests, the operator must confirm it first.
    */
-  async #keep({ text = '' }: Known): Promise<ApprovalPolicy> {
+  async #keepInstalledPolicy({ text = '' }: ApprovalPolicyReport): Promise<ApprovalPolicy> {
     const policy = parseAcceptedPolicy(text, APPROVALS_FILE);
     if (this.options.file !== undefined || this.names.some((name) => !policy.people.has(name)))
       throw new MpcError('USAGE', `${this.#self} already has an approval policy with approvers`, {
@@ -108,7 +109,7 @@ class Setup {
       this.#print(
         `warning: nobody can approve at ${party}: the approval policy does not name the address of its console`,
       );
-    if (approval !== 'policy' || this.options.hash !== undefined) await this.#agree(policy);
+    if (approval !== 'policy' || this.options.hash !== undefined) await this.#confirmWithOperator(policy);
     return policy;
   }
 
@@ -116,11 +117,11 @@ class Setup {
    * Writes the first policy with approvers, or receives it from a peer. Installs it after the operator has
    * confirmed it.
    */
-  async #adopt(known: Known): Promise<ApprovalPolicy> {
+  async #adopt(known: ApprovalPolicyReport): Promise<ApprovalPolicy> {
     const { names, options } = this;
-    const usual = usualDraft(options);
+    const usual = defaultDraftPath(options);
     const file = options.file ?? (exists(usual) ? usual : undefined);
-    const draft = file === undefined ? undefined : soundFile(file);
+    const draft = file === undefined ? undefined : readPolicyFile(file);
     const isAuthor = names.length > 0 || options.file !== undefined || (draft?.people.size ?? 0) > 0;
     // Leave the reported console addresses out of this draft. They are checked later, with clearer error
     // messages.
@@ -139,7 +140,7 @@ class Setup {
       const { hash, rules } = await this.#withoutApprovers();
       if (rules.length > 0)
         this.#print(`warning: the following replaces the rules in force, those of ${hash}`);
-      await this.#agree(policy);
+      await this.#confirmWithOperator(policy);
       // Check again, because another policy may have been installed while the command waited for the
       // operator's answer.
       await this.#withoutApprovers();
@@ -187,7 +188,7 @@ class Setup {
     const { options } = this;
     const { passkey: chosen = [], group: groups } = options;
     const names = this.names.filter((name) => !draft?.people.has(name));
-    const known = await this.#until(async (now) => {
+    const known = await this.#pollUntil(async (now) => {
       if (!this.#isSettled) return undefined;
       const missing = names.filter((name) => passkeysOf(name, now.enrolments, chosen).length === 0);
       for (const name of missing)
@@ -215,7 +216,7 @@ class Setup {
   /** Waits until a peer offers an acceptable policy, and returns that policy. */
   #awaitOffer(): Promise<ApprovalPolicy> {
     let [last, sorted] = ['', classifyOffers([], [])];
-    return this.#until(async ({ peers, enrolments }) => {
+    return this.#pollUntil(async ({ peers, enrolments }) => {
       const offers: PolicyOffer[] = [];
       for (const { peer, hash } of peers)
         offers.push({ peer, hash, text: (await this.#ask('offered-approvals', { peer })).text });
@@ -242,7 +243,7 @@ class Setup {
    * Returns the daemon's report on its approval policy. Throws `USAGE` if the active policy has approvers,
    * because this command must not replace such a policy.
    */
-  async #withoutApprovers(): Promise<Known> {
+  async #withoutApprovers(): Promise<ApprovalPolicyReport> {
     const known = await this.#ask('approval-policy', {});
     if (known.people.length === 0) return known;
     throw new MpcError('USAGE', `${this.#self} has got an approval policy meanwhile`, {
@@ -254,7 +255,7 @@ class Setup {
    * Polls the daemon until `look` returns a value. Meanwhile it prepares enrolment, and invites approvers to
    * confirm their new passkeys at this party.
    */
-  async #until<T>(look: (known: Known) => Promise<T | undefined>): Promise<T> {
+  async #pollUntil<T>(look: (known: ApprovalPolicyReport) => Promise<T | undefined>): Promise<T> {
     const { signal } = this.context;
     for (;;) {
       const known = await this.#withoutApprovers();
@@ -284,7 +285,13 @@ class Setup {
    * addresses, unless a peer already has a different policy. Returns whether it installed a policy. Throws
    * `CONFIG` if passkeys cannot work at these addresses.
    */
-  async #settleAddresses({ hash, rpId, consoles: named, rules, peers }: Known): Promise<boolean> {
+  async #settleAddresses({
+    hash,
+    rpId,
+    consoles: named,
+    rules,
+    peers,
+  }: ApprovalPolicyReport): Promise<boolean> {
     const reported = await reportedConsoles(this.options, this.context);
     const others = peers.flatMap((peer) =>
       peer.hash === undefined || peer.hash === hash ? [] : [peer.hash],
@@ -326,7 +333,7 @@ class Setup {
   }
 
   /** Shows the policy to the operator, and throws unless the operator confirms it. */
-  async #agree(policy: ApprovalPolicy): Promise<void> {
+  async #confirmWithOperator(policy: ApprovalPolicy): Promise<void> {
     const { options } = this;
     // Prefix each rule with "rule: ". A rule's title is text from a peer, and could otherwise imitate any
     // other line of the output.

@@ -26,12 +26,12 @@ import { requireSelf } from '../party-command.js';
 import { partyFolder } from '../party-files.js';
 import { printJson, printLine } from '../ui.js';
 
-interface VerifyOptions extends SharedOptions {
+interface AuditVerifyOptions extends SharedOptions {
   readonly contains?: readonly string[];
   readonly lost?: ReadonlyMap<string, string>;
 }
 
-interface ShowOptions extends SharedOptions {
+interface AuditShowOptions extends SharedOptions {
   readonly request?: string;
 }
 
@@ -63,7 +63,7 @@ export const locationOf = ({ file, line }: LogProblem): string =>
 
 export async function verify(
   files: readonly string[],
-  options: VerifyOptions,
+  options: AuditVerifyOptions,
   { signal }: CommandContext,
 ): Promise<void> {
   const { contains: heads, lost } = options;
@@ -100,7 +100,7 @@ function printVerdict({
 }: AuditVerification): void {
   for (const log of logs) {
     printLine(displayPath(log.file));
-    for (const [name, value] of factsOf(log)) printLine(`  ${`${name}:`.padEnd(12)} ${value}`);
+    for (const [name, value] of summaryRowsOf(log)) printLine(`  ${`${name}:`.padEnd(12)} ${value}`);
   }
   for (const problem of problems) printLine(`✗ ${locationOf(problem)}${problem.fault}`);
   for (const { party, what } of missing) printLine(`! Missing in the log of ${party}: ${what}`);
@@ -132,7 +132,7 @@ function deciderOf({ by, rule, rules }: ApprovalCount): string {
   return by === undefined ? 'a decision in an earlier file' : DECIDERS[by];
 }
 
-const factsOf = ({
+const summaryRowsOf = ({
   party,
   records,
   requests,
@@ -164,7 +164,7 @@ const factsOf = ({
 
 export async function show(
   files: readonly string[],
-  options: ShowOptions,
+  options: AuditShowOptions,
   { signal }: CommandContext,
 ): Promise<void> {
   const { request, json } = options;
@@ -216,7 +216,7 @@ async function eachRecord(
 }
 
 /** Long, machine-readable fields of a record, which are shown only with --json. */
-const LONG: ReadonlySet<string> = new Set([
+const JSON_ONLY_FIELDS: ReadonlySet<string> = new Set([
   'text',
   'approvals',
   'gateRecords',
@@ -227,7 +227,7 @@ const LONG: ReadonlySet<string> = new Set([
 ]);
 
 /** Fields with free text. */
-const TEXTS: ReadonlySet<string> = new Set(['reason', 'note', 'rules']);
+const FREE_TEXT_FIELDS: ReadonlySet<string> = new Set(['reason', 'note', 'rules']);
 
 /**
  * Returns `value` as JSON. A line break before a non-ASCII character is written as `\u{a}`, because the
@@ -269,11 +269,11 @@ const factsText = ({ facts, readings: decodings }: AuditEventOf<'facts'>): strin
 function lineOf(record: AuditRecord): string {
   const { n, time, event, previous: _previous, hash: _hash, ...fields } = record;
   const told = Object.entries(fields)
-    .filter(([name]) => !LONG.has(name) && name !== 'readings')
+    .filter(([name]) => !JSON_ONLY_FIELDS.has(name) && name !== 'readings')
     .flatMap(([name, value]) =>
       record.event === 'facts' && name === 'facts'
         ? factsText(record)
-        : `${name}=${TEXTS.has(name) || name === 'transaction' ? withLetters(textOf(value)) : String(value)}`,
+        : `${name}=${FREE_TEXT_FIELDS.has(name) || name === 'transaction' ? withLetters(textOf(value)) : String(value)}`,
     );
   return [n, time, event, ...told].join(' ');
 }

@@ -28,7 +28,7 @@ import { printJson, printLine, printResult } from '../ui.js';
 import { backupDestination } from './backup-destination.js';
 import { readBackup } from './backup-files.js';
 
-interface CreateOptions extends SharedOptions {
+interface BackupCreateOptions extends SharedOptions {
   readonly key?: string;
   readonly all?: boolean;
   readonly to?: string;
@@ -47,9 +47,9 @@ interface BackupFolderTarget {
 }
 
 /** Error codes that concern only one key. After such an error, the command continues with the other keys. */
-const OF_ONE_KEY: ReadonlySet<ErrorCode> = new Set(['FILE', 'BACKUP', 'USAGE']);
+const PER_KEY_ERROR_CODES: ReadonlySet<ErrorCode> = new Set(['FILE', 'BACKUP', 'USAGE']);
 
-export async function create(options: CreateOptions, context: CommandContext): Promise<void> {
+export async function create(options: BackupCreateOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
   await asParty(self, options, async (emit) => {
     const { key, all, out } = options;
@@ -130,7 +130,7 @@ async function backUpAll(
       if (json) printJson({ ...result, event: 'key-backed-up', done: at + 1, total: keys.length });
       say(`✓ ${step}: ${displayPath(file)}`);
     } catch (error) {
-      if (!(error instanceof MpcError && OF_ONE_KEY.has(error.code))) throw error;
+      if (!(error instanceof MpcError && PER_KEY_ERROR_CODES.has(error.code))) throw error;
       const reason = withHint(error);
       left.push({ keyId, name, reason });
       say(`✗ ${step}: ${reason}`);

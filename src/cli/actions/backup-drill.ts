@@ -38,7 +38,7 @@ interface FoundKey {
   readonly uses: Map<PartyName, readonly RecoveryKeyUse[]>;
 }
 
-interface Verdict {
+interface DrillResult {
   readonly keyId: string;
   readonly name: string | undefined;
   readonly publicKey: string;
@@ -73,7 +73,7 @@ export async function verifyFolders(
   const say = (line: string): void => (json ? undefined : printLine(terminalSafe(line)));
   const problems = new Map<string, FileProblem>();
   const found = readFolders(folders, problems).filter(({ sharing }) => isWanted?.(sharing) ?? true);
-  const keys: Verdict[] = [];
+  const keys: DrillResult[] = [];
   for (const key of found) {
     const verdict = await evaluateKey(key, problems, isWanted !== undefined);
     const { rebuilds, needed, parties, epoch, reason, warnings } = verdict;
@@ -104,7 +104,7 @@ export async function verifyFolders(
     });
 }
 
-const labelOf = ({ name, keyId }: Verdict): string =>
+const labelOf = ({ name, keyId }: DrillResult): string =>
   name === undefined ? keyId.slice(0, 8) : `${name} (${keyId.slice(0, 8)})`;
 
 const listed = (items: readonly string[]): string =>
@@ -147,7 +147,7 @@ async function evaluateKey(
   key: FoundKey,
   problems: Map<string, FileProblem>,
   isNamed: boolean,
-): Promise<Verdict> {
+): Promise<DrillResult> {
   const { sharing, files, manifests } = key;
   const newest = trustedManifest(
     manifests,

@@ -19,7 +19,7 @@ import { printJson, printLine } from '../ui.js';
 import { inFile, readBackup, readRecoveryKey, withoutManifests } from './backup-files.js';
 import { openWithTrustees } from './backup-open.js';
 
-interface ExportOptions extends SharedOptions {
+interface BackupExportOptions extends SharedOptions {
   readonly recoveryKey: readonly string[];
   readonly out: string;
   readonly xprv?: boolean;
@@ -27,7 +27,7 @@ interface ExportOptions extends SharedOptions {
 
 export async function exportKey(
   paths: readonly string[],
-  { recoveryKey, out, json, xprv = false }: ExportOptions,
+  { recoveryKey, out, json, xprv = false }: BackupExportOptions,
   signal: AbortSignal,
 ): Promise<void> {
   checkNewFile(out);

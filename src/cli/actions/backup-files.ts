@@ -15,7 +15,7 @@ import { readBytes, readText } from '../../storage/files/files.js';
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
 
-export interface OpenOptions extends SharedOptions {
+export interface BackupOpenOptions extends SharedOptions {
   readonly recoveryKey: string;
   readonly decryptWith?: string;
   readonly request: string;

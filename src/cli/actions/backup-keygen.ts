@@ -6,12 +6,12 @@ import { exists, PUBLIC, SECRET, writeNewFile } from '../../storage/files/files.
 import type { SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
 
-interface KeygenOptions extends SharedOptions {
+interface RecoveryKeygenOptions extends SharedOptions {
   readonly type: 'rsa-3072' | 'p256';
   readonly out: string;
 }
 
-export async function keygen({ type, out, json }: KeygenOptions, signal: AbortSignal): Promise<void> {
+export async function keygen({ type, out, json }: RecoveryKeygenOptions, signal: AbortSignal): Promise<void> {
   const publicKey = `${out}.pub.pem`;
   const privateKey = `${out}.key.pem`;
   // Check both paths first, so that the command fails before it has generated a key or written one of the two

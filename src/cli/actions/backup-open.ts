@@ -21,10 +21,10 @@ import {
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { Answers } from '../answers.js';
 import { printJson, printLine } from '../ui.js';
-import { isFolder, type OpenOptions, readBackup, readRecoveryKey } from './backup-files.js';
+import { type BackupOpenOptions, isFolder, readBackup, readRecoveryKey } from './backup-files.js';
 import { answerFolder } from './backup-trustees.js';
 
-export async function answer(file: string, options: OpenOptions, signal: AbortSignal): Promise<void> {
+export async function answer(file: string, options: BackupOpenOptions, signal: AbortSignal): Promise<void> {
   if (isFolder(file)) return await answerFolder(file, options, signal);
   const backup = readBackup(file);
   if (options.shareOf !== undefined) checkOwner(backup.subject, options.shareOf);

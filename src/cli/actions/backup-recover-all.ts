@@ -49,7 +49,7 @@ import {
 import { onlyParty, openAllWithTrustees } from './backup-trustees.js';
 
 /** The store that receives the recovered shares. */
-interface Destination {
+interface ShareDestination {
   /** Whether the store already has the backup's share, or a share that has replaced it. */
   readonly has: (backup: Backup) => boolean;
   /**
@@ -62,7 +62,7 @@ interface Destination {
   readonly restore: (manifest: BackupManifest) => string | undefined;
 }
 
-interface Job {
+interface RecoveryJob {
   readonly folder: string;
   readonly found: BackupFolder;
   /** The private recovery key, or undefined if trustees open the backups. */
@@ -73,7 +73,7 @@ interface Job {
   readonly tell: (key: KeyBackups, opened: BackupFile, count: number, total: number) => void;
 }
 
-interface Outcome {
+interface RecoveryOutcome {
   readonly recovered: readonly string[];
   readonly present: readonly string[];
   readonly left: readonly FileProblem[];
@@ -96,7 +96,7 @@ export async function recoverFolder(
   const key = recoveryKey === undefined ? undefined : readRecoveryKey(recoveryKey, decryptWith);
   // Fail early if no backup can be opened, before the command asks for a passphrase and creates a state
   // folder.
-  const reasons = found.keys.flatMap(allOf).map(({ backup }) => whyClosed(backup, key));
+  const reasons = found.keys.flatMap(allOf).map(({ backup }) => reasonCannotOpen(backup, key));
   if (!reasons.includes(undefined))
     throw new MpcError(
       key === undefined ? 'USAGE' : 'BACKUP',
@@ -105,7 +105,7 @@ export async function recoverFolder(
         hint: '`ecdsa-mpc backup inspect FILE` shows the recovery key or the trustees of a backup',
       },
     );
-  const report: Job['tell'] = ({ keyId, manifest }, opened, done, total) => {
+  const report: RecoveryJob['tell'] = ({ keyId, manifest }, opened, done, total) => {
     const [epoch, { file }] = [epochOf(opened), opened];
     if (json)
       return printJson({
@@ -155,10 +155,10 @@ export async function recoverFolder(
 export async function recoverInto(
   store: Keystore,
   cluster: ClusterConfig,
-  job: Job,
+  job: RecoveryJob,
   trust?: readonly PartyName[],
   log: KeyLog = NO_LOG,
-): Promise<Outcome> {
+): Promise<RecoveryOutcome> {
   const outcome = await recoverAll(job, destinationOf(store, cluster, log));
   if (trust !== undefined) recoveryStateOf(store).trust(trust);
   return outcome;
@@ -189,7 +189,7 @@ export function checkTrusted(cluster: ClusterConfig, self: PartyName, trust: rea
     });
 }
 
-const destinationOf = (store: Keystore, cluster: ClusterConfig, log: KeyLog): Destination => ({
+const destinationOf = (store: Keystore, cluster: ClusterConfig, log: KeyLog): ShareDestination => ({
   has: ({ subject }) =>
     (store.key(subject.keyId)?.sharings ?? []).some(
       ({ sharing, confirmed }) =>
@@ -204,7 +204,7 @@ const destinationOf = (store: Keystore, cluster: ClusterConfig, log: KeyLog): De
  * Returns the reason why `key` cannot open the backup, or undefined if it can. If `key` is undefined, only a
  * backup with trustees can be opened.
  */
-function whyClosed(backup: Backup, key: RecipientPrivateKey | undefined): string | undefined {
+function reasonCannotOpen(backup: Backup, key: RecipientPrivateKey | undefined): string | undefined {
   if (isTrusteeBackup(backup)) return key && 'it has trustees; leave --recovery-key out';
   const wanted = fingerprint(backup.recipient);
   if (key === undefined)
@@ -215,9 +215,9 @@ function whyClosed(backup: Backup, key: RecipientPrivateKey | undefined): string
 }
 
 async function recoverAll(
-  { folder, found, key, signal, compute, tell: report }: Job,
-  destination: Destination,
-): Promise<Outcome> {
+  { folder, found, key, signal, compute, tell: report }: RecoveryJob,
+  destination: ShareDestination,
+): Promise<RecoveryOutcome> {
   const errors = new Map<Backup, MpcError>();
   /**
    * Runs `act`. If it throws an `MpcError`, records the error as the reason why this backup was not
@@ -241,7 +241,7 @@ async function recoverAll(
   const openable = new Map(
     wanted.flatMap((backups) =>
       allOf(backups)
-        .filter((each) => !isThere(each) && whyClosed(each.backup, key) === undefined)
+        .filter((each) => !isThere(each) && reasonCannotOpen(each.backup, key) === undefined)
         .map((each) => [each.backup, { backups, each }] as const),
     ),
   );
@@ -296,7 +296,7 @@ async function recoverAll(
     if (overruled !== undefined) skipped.push({ file: manifest!.file, keyId, reason: overruled });
     if (!recovered.has(keyId) && newest.every(isThere)) present.push(keyId);
     for (const each of allOf(backups).filter((file) => !isThere(file))) {
-      const [closed, error] = [whyClosed(each.backup, key), errors.get(each.backup)];
+      const [closed, error] = [reasonCannotOpen(each.backup, key), errors.get(each.backup)];
       const reason = error ? withHint(error) : closed;
       // A folder with a long history contains backups for earlier recovery keys, and backups that name
       // parties which have left the cluster. Report such earlier backups as skipped, not as failures.
@@ -337,7 +337,7 @@ const MAX_SKIPPED = 20;
 /** Prints the summary of the recovery. Throws `BACKUP` if any file that may be needed was not recovered. */
 function finish(
   party: PartyName,
-  { recovered, present, left, skipped }: Outcome,
+  { recovered, present, left, skipped }: RecoveryOutcome,
   { keys, ignored }: BackupFolder,
   { json }: RecoverOptions,
   { state, request, warning }: Partial<Record<'state' | 'request' | 'warning', string | undefined>>,

@@ -94,7 +94,7 @@ async function recoverIntoStore(
   options: RecoverOptions,
   context: CommandContext,
 ): Promise<void> {
-  const { manifest: beside, others } = await filesBeside({ file, backup });
+  const { manifest: beside, others } = await readRelatedFiles({ file, backup });
   const newer = await newerBackupOf(backup, others);
   await withStore(options, { self, create: true, ...context }, async (keystore, cluster) => {
     using log = new CommandLog(keystore, programVersion(), () => {});
@@ -134,7 +134,7 @@ async function recoverIntoStore(
   });
 }
 
-interface Beside {
+interface RelatedFiles {
   /** The manifest that applies to the backup, if there is one. */
   readonly manifest: ManifestFile | undefined;
   /** The other backups of the same party and key. */
@@ -145,7 +145,7 @@ interface Beside {
  * Reads the manifest and the other backups of the same key from the backup's folder. Returns neither if the
  * folder has no manifest of the key. Throws `BACKUP` if the manifest is damaged.
  */
-async function filesBeside({ file, backup }: BackupFile): Promise<Beside> {
+async function readRelatedFiles({ file, backup }: BackupFile): Promise<RelatedFiles> {
   const { party, keyId } = backup.subject;
   const path = join(dirname(file), manifestName(party, keyId));
   if (!isPlainFile(path)) return { manifest: undefined, others: [] };

@@ -28,7 +28,7 @@ import { stateFolder } from '../party-files.js';
 import { editSettings } from '../settings-file.js';
 import { inFile } from './backup-files.js';
 
-export interface SetupOptions extends SharedOptions {
+export interface BackupSetupOptions extends SharedOptions {
   readonly folder?: string;
 }
 
@@ -53,7 +53,7 @@ export interface BackupPlan extends RecoveryKey {
 /** Validates the recovery key in `file`, the settings and the folder. Writes nothing. */
 export async function planBackups(
   file: string,
-  options: SetupOptions,
+  options: BackupSetupOptions,
   cluster: ClusterConfig,
   self: PartyName,
 ): Promise<BackupPlan> {

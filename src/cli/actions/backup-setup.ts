@@ -19,21 +19,25 @@ import { withStore } from '../store.js';
 import { printJson, printLine } from '../ui.js';
 import {
   type BackupPlan,
+  type BackupSetupOptions,
   planBackups,
-  type SetupOptions,
   warnOfSameFileSystem,
   writeBackupSettings,
 } from './backup-settings.js';
 
-type Result = CommandResult<'backup-all'>;
+type BackupAllResult = CommandResult<'backup-all'>;
 
 /** Writes the settings, and returns a function that restores them. */
-type Write = () => () => void;
+type SettingsWriter = () => () => void;
 
 /** The maximum number of keys that the error message names. */
 const MAX_NAMED = 20;
 
-export async function setup(file: string, options: SetupOptions, context: CommandContext): Promise<void> {
+export async function setup(
+  file: string,
+  options: BackupSetupOptions,
+  context: CommandContext,
+): Promise<void> {
   const self = requireSelf(options);
   const say = (line: string): void => (options.json ? undefined : printLine(terminalSafe(line)));
   await asParty(self, options, async () => {
@@ -42,7 +46,7 @@ export async function setup(file: string, options: SetupOptions, context: Comman
     const plan = await planBackups(file, options, cluster, self);
     const { folder, recipient } = plan;
     const created: string[] = [];
-    const write: Write = () => {
+    const write: SettingsWriter = () => {
       const undo = writeBackupSettings(plan, (path) => created.push(path));
       for (const path of created) say(`created ${path === folder ? 'the folder ' : ''}${displayPath(path)}`);
       say(`Backing up to the recovery key SHA-256 ${recipient}`);
@@ -95,9 +99,9 @@ function warnIfOverruled(event: PartyEvent): void {
  */
 async function atDaemon(
   { control: socket, recipient, folder }: BackupPlan,
-  write: Write,
+  write: SettingsWriter,
   { signal }: CommandContext,
-): Promise<Result> {
+): Promise<BackupAllResult> {
   const undo = write();
   let isReloaded = false;
   try {
@@ -121,10 +125,10 @@ async function atDaemon(
  */
 function inStateFolder(
   self: PartyName,
-  write: Write,
-  options: SetupOptions,
+  write: SettingsWriter,
+  options: BackupSetupOptions,
   context: CommandContext,
-): Promise<Result> {
+): Promise<BackupAllResult> {
   const { signal } = context;
   return withStore(options, { self, ...context }, async (store, cluster) => {
     const undo = write();

@@ -21,7 +21,7 @@ import {
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { Answers } from '../answers.js';
 import { printJson, printLine } from '../ui.js';
-import { type OpenOptions, readRecoveryKey } from './backup-files.js';
+import { type BackupOpenOptions, readRecoveryKey } from './backup-files.js';
 import { allOf, noBackups, readBackupFolder } from './backup-folder.js';
 
 const say = (text: string): boolean => process.stderr.write(`${terminalSafe(text)}\n`);
@@ -32,7 +32,11 @@ const say = (text: string): boolean => process.stderr.write(`${terminalSafe(text
 const tagOf = ({ ciphertext }: Backup): string => toHex(ciphertext.salt).slice(0, 12);
 
 /** `ecdsa-mpc backup open FOLDER`: prints one trustee's answers for all backups of one party. */
-export async function answerFolder(folder: string, options: OpenOptions, signal: AbortSignal): Promise<void> {
+export async function answerFolder(
+  folder: string,
+  options: BackupOpenOptions,
+  signal: AbortSignal,
+): Promise<void> {
   const party = options.shareOf ?? onlyParty(folder);
   const found = readBackupFolder(folder, party);
   if (found.keys.length === 0) throw noBackups(folder, party, found);

@@ -19,13 +19,13 @@ import { printJson, printLine } from '../ui.js';
 import { verifyFolders } from './backup-drill.js';
 import { inFile, isFolder, printOutcome, readBackup, withoutManifests } from './backup-files.js';
 
-interface VerifyOptions extends SharedOptions {
+interface BackupVerifyOptions extends SharedOptions {
   readonly publicKey?: string;
   readonly shareOf?: PartyName;
   readonly publicShare?: string;
 }
 
-export async function verify(paths: readonly string[], options: VerifyOptions): Promise<void> {
+export async function verify(paths: readonly string[], options: BackupVerifyOptions): Promise<void> {
   const files = withoutManifests(paths);
   const several = files.length > 1;
   const hasFolders = files.some(isFolder);
@@ -72,7 +72,7 @@ const AGAINST: Readonly<Record<VerifiedAgainst, string>> = {
 };
 
 /** Returns the public key, party and public share that the backup must match according to the options. */
-function expectation(curve: Curve, { publicKey, shareOf, publicShare }: VerifyOptions): Expected {
+function expectation(curve: Curve, { publicKey, shareOf, publicShare }: BackupVerifyOptions): Expected {
   return {
     publicKey: publicKey === undefined ? undefined : readPublicKey(curve, publicKey),
     shareOf,

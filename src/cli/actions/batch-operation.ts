@@ -48,7 +48,7 @@ export async function performBatchOperation(
       again: options.again,
       backups: destination && { to: destination.to, folder: resolve(destination.file) },
     };
-    const progress = new Progress(self, name === 'refresh-all' ? 'refreshed' : 'reshared');
+    const progress = new BatchProgress(self, name === 'refresh-all' ? 'refreshed' : 'reshared');
     const emit: EventSink = (event) =>
       event.event === 'lot-key' && !options.json ? progress.take(event) : sink(event);
     try {
@@ -64,7 +64,7 @@ export async function performBatchOperation(
 
 const labelOf = ({ name, keyId }: BatchKeyEvent): string => name ?? keyId ?? 'a damaged key';
 
-class Progress {
+class BatchProgress {
   readonly #self: PartyName;
   readonly #verb: string;
   /**
@@ -73,7 +73,7 @@ class Progress {
    */
   readonly #keys = new Map<string | number, BatchKeyEvent>();
   #total = 0;
-  #over = 0;
+  #finished = 0;
   #lastReason: string | undefined;
 
   constructor(self: PartyName, verb: string) {
@@ -91,7 +91,7 @@ class Progress {
     this.#keys.set(keyId, event);
     if (state === 'waiting') this.#total += 1;
     if (!hasWaited) return;
-    this.#over += 1;
+    this.#finished += 1;
     // Do not print the same failure reason twice in a row. The summary names all keys that failed for that
     // reason.
     const isRepeated = state === 'left' && reason === this.#lastReason;
@@ -99,7 +99,11 @@ class Progress {
     if (isRepeated) return;
     const what = state === 'done' ? `✓ ${labelOf(event)}` : `✗ ${labelOf(event)}: ${reason}`;
     const begin = `[${this.#self}] `;
-    for (const line of folded(terminalSafe(`${this.#over}/${this.#total} ${what}`), begin, `${begin}  > `))
+    for (const line of folded(
+      terminalSafe(`${this.#finished}/${this.#total} ${what}`),
+      begin,
+      `${begin}  > `,
+    ))
       process.stderr.write(`${line}\n`);
   }
 

@@ -54,12 +54,12 @@ export async function makeCa({ config, json }: SharedOptions): Promise<void> {
 const fingerprintLine = (what: string, fingerprint: string): string =>
   `  ${`${what}:`.padEnd(12)} SHA-256 ${fingerprint}`;
 
-interface RequestOptions extends SharedOptions {
+interface CsrOptions extends SharedOptions {
   readonly out?: string;
   readonly newKey?: boolean;
 }
 
-export async function request(options: RequestOptions): Promise<void> {
+export async function request(options: CsrOptions): Promise<void> {
   const self = partyOf(options, 'request');
   const { out, newKey } = options;
   const made = await createCsr(loadCluster(options.config), self, {
@@ -87,13 +87,13 @@ function partyOf({ self, selfDoubt }: SharedOptions, name: string): PartyName {
   );
 }
 
-interface SignOptions extends SharedOptions {
+interface CertsSignOptions extends SharedOptions {
   readonly out?: string;
   readonly days?: number;
   readonly publicKey?: string;
 }
 
-export async function sign(files: readonly string[], options: SignOptions): Promise<void> {
+export async function sign(files: readonly string[], options: CertsSignOptions): Promise<void> {
   const { out, days, publicKey } = options;
   if (files.length > 1 && (out ?? publicKey) !== undefined)
     throw new MpcError('USAGE', `--${out === undefined ? 'public-key' : 'out'} is for a single CSR`, {

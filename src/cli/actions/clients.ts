@@ -11,7 +11,7 @@ import { askDaemon } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';
 
-interface AddOptions extends SharedOptions {
+interface AddClientOptions extends SharedOptions {
   readonly keys?: string[];
   readonly kinds?: MessageTypeName[];
   readonly may: Permission[];
@@ -20,7 +20,7 @@ interface AddOptions extends SharedOptions {
   readonly webhookCa?: string;
 }
 
-export async function add(name: string, options: AddOptions, context: CommandContext): Promise<void> {
+export async function add(name: string, options: AddClientOptions, context: CommandContext): Promise<void> {
   const { keys = [], kinds, may, path, webhook } = options;
   const webhookCa = options.webhookCa === undefined ? undefined : readPem(options.webhookCa);
   const added = await askDaemon(

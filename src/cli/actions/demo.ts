@@ -15,7 +15,7 @@ import { type ClusterConfig, loadCluster } from '../../config/cluster.js';
 import { type ErrorCode, exitStatus, MpcError, type PartyName } from '../../core/errors.js';
 import type { PartyEvent } from '../../party/events.js';
 import { resolveQuorum } from '../../party/quorum.js';
-import { createDisplay, type Display, summary } from '../ceremony/demo-display.js';
+import { createDisplay, type DemoDisplay, summary } from '../ceremony/demo-display.js';
 import { certifyExample, temporaryExample } from '../example-cluster.js';
 import { type CeremonyOptions, type CommandContext, isForDevelopers } from '../options.js';
 import { printToStandardError } from '../standard-error.js';
@@ -47,7 +47,7 @@ export async function demo(
     cluster.parties.map(({ name }) => name),
     options,
   );
-  const members = cluster.parties.map(({ name }) => new Member(name, options, cluster, display));
+  const members = cluster.parties.map(({ name }) => new PartyProcess(name, options, cluster, display));
   const done = await finish(members, signal).finally(() => display.end());
   if (!options.json) for (const line of summary(done)) printLine(line);
 }
@@ -82,7 +82,7 @@ async function loadChecked(
  * Waits until all party processes have exited. Throws the abort reason after an interruption, or the error of
  * the party that caused a failure.
  */
-async function finish(members: readonly Member[], signal: AbortSignal): Promise<DoneEvent[]> {
+async function finish(members: readonly PartyProcess[], signal: AbortSignal): Promise<DoneEvent[]> {
   const stopAll = () => {
     for (const member of members) member.stop();
   };
@@ -103,7 +103,7 @@ async function finish(members: readonly Member[], signal: AbortSignal): Promise<
 }
 
 /** The failure of one party's process. */
-export interface Failure {
+export interface PartyFailure {
   readonly party: PartyName;
   readonly code: ErrorCode;
   readonly message: string;
@@ -119,33 +119,39 @@ export interface Failure {
  * Error codes that can be a consequence of another party's failure, ordered from the least to the most likely
  * to be one.
  */
-const VICTIMS: readonly ErrorCode[] = ['INTERRUPTED', 'UNREACHABLE', 'TIMEOUT', 'PEER_ABORTED', 'PEER_LEFT'];
+const CONSEQUENCE_CODES: readonly ErrorCode[] = [
+  'INTERRUPTED',
+  'UNREACHABLE',
+  'TIMEOUT',
+  'PEER_ABORTED',
+  'PEER_LEFT',
+];
 
 /**
  * Returns the failure that most likely caused the others. If several are equally likely, returns the
  * earliest.
  */
-export function causeOf(failures: readonly Failure[]): Failure | undefined {
-  const rank = ({ party, code, culprits, stopped }: Failure) =>
-    stopped ? VICTIMS.length : culprits.includes(party) ? -1 : VICTIMS.indexOf(code);
+export function causeOf(failures: readonly PartyFailure[]): PartyFailure | undefined {
+  const rank = ({ party, code, culprits, stopped }: PartyFailure) =>
+    stopped ? CONSEQUENCE_CODES.length : culprits.includes(party) ? -1 : CONSEQUENCE_CODES.indexOf(code);
   return [...failures].sort((a, b) => rank(a) - rank(b) || a.at - b.at)[0];
 }
 
 /** The process of one party, and its result so far. */
-class Member {
+class PartyProcess {
   /** Resolves when the process has exited and all of its output has been read. */
   readonly ended: Promise<void>;
   done: DoneEvent | undefined;
-  failure: Failure | undefined;
+  failure: PartyFailure | undefined;
   #stopped = false;
-  #lastWords = '';
+  #lastStderrLine = '';
   readonly #child: ChildProcess;
 
   constructor(
     readonly name: PartyName,
     options: CeremonyOptions,
     cluster: ClusterConfig,
-    private readonly display: Display,
+    private readonly display: DemoDisplay,
   ) {
     const main = fileURLToPath(new URL('../main.js', import.meta.url));
     // The IPC channel closes when this process exits, even if it is killed. That lets the party notice the
@@ -191,14 +197,14 @@ class Member {
    */
   #onStderrLine(line: string, debug: boolean): void {
     if (line.startsWith('{') || debug) this.display.log(line);
-    else this.#lastWords = line;
+    else this.#lastStderrLine = line;
   }
 
   #close(status: number | null, signal: NodeJS.Signals | null): void {
     // A party that is interrupted early may exit without printing an event.
     if (this.#stopped || status === exitStatus('INTERRUPTED')) this.#fail('INTERRUPTED', 'interrupted');
     else if (signal !== null) this.#fail('PEER_LEFT', `was killed by ${signal}`);
-    else if (status !== 0) this.#fail('BUG', `ended with status ${status}: ${this.#lastWords}`);
+    else if (status !== 0) this.#fail('BUG', `ended with status ${status}: ${this.#lastStderrLine}`);
     else if (this.done === undefined) this.#fail('BUG', 'ended without a result');
     if (this.failure !== undefined) this.done = undefined;
   }

@@ -21,7 +21,7 @@ import { MergedHistory } from '../../storage/history/merged-history.js';
 import { historyFolder } from '../../storage/history/months.js';
 import { search } from '../../storage/history/search.js';
 import { listedLines, wholeLines } from '../history-text.js';
-import { type CommandContext, LISTED_ENDS, type SharedOptions } from '../options.js';
+import { type CommandContext, DEFAULT_HISTORY_LIMIT, type SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { partyFolder } from '../party-files.js';
 import { printToStandardError } from '../standard-error.js';
@@ -98,7 +98,7 @@ export async function history(
   await print(filter, { find: (wanted, warn) => ledger.search(wanted, { signal, warn }) }, options, signal);
 }
 
-interface Source {
+interface HistorySource {
   /** The state folder, or undefined if logs are merged. */
   readonly folder?: string;
   readonly find: (
@@ -111,7 +111,7 @@ const csvHead = ({ merge }: HistoryOptions): string => (merge ? MERGED_CSV_HEAD 
 
 async function print(
   filter: ValidatedHistoryFilter,
-  { folder, find }: Source,
+  { folder, find }: HistorySource,
   options: HistoryOptions,
   signal: AbortSignal,
 ): Promise<void> {
@@ -124,7 +124,7 @@ async function print(
     const all = find({ id: filter.id }, () => {});
     throw notFound(filter.id, isFiltered ? await onlyOne(all, filter.id) : undefined);
   }
-  const { limit = json || csv ? Number.POSITIVE_INFINITY : LISTED_ENDS } = options;
+  const { limit = json || csv ? Number.POSITIVE_INFINITY : DEFAULT_HISTORY_LIMIT } = options;
   const format = csv
     ? csvRows
     : json
@@ -186,7 +186,7 @@ async function showOne(
   const kept =
     entry.people === undefined || folder === undefined
       ? undefined
-      : await keptOf(entry.id, folder, options, signal);
+      : await fetchKeptMessages(entry.id, folder, options, signal);
   if (options.json) return await write(jsonOf({ ...entry, kept }));
   await write(textOf(wholeLines(entry)));
   if (kept === undefined) return;
@@ -198,10 +198,10 @@ async function showOne(
  * Returns the messages that the approvers saw for a request. They are stored encrypted, and only the daemon
  * can decrypt them.
  */
-async function keptOf(id: string, folder: string, options: SharedOptions, signal: AbortSignal) {
-  const { askForKept } = await import('../history-kept.js');
+async function fetchKeptMessages(id: string, folder: string, options: SharedOptions, signal: AbortSignal) {
+  const { fetchKeptContent } = await import('../history-kept.js');
   try {
-    return await askForKept(id, { stateFolder: folder, file: options.settings }, signal);
+    return await fetchKeptContent(id, { stateFolder: folder, file: options.settings }, signal);
   } catch (error) {
     throwIfAborted(signal);
     printWarning(`the messages that approvers saw are not shown: ${asMpcError(error).message}`);

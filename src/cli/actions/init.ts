@@ -41,13 +41,13 @@ interface InitOptions extends ConsoleOptions {
 }
 
 /** The default of --parties. */
-const ON_THIS_MACHINE = 'alice=127.0.0.1:8001,bob=127.0.0.1:8002,charlie=127.0.0.1:8003,dave=127.0.0.1:8004';
+const LOCAL_PARTIES = 'alice=127.0.0.1:8001,bob=127.0.0.1:8002,charlie=127.0.0.1:8003,dave=127.0.0.1:8004';
 
 export async function init(options: InitOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
   const files: string[] = [];
   const print = (line: string): void => (options.json ? undefined : printLine(line));
-  const made: Made = (path) => {
+  const onCreated: FileCreatedCallback = (path) => {
     files.push(path);
     print(`made ${displayPath(path)}`);
   };
@@ -74,22 +74,22 @@ export async function init(options: InitOptions, context: CommandContext): Promi
   const beforeOpen = async (): Promise<void> => {
     if (text !== undefined) {
       writeNewFile(cluster.path, text, PUBLIC);
-      made(cluster.path);
+      onCreated(cluster.path);
     }
-    if (needsKey) await makeKey(cluster, party, made);
+    if (needsKey) await makeKey(cluster, party, onCreated);
   };
   await withStore(options, { self, create: true, cluster, beforeOpen, ...context }, async () => {});
   files.push(folder);
   // If --settings is given, the daemon reads only that file, so do not create one in the state folder.
-  if (options.settings === undefined) makeSettings(folder, cluster, self, made);
+  if (options.settings === undefined) makeSettings(folder, cluster, self, onCreated);
   if (webConsole !== undefined) writeConsole(options, webConsole);
   if (backups !== undefined) {
-    writeBackupSettings(backups, made);
+    writeBackupSettings(backups, onCreated);
     print(`every share will be backed up to the recovery key SHA-256 ${backups.recipient}`);
     warnOfSameFileSystem(backups);
   }
   if (webhook !== undefined)
-    made(saveWebhook(webhook, options.settings ?? join(folder, SETTINGS_FILE), self));
+    onCreated(saveWebhook(webhook, options.settings ?? join(folder, SETTINGS_FILE), self));
   if (options.json) return printJson({ event: 'init', party: self, files });
   const threshold = thresholdOf(cluster.policy);
   if (threshold !== undefined) print(toleranceText(threshold, leaves(cluster.policy).length));
@@ -117,7 +117,7 @@ export async function init(options: InitOptions, context: CommandContext): Promi
 }
 
 /** Reports a new file. */
-type Made = (path: string) => void;
+type FileCreatedCallback = (path: string) => void;
 
 /**
  * Loads the existing cluster file. Throws `USAGE` if --parties or --threshold would require a change to it.
@@ -162,7 +162,7 @@ function toleranceText(threshold: number, parties: number): string {
 
 /** Returns the content of a new cluster file. Throws `USAGE` if --parties or --threshold is invalid. */
 function clusterText(
-  { multiplication = 'ot', parties = ON_THIS_MACHINE, threshold }: InitOptions,
+  { multiplication = 'ot', parties = LOCAL_PARTIES, threshold }: InitOptions,
   self: PartyName,
 ): string {
   const named = parties.split(',').map((party) => party.trim().split('=', 2));
@@ -201,21 +201,30 @@ function clusterText(
 }
 
 /** Creates the party's TLS key and a CSR for it. */
-async function makeKey(cluster: ClusterConfig, { name }: ClusterParty, made: Made): Promise<void> {
+async function makeKey(
+  cluster: ClusterConfig,
+  { name }: ClusterParty,
+  onCreated: FileCreatedCallback,
+): Promise<void> {
   const { request, key } = await createCsr(cluster, name);
-  made(key.path);
-  made(request);
+  onCreated(key.path);
+  onCreated(request);
 }
 
 /**
  * Writes the initial settings file, unless one exists. Each party's console gets a different port, because a
  * user may open the consoles of several parties through tunnels at the same time.
  */
-function makeSettings(folder: string, cluster: ClusterConfig, self: PartyName, made: Made): void {
+function makeSettings(
+  folder: string,
+  cluster: ClusterConfig,
+  self: PartyName,
+  onCreated: FileCreatedCallback,
+): void {
   const path = join(folder, SETTINGS_FILE);
   if (exists(path)) return;
   const { address } = defaultConsole(partiesOf(cluster), self);
   const settings = { approval: 'manual', console: { address, signIn: true }, audit: { facts: true } };
   writeNewFile(path, `${JSON.stringify(settings, null, 2)}\n`, SECRET);
-  made(path);
+  onCreated(path);
 }

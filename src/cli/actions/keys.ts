@@ -17,19 +17,19 @@ import { type PublicFormat, publicKeyText } from '../public-formats.js';
 import { printJson, printLine } from '../ui.js';
 import { withSelf } from '../with-self.js';
 
-interface ExportOptions extends ListOptions {
+interface ExportPublicOptions extends KeyListOptions {
   readonly format: PublicFormat;
   readonly out?: string;
 }
 
-interface ListOptions extends SharedOptions {
+interface KeyListOptions extends SharedOptions {
   readonly key?: string;
   readonly derive?: string;
   readonly all?: boolean;
 }
 
 /** Lists the keys, or shows one if --key or --derive is given. */
-export async function keys(options: ListOptions, context: CommandContext): Promise<void> {
+export async function keys(options: KeyListOptions, context: CommandContext): Promise<void> {
   if (options.key !== undefined || options.derive !== undefined) return await showKey(options, context);
   const self = requireSelf(options);
   await withDaemonOrStore({ self, options, context }, (party) => printAll(self, options, party));
@@ -38,7 +38,7 @@ export async function keys(options: ListOptions, context: CommandContext): Promi
 /** Prints all keys. They are fetched page by page with the API call `keys`. */
 async function printAll(
   self: PartyName,
-  { json, all, verbose = false }: ListOptions,
+  { json, all, verbose = false }: KeyListOptions,
   party: PartyKeys,
 ): Promise<void> {
   const keys: KeyDescription[] = [];
@@ -65,9 +65,9 @@ async function printAll(
 }
 
 /** The data that a Bitcoin wallet needs to watch a key. */
-type WalletFacts = Pick<CommandResult<'public-key'>, 'fingerprint' | 'descriptors' | 'keyExpression'>;
-type TaprootFacts = Pick<CommandResult<'public-key'>, 'bitcoin' | 'internalKey' | 'outputKey' | 'xpub'>;
-type ListedKey = KeyDescription & WalletFacts & TaprootFacts;
+type WalletDetails = Pick<CommandResult<'public-key'>, 'fingerprint' | 'descriptors' | 'keyExpression'>;
+type TaprootDetails = Pick<CommandResult<'public-key'>, 'bitcoin' | 'internalKey' | 'outputKey' | 'xpub'>;
+type ListedKey = KeyDescription & WalletDetails & TaprootDetails;
 
 /**
  * Adds the wallet descriptors to a key that may sign Bitcoin transactions. For a BIP-340 key it also adds the
@@ -82,28 +82,28 @@ async function withWallet(key: KeyDescription, party: PartyKeys): Promise<Listed
 }
 
 /** A labelled line of output. It is omitted if its value is undefined. */
-type Line = readonly [name: string, value: string | undefined];
+type LabelledLine = readonly [name: string, value: string | undefined];
 
-const textOf = (lines: readonly Line[]): string[] =>
+const textOf = (lines: readonly LabelledLine[]): string[] =>
   lines.flatMap(([name, value]) => (value === undefined ? [] : `${`${name}:`.padEnd(14)} ${value}`));
 
 /**
  * Shows the network only if it is a test network, because most secp256k1 keys have nothing to do with
  * Bitcoin.
  */
-const networkLine = ({ network }: Pick<KeyDescription, 'network'>): Line => [
+const networkLine = ({ network }: Pick<KeyDescription, 'network'>): LabelledLine => [
   'Network',
   network === MAIN_NETWORK ? undefined : network,
 ];
 
-const addressLines = ({ bitcoin, internalKey, outputKey, xpub }: TaprootFacts): Line[] => [
+const addressLines = ({ bitcoin, internalKey, outputKey, xpub }: TaprootDetails): LabelledLine[] => [
   ['Bitcoin', bitcoin],
   ['Internal key', internalKey],
   ['Output key', outputKey],
   ['xpub', xpub],
 ];
 
-const walletLines = ({ fingerprint, descriptors, keyExpression }: WalletFacts): Line[] => [
+const walletLines = ({ fingerprint, descriptors, keyExpression }: WalletDetails): LabelledLine[] => [
   ['Fingerprint', fingerprint],
   ['Descriptor', descriptors?.wallet],
   ['Receive', descriptors?.receive],
@@ -113,12 +113,12 @@ const walletLines = ({ fingerprint, descriptors, keyExpression }: WalletFacts): 
 ];
 
 async function showKey(
-  { key, derive: path, ...options }: ListOptions,
+  { key, derive: path, ...options }: KeyListOptions,
   context: CommandContext,
 ): Promise<void> {
   const found = await publicKeyOf({ key, path }, options, context);
   if (options.json) return printJson(found);
-  const fields: Line[] = [
+  const fields: LabelledLine[] = [
     ['Key ID', found.keyId],
     ['Path', found.path],
     ['Curve', found.curve],
@@ -153,7 +153,7 @@ const keyLines = (key: ListedKey, verbose: boolean): string[] =>
     ['Key ID', key.keyId],
     ['Name', key.name],
     ['State', stateText(key)],
-    ...(key.frozen ? frozenLines(key.frozen) : []).map((text): Line => ['Frozen', text]),
+    ...(key.frozen ? frozenLines(key.frozen) : []).map((text): LabelledLine => ['Frozen', text]),
     ['Share', SHARES[key.share]],
     ['Public key', key.publicKey],
     ['Solana', key.solana],
@@ -163,7 +163,7 @@ const keyLines = (key: ListedKey, verbose: boolean): string[] =>
     networkLine(key),
     verbose ? ['Epoch', epochText(key)] : ['Refresh', key.unfinished === undefined ? undefined : CUT_OFF],
     ['Imported', key.onceWhole ? 'yes: whoever has a copy of the private key signs alone' : undefined],
-    ...(verbose ? backupTexts(key) : validBackupTexts(key)).map((text): Line => ['Backup', text]),
+    ...(verbose ? backupTexts(key) : validBackupTexts(key)).map((text): LabelledLine => ['Backup', text]),
     ...addressLines(key),
     ...walletLines(key),
   ]);
@@ -197,7 +197,7 @@ function backupTexts({ backups }: KeyDescription): string[] {
 
 export async function exportPublic(
   name: string | undefined,
-  options: ExportOptions,
+  options: ExportPublicOptions,
   context: CommandContext,
 ): Promise<void> {
   const { out, json, format, derive: path } = options;

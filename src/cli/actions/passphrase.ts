@@ -12,7 +12,7 @@ import { partyFolder } from '../party-files.js';
 import { terminalPrompt } from '../prompt.js';
 import { printJson, printLine } from '../ui.js';
 
-interface ChangeOptions extends SharedOptions {
+interface PassphraseChangeOptions extends SharedOptions {
   readonly newPassphraseFile?: string;
 }
 
@@ -36,7 +36,7 @@ export async function check(options: SharedOptions, context: CommandContext): Pr
   else printLine(`✓ The passphrase opens ${displayPath(access.folder)}`);
 }
 
-export async function change(options: ChangeOptions, context: CommandContext): Promise<void> {
+export async function change(options: PassphraseChangeOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
   if (await findDaemon(options, self).catch(() => undefined))
     throw new MpcError('FILE', `the daemon of ${self} is running`, {

@@ -10,11 +10,11 @@ import type { RequestState } from '../../daemon/requests/states.js';
 import type { DurableDescription } from '../../service/durable-schemas.js';
 import type { CommandResult } from '../../service/schemas.js';
 import { briefSummary } from '../brief.js';
-import { askDaemon, wholeId } from '../daemon.js';
+import { askDaemon, fullRequestId } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { noteLines, printJson, printLine, requesterOf } from '../ui.js';
 
-interface ListOptions extends SharedOptions {
+interface DurableListOptions extends SharedOptions {
   readonly key?: string;
 }
 
@@ -24,7 +24,7 @@ interface CancelOptions extends SharedOptions {
 
 export async function listDurable(
   state: string | undefined,
-  options: ListOptions,
+  options: DurableListOptions,
   context: CommandContext,
 ): Promise<void> {
   const filter = { state: state?.toLowerCase() as RequestState | undefined, key: options.key };
@@ -46,7 +46,7 @@ export async function listDurable(
 }
 
 export async function cancel(digits: string, options: CancelOptions, context: CommandContext): Promise<void> {
-  const id = await wholeId(digits, options, context);
+  const id = await fullRequestId(digits, options, context);
   const cancelled = await askDaemon('cancel', { id, reason: options.reason }, options, context);
   if (options.json) printJson(cancelled);
   else printLine(`cancelled ${id}`);

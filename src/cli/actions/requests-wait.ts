@@ -19,15 +19,15 @@ import { endedRequests, findRequest, printEnded } from '../find-request.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import type { FindKey, PartyAccess } from '../party-keys.js';
-import { checkOutputFiles, outputSignatures, talkOf } from '../signature-output.js';
-import { type Format, signatureWriter, signedWriter, type Writer } from '../signing.js';
+import { checkOutputFiles, outputSignatures, progressStreamOf } from '../signature-output.js';
+import { type SignatureFormat, type SignatureWriter, signatureWriter, signedWriter } from '../signing.js';
 import { printResult } from '../ui.js';
 import { WaitingReporter } from '../waiting.js';
 import { backupLines } from './backup-destination.js';
 import { findDurable } from './requests-durable.js';
 
 interface WaitOptions extends SharedOptions {
-  readonly format?: Format;
+  readonly format?: SignatureFormat;
   readonly out?: string;
 }
 
@@ -81,7 +81,7 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
       if (options.json && event !== undefined) emit(event);
       await outputSignatures(result, ended.parties ?? [], write, options);
     },
-    talkOf(options),
+    progressStreamOf(options),
   );
 }
 
@@ -130,7 +130,7 @@ async function watch(id: string, options: WaitOptions, { self, context }: PartyA
  * Returns the writer for `--format signed`. Throws `USAGE` unless the messages of the request have a signed
  * form.
  */
-async function writerOf({ key, items = [] }: RequestStateResult, findKey: FindKey): Promise<Writer> {
+async function writerOf({ key, items = [] }: RequestStateResult, findKey: FindKey): Promise<SignatureWriter> {
   const refusal = (message: string): MpcError =>
     new MpcError('USAGE', message, { hint: 'choose another --format; the request stays as it is' });
   const [first] = items;

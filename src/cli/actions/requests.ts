@@ -30,7 +30,8 @@ interface RejectOptions extends FromOptions {
 export async function list(options: FromOptions, context: CommandContext): Promise<void> {
   const { from } = options;
   const found = await askDaemon('requests', { from }, options, context);
-  if (options.json) return await printWhole(found, (id) => askDaemon('request', { id }, options, context));
+  if (options.json)
+    return await printUnshortened(found, (id) => askDaemon('request', { id }, options, context));
   if (found.requests.length === 0)
     return printLine(`no requests${from === undefined ? '' : unknownPartyText(from, options)}`);
   const counts = new Map<PartyName, number>();
@@ -63,7 +64,7 @@ function unknownPartyText(name: string, { config }: SharedOptions): string {
  * shortened to fit the list, because a script that searches for forbidden words must see all messages. The
  * line is written in parts, because it may be too long for one string.
  */
-async function printWhole(
+async function printUnshortened(
   { requests, ...head }: CommandResult<'requests'>,
   ask: (id: string) => Promise<CommandResult<'request'>>,
 ): Promise<void> {

@@ -2,16 +2,21 @@
 
 import { MpcError } from '../../core/errors.js';
 import { SignatureEventBuilder } from '../../party/one-message.js';
-import { askingFlagOf } from '../asking.js';
 import { findDaemon } from '../daemon.js';
 import { runOperation } from '../daemon-or-store.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
-import { checkOutputFiles, type OutputOptions, outputSignatures, talkOf } from '../signature-output.js';
-import { Signing, type SigningOptions } from '../signing.js';
+import {
+  checkOutputFiles,
+  outputSignatures,
+  progressStreamOf,
+  type SignatureOutputOptions,
+} from '../signature-output.js';
+import { SignCommandRequest, type SigningOptions } from '../signing.js';
+import { givenSubmitFlag } from '../submit-flags.js';
 import type { OutputSink } from '../ui.js';
 
-interface SignCommandOptions extends SharedOptions, SigningOptions, OutputOptions {}
+interface SignCommandOptions extends SharedOptions, SigningOptions, SignatureOutputOptions {}
 
 export async function sign(options: SignCommandOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
@@ -23,8 +28,8 @@ export async function sign(options: SignCommandOptions, context: CommandContext)
     // Ignore an error in finding the daemon here. It is reported later, so that errors in the messages come
     // first.
     const isForDaemon = async (): Promise<boolean> =>
-      (askingFlagOf(options) ?? (await findDaemon(options, self).catch(() => undefined))) !== undefined;
-    const { params, complete, write } = await Signing.of(options, context.signal, isForDaemon);
+      (givenSubmitFlag(options) ?? (await findDaemon(options, self).catch(() => undefined))) !== undefined;
+    const { params, complete, write } = await SignCommandRequest.of(options, context.signal, isForDaemon);
     checkOutputFiles(options.out, params.items.length);
     const teller = new SignatureEventBuilder();
     const how = { self, options, context, emit: teller.watching(emit), complete };
@@ -35,5 +40,5 @@ export async function sign(options: SignCommandOptions, context: CommandContext)
     if (options.json && params.items.length === 1 && event !== undefined) emit(event);
     await outputSignatures(result, teller.quorum, write, options);
   };
-  await asParty(self, options, body, talkOf(options));
+  await asParty(self, options, body, progressStreamOf(options));
 }

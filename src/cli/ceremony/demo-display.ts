@@ -9,7 +9,7 @@ import type { PartyEvent, StepMillis } from '../../party/events.js';
 import type { CeremonyOptions } from '../options.js';
 import { type DoneEvent, Narrator, printLine, progressText, STEP_TITLES } from '../ui.js';
 
-export interface Display {
+export interface DemoDisplay {
   /** Shows an event of a party. `json` is the line from which the event was parsed. */
   show(party: PartyName, event: PartyEvent | DoneEvent, json: string): void;
   /** Shows a failure that the party did not report itself. */
@@ -23,7 +23,7 @@ export interface Display {
 export async function createDisplay(
   parties: readonly PartyName[],
   { json }: CeremonyOptions,
-): Promise<Display> {
+): Promise<DemoDisplay> {
   if (json) return jsonDisplay;
   return process.stdout.isTTY === true ? await terminalDisplay(parties) : plainDisplay(parties);
 }
@@ -34,7 +34,7 @@ const printLog = (line: string): void => {
 
 const failureLine = (party: PartyName, message: string): string => `[${party}] ✗ ${message}`;
 
-const jsonDisplay: Display = {
+const jsonDisplay: DemoDisplay = {
   show: (_party, _event, json) => printLine(json),
   fail: () => {},
   log: printLog,
@@ -42,7 +42,7 @@ const jsonDisplay: Display = {
 };
 
 /** Creates a display that prints the lines of all parties as they arrive. */
-function plainDisplay(parties: readonly PartyName[]): Display {
+function plainDisplay(parties: readonly PartyName[]): DemoDisplay {
   const narrators = new Map(parties.map((party) => [party, new Narrator(party)]));
   const fail = (party: PartyName, message: string): void => printLine(failureLine(party, message));
   return {
@@ -65,15 +65,15 @@ const MAX_LOG_LINES = 1_000;
 /**
  * Creates a live display with one listr2 task for each party. The task's title shows what the party is doing.
  */
-async function terminalDisplay(parties: readonly PartyName[]): Promise<Display> {
+async function terminalDisplay(parties: readonly PartyName[]): Promise<DemoDisplay> {
   const { Listr } = await import('listr2');
   const width = Math.max(...parties.map((party) => party.length));
   const logs: string[] = [];
-  const rows = new Map(parties.map((party) => [party, new Row(party.padEnd(width))]));
+  const rows = new Map(parties.map((party) => [party, new PartyRow(party.padEnd(width))]));
   const list = new Listr(
     [...rows.values()].map((row) => ({
       title: row.label,
-      task: (_context: unknown, task: Titled) => row.drawnAs(task),
+      task: (_context: unknown, task: TitledTask) => row.drawnAs(task),
     })),
     {
       concurrent: true,
@@ -112,17 +112,17 @@ async function terminalDisplay(parties: readonly PartyName[]): Promise<Display> 
 }
 
 /** The part of a listr2 task that a row uses. */
-interface Titled {
+interface TitledTask {
   title: string;
 }
 
 /** A party's line. It exists before listr2 draws it, so that early events are not lost. */
-class Row {
+class PartyRow {
   readonly label: string;
   /** The current step, as drawn. */
   step = '';
   #text = '';
-  #task: Titled | undefined;
+  #task: TitledTask | undefined;
   readonly #ended: Promise<void>;
   #resolve: () => void = () => {};
   #reject: (error: Error) => void = () => {};
@@ -140,7 +140,7 @@ class Row {
    * Attaches the row to a listr2 task, whose title then shows the row's text. The promise settles when the
    * party has finished.
    */
-  drawnAs(task: Titled): Promise<void> {
+  drawnAs(task: TitledTask): Promise<void> {
     this.#task = task;
     this.draw(this.#text);
     return this.#ended;
@@ -162,7 +162,7 @@ class Row {
   }
 }
 
-function showInRow(row: Row, event: PartyEvent): void {
+function showInRow(row: PartyRow, event: PartyEvent): void {
   if (event.event === 'listening') row.draw('waiting for the others');
   if (event.event === 'waiting') row.draw(`waiting for ${event.missing.join(', ')}`);
   if (event.event === 'connected') row.draw('connected');

@@ -41,7 +41,7 @@ export interface RunResult {
 /** The number of pairwise setups in a ceremony: one after key generation, and one in the refresh. */
 const SETUPS = 2;
 
-type Steps = Awaited<ReturnType<typeof loadSteps>>;
+type CeremonyModules = Awaited<ReturnType<typeof loadSteps>>;
 
 /** Imports the ceremony's code. Loading is slow, so it is done lazily, while the peers connect. */
 async function loadSteps() {
@@ -99,7 +99,7 @@ export async function runParty(options: RunOptions): Promise<RunResult> {
         party.connect(parties.filter((name) => name !== self)),
         loadSteps(),
       ]);
-      const { done, backupHex } = await goThrough(steps, party, key);
+      const { done, backupHex } = await runSteps(steps, party, key);
       const { privatePem } = await key;
       return {
         done: { ...done, millis: { connect: connectMillis, ...done.millis } },
@@ -112,7 +112,11 @@ export async function runParty(options: RunOptions): Promise<RunResult> {
     }
   });
 
-  function goThrough(steps: Steps, { compute, runWithSessions: during }: Party, key: Promise<RecoveryKey>) {
+  function runSteps(
+    steps: CeremonyModules,
+    { compute, runWithSessions: during }: Party,
+    key: Promise<RecoveryKey>,
+  ) {
     const label = () => `backup-${self}-${Math.floor(systemClock.now().getTime() / 1000)}`;
     return during({ curve: steps.curveByName(cluster.curve), policy: cluster.policy }, (resources) =>
       steps.ceremony(resources, {

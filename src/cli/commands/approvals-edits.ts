@@ -6,9 +6,9 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import type { ChainId } from '../../content/catalog.js';
 import { MpcError } from '../../core/errors.js';
-import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import type { CommandContext } from '../options.js';
+import { withSubmitFlags } from '../submit-flags.js';
 
 const actions = () => import('../actions/approvals-edit.js');
 
@@ -57,7 +57,7 @@ const HOW =
   '`approvals setup`.';
 
 const editing = (name: string, summary: string, description: string): Command =>
-  withAskingOptions(new Command(name))
+  withSubmitFlags(new Command(name))
     .summary(summary)
     .description(`${description} ${HOW}`)
     .option('--file <file>', 'edit this draft instead of proposing the change, to combine several changes')

@@ -1,9 +1,9 @@
 /** Flags and help of `ecdsa-mpc approvals`. */
 
 import { Command } from 'commander';
-import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, digitsOption, namesOption } from '../options.js';
+import { withSubmitFlags } from '../submit-flags.js';
 import { editCommands, setupCommand } from './approvals-edits.js';
 
 const actions = () => import('../actions/approvals.js');
@@ -74,7 +74,7 @@ export function approvalsCommand(context: CommandContext): Command {
       (await changeActions()).installFile(file, self.optsWithGlobals(), context),
     );
 
-  const propose = withAskingOptions(new Command('propose'))
+  const propose = withSubmitFlags(new Command('propose'))
     .summary('propose a new approval policy')
     .description(
       'Propose a new approval policy to all parties. The current rules decide who must approve the change. ' +

@@ -2,7 +2,7 @@
 
 import { Command, InvalidArgumentError } from 'commander';
 import { addExamples } from '../help.js';
-import { type CommandContext, LISTED_ENDS } from '../options.js';
+import { type CommandContext, DEFAULT_HISTORY_LIMIT } from '../options.js';
 import { stateFilter } from '../state-option.js';
 
 const EXAMPLES = `  $ ecdsa-mpc history --self bob --key treasury --since 7d
@@ -56,7 +56,7 @@ export function historyCommand(context: CommandContext, program: Command): Comma
   command
     .option(
       '--limit <count>',
-      `maximum number of requests, or "all" (default: ${LISTED_ENDS} as text, and all as JSON or CSV)`,
+      `maximum number of requests, or "all" (default: ${DEFAULT_HISTORY_LIMIT} as text, and all as JSON or CSV)`,
       limitOption,
     )
     .option(

@@ -2,9 +2,9 @@
 
 import { Command, Option } from 'commander';
 import { CURVE_NAMES } from '../../crypto/curve/names.js';
-import { noteOption } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, kindsOption, networkOption } from '../options.js';
+import { noteOption } from '../submit-flags.js';
 
 const EXAMPLES = `  $ ecdsa-mpc import UTC--2019-03-04.json --self alice --name treasury --kinds ethereum
   passphrase of the Ethereum keystore:

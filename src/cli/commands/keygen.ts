@@ -2,9 +2,9 @@
 
 import { Command, Option } from 'commander';
 import { CURVE_NAMES } from '../../crypto/curve/names.js';
-import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, kindsOption, networkOption } from '../options.js';
+import { withSubmitFlags } from '../submit-flags.js';
 
 const EXAMPLES = `  $ ecdsa-mpc keygen --self alice          the other parties run theirs
   new passphrase for the stored keys:
@@ -40,5 +40,5 @@ export function keygenCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) =>
       (await import('../actions/keygen.js')).keygen(self.optsWithGlobals(), context),
     );
-  return addExamples(withAskingOptions(command), EXAMPLES);
+  return addExamples(withSubmitFlags(command), EXAMPLES);
 }

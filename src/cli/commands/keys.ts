@@ -1,9 +1,9 @@
 /** Flags and help of `ecdsa-mpc keys`. */
 
 import { Command, Option } from 'commander';
-import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, daysOption, keyOption, kindsOption } from '../options.js';
+import { withSubmitFlags } from '../submit-flags.js';
 
 const actions = () => import('../actions/keys.js');
 const changeActions = () => import('../actions/keys-change.js');
@@ -70,7 +70,7 @@ function exportCommand(context: CommandContext): Command {
 }
 
 function attributesCommand(context: CommandContext): Command {
-  const command = withAskingOptions(new Command('terms'))
+  const command = withSubmitFlags(new Command('terms'))
     .summary('change key attributes: the name and allowed message types')
     .description(`Rename a key, or change the message types that it may sign. ${ALL_AGREE}`)
     .argument('<key>', 'key name or id prefix')
@@ -101,7 +101,7 @@ function freezeCommand(context: CommandContext): Command {
 }
 
 function unfreezeCommand(context: CommandContext): Command {
-  const command = withAskingOptions(new Command('unfreeze'))
+  const command = withSubmitFlags(new Command('unfreeze'))
     .summary('unfreeze a key')
     .description(
       "Lift a freeze set by this party's operator, with or without a running daemon. If there is none, or with " +
@@ -141,7 +141,7 @@ const ALL_AGREE = 'All parties of the key must agree: without daemons, they all 
 
 function stateCommand(verb: keyof typeof STATE_COMMANDS, context: CommandContext): Command {
   const { state, summary, done } = STATE_COMMANDS[verb];
-  return withAskingOptions(new Command(verb))
+  return withSubmitFlags(new Command(verb))
     .summary(summary)
     .description(`${summary.charAt(0).toUpperCase()}${summary.slice(1)}. ${ALL_AGREE}`)
     .argument('<key>', 'key name or id prefix')
@@ -157,7 +157,7 @@ function stateCommand(verb: keyof typeof STATE_COMMANDS, context: CommandContext
 }
 
 function deleteCommand(context: CommandContext): Command {
-  const command = withAskingOptions(new Command('delete'))
+  const command = withSubmitFlags(new Command('delete'))
     .summary('schedule a key for deletion at all parties')
     .description(
       'Delete a key. The key stops signing immediately. After the waiting period, every daemon erases its ' +

@@ -1,9 +1,9 @@
 /** Flags and help of `ecdsa-mpc refresh`. */
 
 import { Command } from 'commander';
-import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, keyOption, withBackupOptions } from '../options.js';
+import { withSubmitFlags } from '../submit-flags.js';
 import { withBatchOperationOptions } from './batch-operation.js';
 
 const EXAMPLES = `  $ ecdsa-mpc refresh --self alice --backup-to recovery-alice.pub.pem --backup-out alice-epoch-1.backup
@@ -28,5 +28,5 @@ export function refreshCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) =>
       (await import('../actions/refresh.js')).refresh(self.optsWithGlobals(), context),
     );
-  return addExamples(withAskingOptions(withBackupOptions(withBatchOperationOptions(command))), EXAMPLES);
+  return addExamples(withSubmitFlags(withBackupOptions(withBatchOperationOptions(command))), EXAMPLES);
 }

@@ -12,7 +12,7 @@ import {
   requestOption,
   type SharedOptions,
 } from '../options.js';
-import type { Format } from '../signing.js';
+import type { SignatureFormat } from '../signing.js';
 import { STATE_NAMES, stateFilter } from '../state-option.js';
 import { formatOption, outOption } from './sign.js';
 
@@ -38,7 +38,7 @@ interface RequestsOptions extends SharedOptions {
   readonly lasting?: boolean;
   readonly key?: string;
   readonly wait?: boolean;
-  readonly format?: Format;
+  readonly format?: SignatureFormat;
   readonly out?: string;
 }
 

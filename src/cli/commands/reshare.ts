@@ -1,9 +1,9 @@
 /** Flags and help of `ecdsa-mpc reshare`. */
 
 import { Command } from 'commander';
-import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, keyOption, withBackupOptions } from '../options.js';
+import { withSubmitFlags } from '../submit-flags.js';
 import { listOption, withBatchOperationOptions } from './batch-operation.js';
 
 const EXAMPLES = `  $ ecdsa-mpc reshare --self alice --key treasury --policy '{"threshold":2,"of":["alice","erin","frank"]}'
@@ -33,5 +33,5 @@ export function reshareCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) =>
       (await import('../actions/reshare.js')).reshare(self.optsWithGlobals(), context),
     );
-  return addExamples(withAskingOptions(withBackupOptions(withBatchOperationOptions(command))), EXAMPLES);
+  return addExamples(withSubmitFlags(withBackupOptions(withBatchOperationOptions(command))), EXAMPLES);
 }

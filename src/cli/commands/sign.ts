@@ -2,13 +2,13 @@
 
 import { Command, Option } from 'commander';
 import { MESSAGE_TYPE_NAMES } from '../../content/message-type-names.js';
-import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, keyOption, quorumOption, receiverOption } from '../options.js';
-import type { Format } from '../signing.js';
+import type { SignatureFormat } from '../signing.js';
+import { withSubmitFlags } from '../submit-flags.js';
 
 const FORMATS = Object.keys({ der: true, compact: true, ethereum: true, signed: true } satisfies Record<
-  Format,
+  SignatureFormat,
   true
 >);
 
@@ -70,5 +70,5 @@ export function signCommand(context: CommandContext): Command {
       const format = self.getOptionValueSource('format') === 'default' ? undefined : self.opts().format;
       await (await import('../actions/sign.js')).sign({ ...self.optsWithGlobals(), format }, context);
     });
-  return addExamples(withAskingOptions(command), EXAMPLES);
+  return addExamples(withSubmitFlags(command), EXAMPLES);
 }

@@ -10,24 +10,24 @@ import { TOPIC_NAMES } from '../program-help.js';
 import { STATE_NAMES } from '../state-option.js';
 
 /** The completions for a value: a list of words, and optionally files or folders. */
-export interface Values {
+export interface ValueCompletions {
   readonly words: readonly string[];
   readonly paths: 'files' | 'folders' | '';
 }
 
-export interface Flag {
+export interface FlagCompletion {
   readonly name: string;
   readonly description: string;
   /** The completions for the flag's value, or undefined if the flag takes no value. */
-  readonly values: Values | undefined;
+  readonly values: ValueCompletions | undefined;
 }
 
 export interface CommandCompletions {
   /** The command as a path, such as `/keys/freeze`. Empty for the root command. */
   readonly path: string;
   readonly commands: readonly { readonly name: string; readonly description: string }[];
-  readonly flags: readonly Flag[];
-  readonly values: Values;
+  readonly flags: readonly FlagCompletion[];
+  readonly values: ValueCompletions;
 }
 
 /**
@@ -41,7 +41,7 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
   state: STATE_NAMES,
 };
 
-function valuesOf(name: string, { argChoices }: Argument | Option): Values {
+function valuesOf(name: string, { argChoices }: Argument | Option): ValueCompletions {
   const isFile = /^(files?|prefix|program|backups?)\b/.test(name);
   return {
     words: argChoices ?? WORDS[name] ?? [],
@@ -49,7 +49,7 @@ function valuesOf(name: string, { argChoices }: Argument | Option): Values {
   };
 }
 
-function flagOf(option: Option): Flag {
+function flagOf(option: Option): FlagCompletion {
   const [, value] = /[<[]([\w-]+)/.exec(option.flags) ?? [];
   const description = option.description.split(/ \(|[:;]/)[0]!;
   return {
@@ -59,7 +59,7 @@ function flagOf(option: Option): Flag {
   };
 }
 
-const HELP: Flag = { name: '--help', description: 'show the help', values: undefined };
+const HELP: FlagCompletion = { name: '--help', description: 'show the help', values: undefined };
 
 function completionsOf(command: Command): CommandCompletions {
   const { parent, commands, options, registeredArguments } = command;

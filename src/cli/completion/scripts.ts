@@ -7,7 +7,7 @@
  * data for the tables from the command tree.
  */
 import type { Command } from 'commander';
-import { allCompletionsOf, type CommandCompletions, type Values } from './command-completions.js';
+import { allCompletionsOf, type CommandCompletions, type ValueCompletions } from './command-completions.js';
 
 export const completionScript = (program: Command, shell: 'bash' | 'zsh' | 'fish'): string =>
   ({ bash, zsh, fish })[shell](allCompletionsOf(program));
@@ -17,7 +17,7 @@ export const completionScript = (program: Command, shell: 'bash' | 'zsh' | 'fish
  * its options, the lookup sets the shell variables `names`, `flags`, `offers` and `paths`.
  */
 function tables(completions: readonly CommandCompletions[]): string {
-  const set = ({ words, paths }: Values): string => `offers='${words.join(' ')}' paths='${paths}'`;
+  const set = ({ words, paths }: ValueCompletions): string => `offers='${words.join(' ')}' paths='${paths}'`;
   const namesOf = (all: readonly { readonly name: string }[]): string =>
     all.map(({ name }) => name).join(' ');
   const byValues = new Map<string, string[]>();
@@ -101,7 +101,7 @@ if [[ $funcstack[1] == _ecdsa-mpc ]]; then _ecdsa_mpc "$@"; else compdef _ecdsa_
 
 const fishText = (text: string): string => `'${text.replace(/['\\]/g, '\\$&')}'`;
 
-function fishValues({ words, paths }: Values): string {
+function fishValues({ words, paths }: ValueCompletions): string {
   const offers = [...words, ...(paths === 'folders' ? ['(__fish_complete_directories)'] : [])];
   return `${paths === 'files' ? '-F' : '-f'}${offers.length === 0 ? '' : ` -a ${fishText(offers.join(' '))}`}`;
 }

@@ -27,7 +27,7 @@ const callSchema = z.object({
   verifySignature: z.object({ signature: bytes, verifyOptions: options }).nullish(),
 });
 
-export interface Call {
+export interface CosignCall {
   readonly method: string;
   /** The name or id of the key. */
   readonly key: string;
@@ -49,7 +49,7 @@ const usage = (message: string, hint: string): MpcError => new MpcError('USAGE',
  * Parses the plug-in's arguments. Throws `USAGE` if they are not a valid call, or ask for a hash other than
  * SHA-256.
  */
-export function callOf([version, json = '']: readonly string[]): Call {
+export function parseCosignCall([version, json = '']: readonly string[]): CosignCall {
   const { data } = callSchema.safeParse(jsonOf(json, 'the call of cosign', 'USAGE'));
   if ((version !== 'v1' && version !== '1') || data === undefined)
     throw usage(

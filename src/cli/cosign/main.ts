@@ -8,7 +8,7 @@
  */
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { asciiJson, terminalSafe } from '../../core/untrusted.js';
-import { type Call, callOf } from './call.js';
+import { type CosignCall, parseCosignCall } from './call.js';
 import { answer } from './methods.js';
 
 const HELP = `sigstore-kms-mpc lets cosign sign with a key of ecdsa-mpc. cosign starts this plug-in:
@@ -21,16 +21,16 @@ Over HTTPS, set ECDSA_MPC_URL, ECDSA_MPC_ACCESS_KEY_ID and ECDSA_MPC_SECRET_ACCE
  * cosign kills the plug-in at its deadline. The plug-in gives up this many milliseconds earlier, so that it
  * can still report the reason.
  */
-const LAST_WORD_MILLIS = 1_000;
+const DEADLINE_MARGIN_MILLIS = 1_000;
 const WATCH_MILLIS = 250;
 
 /** Returns a signal that aborts when cosign has exited, or when its deadline is about to pass. */
-function whileWanted({ deadline }: Call): AbortSignal {
+function abortWhenCosignStopsWaiting({ deadline }: CosignCall): AbortSignal {
   const wanted = new AbortController();
   const parent = process.ppid;
   setInterval(() => {
     if (process.ppid !== parent) wanted.abort(new MpcError('INTERRUPTED', 'cosign has ended'));
-    else if (Date.now() > deadline - LAST_WORD_MILLIS)
+    else if (Date.now() > deadline - DEADLINE_MARGIN_MILLIS)
       wanted.abort(
         new MpcError('TIMEOUT', 'cosign timed out before the request was decided', {
           hint: 'give approvers more time, as with `cosign --timeout 1h`',
@@ -42,11 +42,11 @@ function whileWanted({ deadline }: Call): AbortSignal {
 
 async function main(args: readonly string[]): Promise<void> {
   try {
-    const call = callOf(args);
+    const call = parseCosignCall(args);
     const result = await answer(call, {
       environment: process.env,
       input: process.stdin,
-      signal: whileWanted(call),
+      signal: abortWhenCosignStopsWaiting(call),
       tell: (line) => process.stderr.write(`sigstore-kms-mpc: ${line}\n`),
     });
     process.stdout.write(`${asciiJson({ [call.method]: result })}\n`);

@@ -10,7 +10,7 @@ import { isSignature } from '../../crypto/curve/ecdsa.js';
 import { publicKeyFromPem } from '../../crypto/curve/pem.js';
 import { Key, type Message } from '../../library/connect.js';
 import type { Endpoint } from '../../library/endpoint.js';
-import type { Call } from './call.js';
+import type { CosignCall } from './call.js';
 import { type Environment, endpointOf, kindsOf } from './daemon.js';
 
 const ALGORITHM = 'ecdsa-p256-sha256';
@@ -21,7 +21,7 @@ const MAX_MESSAGE_BYTES = 1024 * 1024;
  */
 const QUIET_MILLIS = 3_000;
 
-export interface Surroundings {
+export interface PluginContext {
   readonly environment: Environment;
   /** The bytes of the message, from standard input. */
   readonly input: AsyncIterable<Uint8Array>;
@@ -34,7 +34,7 @@ const usage = (message: string, hint: string): MpcError => new MpcError('USAGE',
 const base64 = (data: Uint8Array | string): string => Buffer.from(data).toString('base64');
 
 /** Executes a call and returns its result. Throws the daemon's error, or `USAGE`. */
-export async function answer(call: Call, surroundings: Surroundings): Promise<object> {
+export async function answer(call: CosignCall, context: PluginContext): Promise<object> {
   const { method } = call;
   if (method === 'defaultAlgorithm') return { defaultAlgorithm: ALGORITHM };
   if (method === 'supportedAlgorithms') return { supportedAlgorithms: [ALGORITHM] };
@@ -43,14 +43,14 @@ export async function answer(call: Call, surroundings: Surroundings): Promise<ob
       `the plug-in has no method ${quoted(method)}`,
       'create a key with `ecdsa-mpc keygen --kinds dsse` or `--kinds text`, and sign with it',
     );
-  const endpoint = endpointOf(surroundings.environment);
+  const endpoint = endpointOf(context.environment);
   const key = new Key(endpoint, await endpoint.publicKey(call.key, call.path));
   if (key.curve !== 'P-256')
     throw usage(`the key ${call.key} is on ${key.curve}, which cosign does not know`, 'use a key on P-256');
   if (method === 'publicKey') return { publicKeyPEM: base64(key.publicKey) };
-  const input = await readInput(call, surroundings.input);
+  const input = await readInput(call, context.input);
   const signature =
-    method === 'signMessage' ? await sign(endpoint, key, call, input, surroundings) : call.signature;
+    method === 'signMessage' ? await sign(endpoint, key, call, input, context) : call.signature;
   const { curve, point } = publicKeyFromPem(key.publicKey);
   if (signature === undefined || !isValid(() => isSignature(curve, point, input.digest, signature)))
     throw usage(
@@ -72,7 +72,7 @@ function isValid(verify: () => boolean): boolean {
   }
 }
 
-interface Input {
+interface MessageInput {
   readonly digest: Uint8Array;
   /** The message, or the reason why it is not available. */
   readonly message: Uint8Array | 'too large' | 'not given';
@@ -81,7 +81,10 @@ interface Input {
 /**
  * Hashes a message of any size. Keeps the message itself only if it is small enough for a daemon to accept.
  */
-async function readInput({ digest: given }: Call, chunks: AsyncIterable<Uint8Array>): Promise<Input> {
+async function readInput(
+  { digest: given }: CosignCall,
+  chunks: AsyncIterable<Uint8Array>,
+): Promise<MessageInput> {
   const [hash, kept] = [createHash('sha256'), new CollectedBytes()];
   let length = 0;
   for await (const chunk of chunks) {
@@ -100,9 +103,9 @@ async function readInput({ digest: given }: Call, chunks: AsyncIterable<Uint8Arr
 async function sign(
   endpoint: Endpoint,
   key: Key,
-  call: Call,
-  input: Input,
-  { environment, signal, tell }: Surroundings,
+  call: CosignCall,
+  input: MessageInput,
+  { environment, signal, tell }: PluginContext,
 ): Promise<Uint8Array> {
   const message = messageFor(call.key, await kindsOf(endpoint, key.id), input);
   const waiting = setTimeout(() => tell(`waiting for the signers of the key ${call.key}`), QUIET_MILLIS);
@@ -117,7 +120,7 @@ async function sign(
  * Chooses the message type under which a key with the types `kinds` signs the input. The choice is
  * unambiguous, because no key may have two of the types that could apply.
  */
-function messageFor(name: string, kinds: readonly string[], { digest, message }: Input): Message {
+function messageFor(name: string, kinds: readonly string[], { digest, message }: MessageInput): Message {
   if (kinds.join() === 'digest') return { kind: 'digest', message: digest };
   if (message === 'too large')
     throw usage(

@@ -159,11 +159,11 @@ test('only an attribute change that enables the key cancels a deletion', async (
 test('a resharing request cannot mark the key for deletion', () => {
   const { request } = operationOf('reshare');
   const { reshare } = REQUESTS;
-  const isSound = (change: Partial<KeyAttributes>): boolean =>
+  const isValid = (change: Partial<KeyAttributes>): boolean =>
     safeEncode(request, { ...reshare, terms: { ...reshare.terms, ...change } } as OperationRequest).success;
-  assert.ok(isSound({}));
-  assert.ok(!isSound({ deletedAt: new Date().toISOString() }));
-  assert.ok(!isSound({ state: 'pending-deletion' }));
+  assert.ok(isValid({}));
+  assert.ok(!isValid({ deletedAt: new Date().toISOString() }));
+  assert.ok(!isValid({ state: 'pending-deletion' }));
 });
 
 test('no request can delete a key within a week', () => {

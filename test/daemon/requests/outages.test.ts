@@ -48,7 +48,7 @@ const never = new AbortController().signal;
 const gone = () => new MpcError('INTERRUPTED', 'interrupted');
 
 /** Whether `bytes` are a message in which a signer sends its partial signatures. */
-function isOfShares(bytes: Uint8Array): boolean {
+function carriesPartialSignatures(bytes: Uint8Array): boolean {
   const frame = decodeFrame(bytes);
   return frame.kind === 'round' && frame.round === 'partial signature';
 }
@@ -109,14 +109,17 @@ describe('a signature whose partial signature has been released', () => {
     ['is not repeated after an outage', (daemons: Daemons) => daemons.separate('bob', 'alice')],
   ] as const)
     test(what, async () => {
-      const link = lossy('bob', 'alice', isOfShares);
+      const link = lossy('bob', 'alice', carriesPartialSignatures);
       const { daemons, sharing } = await shared.make(link.intercept);
       await daemons.startAll();
       const asked = failure(ask(daemons, 'alice', sharing));
-      const hasShared = (self: string) => recordsOf(daemons, self, 'signing').length > 0;
+      const hasSigningRecord = (self: string) => recordsOf(daemons, self, 'signing').length > 0;
       // The audit record is written before the partial signature is sent. So also wait until the message has
       // been dropped.
-      await until(() => link.hasLost && ['alice', 'bob'].every(hasShared), 'both shares to be given out');
+      await until(
+        () => link.hasLost && ['alice', 'bob'].every(hasSigningRecord),
+        'both shares to be given out',
+      );
       link.isMended = true;
       await happens(daemons);
       const { code, culprits } = await asked;
@@ -150,7 +153,7 @@ describe('a signature whose partial signature has been released', () => {
   test('requires an audit record: if that fails, nothing is sent and the daemon exits', async () => {
     const sent: PartyName[] = [];
     const { daemons, sharing } = await shared.make((from, _to, bytes) => {
-      if (isOfShares(bytes)) sent.push(from);
+      if (carriesPartialSignatures(bytes)) sent.push(from);
       return undefined;
     });
     await daemons.startAll();

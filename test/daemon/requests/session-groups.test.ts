@@ -31,7 +31,7 @@ const shared = new DaemonsWithKey(['alice', 'bob'], 2);
 after(() => shared[Symbol.dispose]());
 
 /** A request of alice that waits for its session. */
-interface Asked {
+interface SubmittedRequest {
   id: string;
   readonly user: AbortController;
   readonly signed: Promise<Signed>;
@@ -59,11 +59,15 @@ const areApproved = ({ daemon }: TestDaemon, count: number): Promise<boolean> =>
   );
 
 /** Submits `count` signing requests at alice, and holds them back until bob has approved all of them. */
-async function askTogether(alice: TestDaemon, sharing: Sharing, count: number): Promise<readonly Asked[]> {
+async function askTogether(
+  alice: TestDaemon,
+  sharing: Sharing,
+  count: number,
+): Promise<readonly SubmittedRequest[]> {
   const { signal } = new AbortController();
   const lock = alice.context.locks.of(printId(sharing.keyId));
   await lock.reserve('the test', 'alice', signal);
-  const all = Array.from({ length: count }, (): Asked => {
+  const all = Array.from({ length: count }, (): SubmittedRequest => {
     const message = randomBytes(20);
     const user = new AbortController();
     const content = signContent(sharing, { items: [itemOf(message)] });
@@ -275,7 +279,10 @@ test('a request that is cancelled before partial signatures are released is not 
     begun();
     return await run.apply(sign, given);
   });
-  const [gone, ...others] = (await askTogether(alice, sharing, 5)) as [Asked, ...Asked[]];
+  const [gone, ...others] = (await askTogether(alice, sharing, 5)) as [
+    SubmittedRequest,
+    ...SubmittedRequest[],
+  ];
   await running;
   gone.user.abort(new MpcError('INTERRUPTED', 'the user has gone'));
   assert.equal((await failure(gone.signed)).message, 'the user has gone');
@@ -293,7 +300,7 @@ test('`begin` is sent before the session is prepared, and a caller can cancel in
       if (message[1] === 'begin') resolve();
     });
   });
-  const [gone, other] = (await askTogether(alice, sharing, 2)) as [Asked, Asked];
+  const [gone, other] = (await askTogether(alice, sharing, 2)) as [SubmittedRequest, SubmittedRequest];
   await begun;
   assert.ok(running.isIdle);
   gone.user.abort(new MpcError('INTERRUPTED', 'the user has gone'));
@@ -306,7 +313,7 @@ test('`begin` is sent before the session is prepared, and a caller can cancel in
 test('a cancellation after partial signatures are released does not stop the session', async (context) => {
   const { daemons, sharing, alice } = await start();
   const { run } = sign;
-  const gone: Asked[] = [];
+  const gone: SubmittedRequest[] = [];
   context.mock.method(sign, 'run', (given: RunContext, request: SignRequest) => {
     const gate: RunContext['gate'] = async (facts) => {
       await given.gate(facts);

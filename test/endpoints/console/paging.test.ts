@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { PAGE_SIZE, pageOf } from '#src/endpoints/console/paging.js';
 import type { ListedRequest } from '#src/service/open-requests.js';
 
-interface Asked {
+interface RequestStub {
   readonly from?: string;
   readonly client?: string;
   readonly name?: string;
@@ -15,10 +15,10 @@ interface Asked {
 let made = 0;
 
 /** A stub request with only the fields that paging needs. */
-const listed = ({ from = 'alice', name = 'sign', state = 'waiting', ...facts }: Asked): ListedRequest =>
+const listed = ({ from = 'alice', name = 'sign', state = 'waiting', ...facts }: RequestStub): ListedRequest =>
   ({ state, request: { id: `id${++made}.`, from, operation: { name }, facts } }) as ListedRequest;
 
-const many = (count: number, asked: (i: number) => Asked): ListedRequest[] =>
+const many = (count: number, asked: (i: number) => RequestStub): ListedRequest[] =>
   Array.from({ length: count }, (_, i) => listed(asked(i)));
 
 test('a flood of requests from one client, operator or party does not hide the requests of another', () => {

@@ -27,20 +27,23 @@ before(async () => {
   await daemons.start('alice');
 });
 
-interface Asked {
+interface HttpRequestOptions {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: object | string;
 }
 
-interface Answer {
+interface HttpResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, unknown>>;
   readonly body: string;
 }
 
 /** Sends an HTTP request as the console's page would. `headers` adds or overrides headers. */
-function ask(path: string, { method = 'GET', headers, body }: Asked = {}): Promise<Answer> {
+function ask(
+  path: string,
+  { method = 'GET', headers, body }: HttpRequestOptions = {},
+): Promise<HttpResponse> {
   const options = { host: HOST, port, path, method, headers: { host: `localhost:${port}`, ...headers } };
   return new Promise((resolve, reject) => {
     request(options, async (response) => {

@@ -62,14 +62,14 @@ export const mutants: readonly Mutant[] = [
     name: 'a client gets a key that it has only completed',
     file: 'service/clients/clients',
     edits: [['if (!has(client.begun, keyId))', 'if (false)']],
-    test: 'service/made-keys',
+    test: 'service/created-keys',
     named: 'a key that was cut off goes to a client only',
   },
   {
     name: 'the kinds of a client do not hold for the keys that it has made',
     file: 'service/clients/clients',
     edits: [['!client.limitsMade &&', '']],
-    test: 'service/made-keys',
+    test: 'service/created-keys',
     named: 'the kinds that the operator has chosen',
   },
 ];

@@ -4,7 +4,7 @@
  */
 import { type Command, Option } from 'commander';
 
-export interface AskingOptions {
+export interface SubmitFlags {
   readonly note?: string;
   readonly idempotencyKey?: string;
   readonly detach?: boolean;
@@ -13,7 +13,7 @@ export interface AskingOptions {
 export const noteOption = (): Option =>
   new Option('--note <text>', 'comment shown to approvers, at most 500 characters; needs a daemon');
 
-export const withAskingOptions = (command: Command): Command =>
+export const withSubmitFlags = (command: Command): Command =>
   command
     .addOption(noteOption())
     .option(
@@ -27,7 +27,7 @@ export const withAskingOptions = (command: Command): Command =>
     );
 
 /** Returns the name of one of these flags that was given, or undefined if none was. */
-export function askingFlagOf({ detach, idempotencyKey, note }: AskingOptions): string | undefined {
+export function givenSubmitFlag({ detach, idempotencyKey, note }: SubmitFlags): string | undefined {
   if (detach) return '--detach';
   if (idempotencyKey !== undefined) return '--idempotency-key';
   return note === undefined ? undefined : '--note';
