@@ -1,6 +1,7 @@
-// A certificate authority whose key no machine holds: node examples/authority.mjs p256 www.example
-// The key is on P-256 and signs `certificate`. Prints the authority's certificate and one for a new key of www.example.
-// Export ECDSA_MPC_URL and ECDSA_MPC_SECRET first: the HTTPS address and ID.SECRET of a client, or what `ecdsa-mpc dev` prints.
+// A certificate authority whose key no machine holds: node examples/authority.mjs p256 www.example The key is
+// on P-256 and signs `certificate`. Prints the authority's certificate and one for a new key of www.example.
+// Export ECDSA_MPC_URL and ECDSA_MPC_SECRET first: the HTTPS address and ID.SECRET of a client, or what
+// `ecdsa-mpc dev` prints.
 import 'reflect-metadata';
 import { webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';

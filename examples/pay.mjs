@@ -1,6 +1,6 @@
-// Makes a payment on Ethereum, ready to be sent: node examples/pay.mjs secp256k1 ADDRESS 0.05
-// The key signs `ethereum`. Every approver reads who gets how much, and the highest fee.
-// Export ECDSA_MPC_URL and ECDSA_MPC_SECRET first: the HTTPS address and ID.SECRET of a client, or what `ecdsa-mpc dev` prints.
+// Makes a payment on Ethereum, ready to be sent: node examples/pay.mjs secp256k1 ADDRESS 0.05 The key signs
+// `ethereum`. Every approver reads who gets how much, and the highest fee. Export ECDSA_MPC_URL and
+// ECDSA_MPC_SECRET first: the HTTPS address and ID.SECRET of a client, or what `ecdsa-mpc dev` prints.
 import { connect } from 'ecdsa-mpc';
 import { accountOf } from 'ecdsa-mpc/viem';
 import { parseEther, parseGwei } from 'viem';

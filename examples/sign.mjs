@@ -1,5 +1,5 @@
-// Signs a text with a key of the cluster: node examples/sign.mjs p256 "hello"
-// Export ECDSA_MPC_URL and ECDSA_MPC_SECRET first: the HTTPS address and ID.SECRET of a client, or what `ecdsa-mpc dev` prints.
+// Signs a text with a key of the cluster: node examples/sign.mjs p256 "hello" Export ECDSA_MPC_URL and
+// ECDSA_MPC_SECRET first: the HTTPS address and ID.SECRET of a client, or what `ecdsa-mpc dev` prints.
 import { connect } from 'ecdsa-mpc';
 
 const [name, message] = process.argv.slice(2);

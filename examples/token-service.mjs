@@ -1,8 +1,8 @@
 // A web service that gives out JSON Web Tokens, as a client of a daemon over HTTPS:
 //   node examples/token-service.mjs 3000 p256
 //   curl 'http://localhost:3000/?user=bob'
-// The key signs `jwt`.
-// Export ECDSA_MPC_URL and ECDSA_MPC_SECRET first: the HTTPS address and ID.SECRET of a client, or what `ecdsa-mpc dev` prints.
+// The key signs `jwt`. Export ECDSA_MPC_URL and ECDSA_MPC_SECRET first: the HTTPS address and ID.SECRET of a
+// client, or what `ecdsa-mpc dev` prints.
 import { createServer } from 'node:http';
 import { connect } from 'ecdsa-mpc';
 

@@ -1,5 +1,6 @@
-// `node scripts/alone.js COMMAND ...` runs a command while no other process runs one through this script in the same
-// folder: it waits for its turn. Ends with the command's exit status. Uses nothing that has to be installed first.
+// `node scripts/alone.js COMMAND ...` runs a command while no other process runs one through this script in
+// the same folder: it waits for its turn. Ends with the command's exit status. Uses nothing that has to be
+// installed first.
 import { spawn } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';

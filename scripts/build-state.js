@@ -1,5 +1,5 @@
-// What a clone lacks before its program can run: packages, or a build of its present sources. Only reads, and uses nothing that
-// has to be installed first. The launcher asks at every start.
+// What a clone lacks before its program can run: packages, or a build of its present sources. Only reads, and
+// uses nothing that has to be installed first. The launcher asks at every start.
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -18,7 +18,10 @@ const has = (path) => existsSync(join(ROOT, path));
 const read = (path) => readFileSync(join(ROOT, path), 'utf8');
 const changedAt = (path) => statSync(join(ROOT, path)).mtimeMs;
 
-/** Whether the packages of package-lock.json are installed: those of run time, and with `tools` those of development, too. */
+/**
+ * Whether the packages of package-lock.json are installed: those of run time, and with `tools` those of
+ * development, too.
+ */
 export function hasPackages({ tools }) {
   // npm writes this file last.
   if (!has('node_modules/.package-lock.json')) return false;

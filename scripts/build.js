@@ -1,5 +1,6 @@
-// Installs the packages of a clone and compiles it, as far as either is needed. Make, npm and the launcher all build through this
-// script, and run it under scripts/alone.js. Nothing goes to standard output, which belongs to the program.
+// Installs the packages of a clone and compiles it, as far as either is needed. Make, npm and the launcher
+// all build through this script, and run it under scripts/alone.js. Nothing goes to standard output, which
+// belongs to the program.
 //   node scripts/build.js              the program, and all tools of development
 //   node scripts/build.js --to-run     nothing, if the program can run
 //   node scripts/build.js --check      also checks the types of what it compiles
@@ -18,7 +19,10 @@ import {
   STAMP,
 } from './build-state.js';
 
-/** An npm around this script hands its options on in the environment. These flags undo those that are not meant for the clone. */
+/**
+ * An npm around this script hands its options on in the environment. These flags undo those that are not
+ * meant for the clone.
+ */
 const IN_THE_CLONE = [
   ...['--global=false', '--location=project', '--dry-run=false', '--package-lock-only=false'],
   ...['--package-lock', '--bin-links', '--install-strategy=hoisted', '--include=optional'],

@@ -1,12 +1,14 @@
 #!/usr/bin/env node
-// The command `ecdsa-mpc`. This file is committed, while the program that it starts is built. In a clone it builds the program first, if
-// the build is missing or older than the sources. An installed package has no sources, and never builds or downloads. Nor does a daemon.
+// The command `ecdsa-mpc`. This file is committed, while the program that it starts is built. In a clone it
+// builds the program first, if the build is missing or older than the sources. An installed package has no
+// sources, and never builds or downloads. Nor does a daemon.
 import { accessSync, constants, existsSync } from 'node:fs';
 
 const args = process.argv.slice(2);
 const serves = args.some((word, at) => word === 'serve' && !['--message', 'help'].includes(args[at - 1]));
 
-// A SIGHUP is kept for a daemon, whose program takes a while to load. Without a listener it would end the process.
+// A SIGHUP is kept for a daemon, whose program takes a while to load. Without a listener it would end the
+// process.
 let hasPendingHangUp = false;
 const keepHangUp = () => {
   hasPendingHangUp = true;

@@ -1,6 +1,7 @@
-// `make package`: writes ecdsa-mpc-VERSION.tgz, which npm installs without a network and without building anything, and prints
-// its SHA-256. `node scripts/package.js FOLDER` writes it there. It holds what package.json lists, and the packages that are
-// needed at run time, as package-lock.json pins them. The optional ones are native code, and stay out.
+// `make package`: writes ecdsa-mpc-VERSION.tgz, which npm installs without a network and without building
+// anything, and prints its SHA-256. `node scripts/package.js FOLDER` writes it there. It holds what
+// package.json lists, and the packages that are needed at run time, as package-lock.json pins them. The
+// optional ones are native code, and stay out.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { chmodSync, cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,7 +13,10 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const target = resolve(process.argv[2] ?? root);
 const description = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 const { devDependencies: _tools, scripts: _scripts, ...installed } = description;
-/** The paths that an entry of `files` names. Examples are listed by file: trying one leaves keys in its folder. */
+/**
+ * The paths that an entry of `files` names. Examples are listed by file: trying one leaves keys in its
+ * folder.
+ */
 function pathsOf(entry) {
   const [parent, ending] = entry.split('/*');
   if (ending === undefined) return [entry];

@@ -1,5 +1,6 @@
-// Writes the generated parts of docs/reference/cli.md and of other pages anew: `make reference`. They come from the program itself, so that they
-// cannot say anything else than it does. A test fails when the page is not current.
+// Writes the generated parts of docs/reference/cli.md and of other pages anew: `make reference`. They come
+// from the program itself, so that they cannot say anything else than it does. A test fails when the page is
+// not current.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -72,7 +73,10 @@ function commands() {
 
 // Files of JSON
 
-/** The fields that a user writes, with their defaults and descriptions; those of `apart` have tables of their own. */
+/**
+ * The fields that a user writes, with their defaults and descriptions; those of `apart` have tables of their
+ * own.
+ */
 function fieldTable(schema, apart = []) {
   const { properties, required } = z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' });
   const whole = Object.entries(properties).map(([name, { description, default: fallback, ...field }]) => [

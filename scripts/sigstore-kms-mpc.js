@@ -1,5 +1,6 @@
 #!/usr/bin/env node
-// The plug-in that cosign starts for `--key mpc://NAME`: see docs/integrations/releases.md. It never builds or downloads.
+// The plug-in that cosign starts for `--key mpc://NAME`: see docs/integrations/releases.md. It never builds
+// or downloads.
 
 // Otherwise Node.js starts its debugger.
 process.on('SIGUSR1', () => {});

@@ -1,8 +1,8 @@
 // Runs every compiled test file under dist/test with node:test, and fails when fewer files ran than exist.
-// `node scripts/test.js [substring ...]` runs only the files whose path contains one of the substrings. TEST_CONCURRENCY
-// files run at a time, and none takes longer than TEST_MINUTES (30). The output ends with the sums of what tests count, the
-// slowest files, and why tests failed. Without a substring the files of test/quick.txt run, with `--slow` all others, and in
-// the long form (TORTURE=1) both.
+// `node scripts/test.js [substring ...]` runs only the files whose path contains one of the substrings.
+// TEST_CONCURRENCY files run at a time, and none takes longer than TEST_MINUTES (30). The output ends with
+// the sums of what tests count, the slowest files, and why tests failed. Without a substring the files of
+// test/quick.txt run, with `--slow` all others, and in the long form (TORTURE=1) both.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
@@ -32,7 +32,9 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const built = join(root, 'dist', 'test');
 const wanted = process.argv.slice(2);
 
-/** Names of the files under `folder` that end with `ending`, relative to it. Installed packages are left out. */
+/**
+ * Names of the files under `folder` that end with `ending`, relative to it. Installed packages are left out.
+ */
 const list = (folder, ending) =>
   readdirSync(folder, { withFileTypes: true })
     .filter(({ name }) => name !== 'node_modules')
@@ -43,7 +45,8 @@ const list = (folder, ending) =>
     })
     .sort();
 
-// Sources decide what must run: a stale compiled file of a deleted test is not run, a missing one is an error.
+// Sources decide what must run: a stale compiled file of a deleted test is not run, a missing one is an
+// error.
 const sources = list(join(root, 'test'), '.test.ts');
 const compiled = new Set(list(built, '.test.js'));
 const missing = sources.filter((name) => !compiled.has(name));
@@ -79,8 +82,8 @@ const rankOf = (name) => [...LONGEST, ''].findIndex((beginning) => name.startsWi
 const files = chosen.sort((a, b) => rankOf(a) - rankOf(b)).map((name) => join(built, `${name}.test.js`));
 const sourceOf = (file) => join('test', relative(built, file)).replace(/\.js$/, '.ts');
 
-// With further authorities, each process of Node.js takes 50 ms longer to start. Only npm needs them, and gets them from
-// test/support/programs/npm.ts.
+// With further authorities, each process of Node.js takes 50 ms longer to start. Only npm needs them, and
+// gets them from test/support/programs/npm.ts.
 if (process.env.NODE_EXTRA_CA_CERTS !== undefined) {
   process.env.TEST_EXTRA_CA_CERTS = process.env.NODE_EXTRA_CA_CERTS;
   delete process.env.NODE_EXTRA_CA_CERTS;
@@ -113,7 +116,10 @@ const STAT = '/proc/self/stat';
 const knowsCpu = existsSync(STAT);
 let countedTicks = 0;
 
-/** CPU time of the test processes that have ended since the last call, with their children. Files that end at once count as one. */
+/**
+ * CPU time of the test processes that have ended since the last call, with their children. Files that end at
+ * once count as one.
+ */
 function newCpuMillis() {
   // The fields cutime and cstime of proc(5), in ticks of 10 ms.
   const [user, system] = readFileSync(STAT, 'utf8').split(') ').at(-1).split(' ').slice(13, 15).map(Number);

@@ -276,7 +276,10 @@ test('docs/performance.md shows every plot, and names targets and benchmarks tha
   }
 });
 
-/** Whether `source` declares a test called `name`, also by a template that `name` fits with words of the same file. */
+/**
+ * Whether `source` declares a test called `name`, also by a template that `name` fits with words of the same
+ * file.
+ */
 function declaresTest(source: string, name: string): boolean {
   const quoted = matches(source, /\btest\(\s*'((?:[^'\\]|\\.)*)'/g);
   if (quoted.includes(name)) return true;

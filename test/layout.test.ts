@@ -8,8 +8,8 @@ import { fileURLToPath } from 'node:url';
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 
 /**
- * Folders of src from the ground up: a file may import from its own folder and from the rows above it in this list, not
- * from its neighbours in a row.
+ * Folders of src from the ground up: a file may import from its own folder and from the rows above it in this
+ * list, not from its neighbours in a row.
  */
 const FLOORS: readonly (readonly string[])[] = [
   ['core'],
@@ -78,7 +78,8 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     /createDiffieHellman|getDiffieHellman|bigintUtils\.modPow|import \{[^}]*\bmodPow\b[^}]*\} from 'bigint-crypto-utils'/,
     'crypto/math/modpow.ts',
   ],
-  // RSA without padding is one: encryption in time that depends on what it computes with, decryption in constant time.
+  // RSA without padding is one: encryption in time that depends on what it computes with, decryption in
+  // constant time.
   [
     'a power by RSA',
     /RSA_NO_PADDING/,
@@ -120,7 +121,8 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
   [
     'JSON that may have a field twice',
     /JSON\.parse\(|\.json\(\)/,
-    // One reads what the page has written. The other cuts an ABI out of a file, and people read what the daemon makes of it.
+    // One reads what the page has written. The other cuts an ABI out of a file, and people read what the
+    // daemon makes of it.
     'endpoints/console/page/approvers.ts',
     'endpoints/console/page/proposals.ts',
     // These look for such fields, or read a text that has been looked through.
@@ -153,7 +155,8 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     // The package may meet a later daemon.
     'library/https.ts',
   ],
-  // It throws on a byte string where it expects a list: what a peer sent would look like a bug of this program.
+  // It throws on a byte string where it expects a list: what a peer sent would look like a bug of this
+  // program.
   ['a schema that freezes its value', /\.readonly\(\)/],
 ];
 const IMPURE: readonly (readonly [what: string, word: RegExp, ...owners: string[]])[] = [

@@ -1,7 +1,7 @@
 /**
- * `make bench-against REF=COMMIT`: this version against an earlier one, which is built beside it with the same
- * packages. Both take turns or run at the same time, so that the ratios hold on a noisy machine. Each runs its own costs.ts: the questions that it
- * answers must stay the same.
+ * `make bench-against REF=COMMIT`: this version against an earlier one, which is built beside it with the
+ * same packages. Both take turns or run at the same time, so that the ratios hold on a noisy machine. Each
+ * runs its own costs.ts: the questions that it answers must stay the same.
  */
 import { type ChildProcess, execFileSync, fork } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
@@ -34,7 +34,8 @@ function buildOf(commit: string): string {
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
   const compiler = join(ROOT, 'node_modules/.bin/tsc');
   execFileSync(compiler, ['-b', 'test', 'scripts/bench'], { cwd: folder, stdio: 'inherit' });
-  // Without a lock file the launcher installs nothing. npm would replace the packages of this version through the link.
+  // Without a lock file the launcher installs nothing. npm would replace the packages of this version through
+  // the link.
   rmSync(join(folder, 'package-lock.json'));
   return folder;
 }
@@ -132,8 +133,8 @@ async function compareCommands(roots: Both<string>): Promise<void> {
 const LARGE_POOL = 64;
 
 /**
- * Gives `measure` the daemons of both versions, with a key each. This version has its default pool, unless `PRESIGNATURES` is set. The
- * earlier one has a large pool.
+ * Gives `measure` the daemons of both versions, with a key each. This version has its default pool, unless
+ * `PRESIGNATURES` is set. The earlier one has a large pool.
  */
 async function withDaemons(
   roots: Both<string>,
@@ -182,7 +183,10 @@ async function measureCpu(roots: Both<string>, curve: CurveName): Promise<void> 
 const compareWallet = (roots: Both<string>): Promise<void> => measureCpu(roots, 'secp256k1');
 const compareNist = (roots: Both<string>): Promise<void> => measureCpu(roots, 'P-256');
 
-/** Time and speed with a delay. On few cores, two versions at once hold each other back, so they also take turns. */
+/**
+ * Time and speed with a delay. On few cores, two versions at once hold each other back, so they also take
+ * turns.
+ */
 async function compareDelayed(roots: Both<string>): Promise<void> {
   const setting = { ...WALLET, delay: FAR };
   const many = loadAt(FAR);

@@ -10,7 +10,10 @@ import { ROOT } from './measure.js';
 /** The launcher of the version in the folder `root`. */
 export const launcherOf = (root: string): string => join(root, 'scripts/ecdsa-mpc.js');
 
-/** A folder with the example cluster, or its first `count` parties, on free ports, and with the fields `changed`. */
+/**
+ * A folder with the example cluster, or its first `count` parties, on free ports, and with the fields
+ * `changed`.
+ */
 export async function makeCluster(changed: Readonly<Record<string, unknown>>, count = 4): Promise<string> {
   const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-bench-'));
   const cluster = JSON.parse(readFileSync(join(ROOT, 'cluster.json'), 'utf8'));
@@ -26,7 +29,10 @@ export async function makeCluster(changed: Readonly<Record<string, unknown>>, co
 /** The cluster file of one party, which {@link delayLinks} writes. */
 export const clusterFileOf = (party: string): string => `cluster-${party}.json`;
 
-/** Gives each party in `cwd` a cluster file in which a round trip to each peer takes `delay` milliseconds: proxies hold the bytes back. */
+/**
+ * Gives each party in `cwd` a cluster file in which a round trip to each peer takes `delay` milliseconds:
+ * proxies hold the bytes back.
+ */
 export async function delayLinks(cwd: string, delay: number): Promise<AsyncDisposable> {
   const cluster = JSON.parse(readFileSync(join(cwd, 'cluster.json'), 'utf8'));
   const parties: readonly { readonly name: string; readonly address: string }[] = cluster.parties;

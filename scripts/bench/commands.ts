@@ -1,4 +1,7 @@
-/** Commands from start to exit: the help, and the whole ceremony of four processes over TLS, with its search for primes. */
+/**
+ * Commands from start to exit: the help, and the whole ceremony of four processes over TLS, with its search
+ * for primes.
+ */
 import { rmSync } from 'node:fs';
 import { start } from '#test/support/processes/command.js';
 import { launcherOf, makeCluster } from './cluster.js';

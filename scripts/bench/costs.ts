@@ -1,6 +1,6 @@
 /**
- * The program that against.ts runs in both versions: measures one step of a key of four parties whenever it is asked
- * to, so that the versions take turns.
+ * The program that against.ts runs in both versions: measures one step of a key of four parties whenever it
+ * is asked to, so that the versions take turns.
  */
 import { availableParallelism } from 'node:os';
 import { WorkerPool } from '#src/protocol/compute/pool.js';

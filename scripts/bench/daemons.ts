@@ -1,7 +1,7 @@
 /**
- * The daemons of one key on this machine, and a program that asks the first daemon through its control socket, with one request for
- * each signature. The daemons have the settings that `init` writes, but approve by themselves, or by an approval policy. Linux only: their
- * CPU, memory and open files are read from /proc.
+ * The daemons of one key on this machine, and a program that asks the first daemon through its control
+ * socket, with one request for each signature. The daemons have the settings that `init` writes, but approve
+ * by themselves, or by an approval policy. Linux only: their CPU, memory and open files are read from /proc.
  */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -257,8 +257,8 @@ export class Daemons implements AsyncDisposable {
   }
 
   /**
-   * A load that the pool does not flatter. Speed and time are those of `millis` after the beginning. CPU counts from a full pool to a
-   * full pool, so that each signature pays for its presignature.
+   * A load that the pool does not flatter. Speed and time are those of `millis` after the beginning. CPU
+   * counts from a full pool to a full pool, so that each signature pays for its presignature.
    */
   async steady(millis: number, atATime: number): Promise<SteadyLoad> {
     await this.refilled();

@@ -1,6 +1,6 @@
 /**
- * What each step of a key costs by the number of its parties, with both multiplications: CPU, bytes, and messages in sequence. All
- * parties live in this process. Draws docs/performance-cpu.svg.
+ * What each step of a key costs by the number of its parties, with both multiplications: CPU, bytes, and
+ * messages in sequence. All parties live in this process. Draws docs/performance-cpu.svg.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

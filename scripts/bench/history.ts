@@ -1,4 +1,7 @@
-/** `ecdsa-mpc history` from start to exit, over a million payments in one month. The searches must read all of them. */
+/**
+ * `ecdsa-mpc history` from start to exit, over a million payments in one month. The searches must read all of
+ * them.
+ */
 import { createHash } from 'node:crypto';
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';

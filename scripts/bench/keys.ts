@@ -1,4 +1,6 @@
-/** What a state folder of many keys costs: to open it, to use a key, to store one, and to list a page of keys. */
+/**
+ * What a state folder of many keys costs: to open it, to use a key, to store one, and to list a page of keys.
+ */
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,14 +1,18 @@
-/** Counts the messages in sequence of an operation: how often a party waits for the way through the network. */
+/**
+ * Counts the messages in sequence of an operation: how often a party waits for the way through the network.
+ */
 import { setImmediate as turn } from 'node:timers/promises';
 import type { PartyName } from '#src/core/errors.js';
 import { CountingCluster } from './memory-key.js';
 
-/** After as many turns of the event loop without a message, nobody sends anything before another one arrives. */
+/**
+ * After as many turns of the event loop without a message, nobody sends anything before another one arrives.
+ */
 const QUIET_TURNS = 50;
 
 /**
- * Delivers in waves: all that was sent since the last wave, once no party can go on without it. The jobs of its
- * parties run in this thread, which is busy while anybody computes.
+ * Delivers in waves: all that was sent since the last wave, once no party can go on without it. The jobs of
+ * its parties run in this thread, which is busy while anybody computes.
  */
 export class LockstepCluster extends CountingCluster {
   waves = 0;

@@ -1,4 +1,7 @@
-/** `make bench`: every table of docs/performance.md in one run. With names as arguments, only those benchmarks. */
+/**
+ * `make bench`: every table of docs/performance.md in one run. With names as arguments, only those
+ * benchmarks.
+ */
 import { availableParallelism, cpus } from 'node:os';
 import { benchCommands } from './commands.js';
 import { benchEveryday } from './everyday.js';

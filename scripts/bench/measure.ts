@@ -10,7 +10,10 @@ export const QUICK = process.env.QUICK === '1';
 
 export type Row = readonly string[];
 
-/** Median CPU time of `run` in milliseconds, over all threads of the process, from `times` runs after one to warm up. */
+/**
+ * Median CPU time of `run` in milliseconds, over all threads of the process, from `times` runs after one to
+ * warm up.
+ */
 export function cpuMillis(run: () => unknown, times: number): number {
   run();
   const samples = Array.from({ length: times }, () => {

@@ -1,7 +1,7 @@
 /**
- * The peer of the benchmark: Silence Laboratories' DKLs23, as native code. Cargo fetches the makers' crate and builds the program in
- * ./peer with it. The crate's licence allows non-commercial use only, so nothing of the crate is in this repository or in its package.
- * `PEER=0` leaves the peer out.
+ * The peer of the benchmark: Silence Laboratories' DKLs23, as native code. Cargo fetches the makers' crate
+ * and builds the program in ./peer with it. The crate's licence allows non-commercial use only, so nothing of
+ * the crate is in this repository or in its package. `PEER=0` leaves the peer out.
  */
 import { type ChildProcessByStdio, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,6 +1,6 @@
 /**
- * Line charts as SVG, small multiples with one scale of x: axes with units, lines that bear their names. Legible on
- * light and dark pages.
+ * Line charts as SVG, small multiples with one scale of x: axes with units, lines that bear their names.
+ * Legible on light and dark pages.
  */
 
 export interface Line {

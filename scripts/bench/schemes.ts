@@ -1,4 +1,7 @@
-/** The CPU of a Schnorr signature, beside that of one of ECDSA with its presignature, for the same kind of message. */
+/**
+ * The CPU of a Schnorr signature, beside that of one of ECDSA with its presignature, for the same kind of
+ * message.
+ */
 import { randomBytes } from 'node:crypto';
 import { Address, OutScript, Transaction } from '@scure/btc-signer';
 import type { CurveName } from '#src/crypto/curve/names.js';

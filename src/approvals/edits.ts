@@ -37,8 +37,8 @@ function listing(what: string, names: Iterable<string>): string {
 }
 
 /**
- * Turns a function that changes a policy's text into an {@link PolicyTextEdit}, which also sets `previous` and
- * validates the result.
+ * Turns a function that changes a policy's text into an {@link PolicyTextEdit}, which also sets `previous`
+ * and validates the result.
  */
 export const edit =
   <Change>(apply: (policy: ApprovalPolicy, change: Change) => string): PolicyTextEdit<Change> =>

@@ -64,8 +64,8 @@ export const textsIn = (lists: ListsWithNames): ReadonlyMap<string, readonly str
   new Map(Object.entries(lists).map(([list, items]) => [list, items.map(textOf)]));
 
 /**
- * Yields the list items that are addresses, each normalised by `normalizedAddress` and with its position in the
- * file.
+ * Yields the list items that are addresses, each normalised by `normalizedAddress` and with its position in
+ * the file.
  */
 function* addressesIn(lists: ListsWithNames) {
   for (const [list, items] of Object.entries(lists))

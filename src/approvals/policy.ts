@@ -10,7 +10,8 @@
  * - Evaluation of a request: rules.ts, with the table of conditions in conditions.ts. parts.ts and
  *   call-assignment.ts handle inner calls.
  * - Daily limits: spending.ts, spend-entries.ts and replacements.ts.
- * - Passkeys: assertion.ts verifies approvals, freeze.ts verifies freezes, and enrolments.ts tracks enrolments.
+ * - Passkeys: assertion.ts verifies approvals, freeze.ts verifies freezes, and enrolments.ts tracks
+ *   enrolments.
  * - Policy changes: draft.ts, edits.ts and move.ts create them. changes.ts and sentences.ts describe them in
  *   words.
  * - Offline verification of audit logs: recorded-approvals.ts, recorded-conditions.ts and
@@ -216,7 +217,9 @@ export interface ApprovalPolicy extends Catalog {
   readonly people: ReadonlyMap<string, Approver>;
   readonly groups: ReadonlyMap<string, readonly string[]>;
   readonly lists: ReadonlyMap<string, readonly string[]>;
-  /** The label that approvers see next to each listed address. The keys are normalised by `normalizedAddress`. */
+  /**
+   * The label that approvers see next to each listed address. The keys are normalised by `normalizedAddress`.
+   */
   readonly names: ReadonlyMap<string, string>;
   /** The recipient addresses that rules contain directly, and not through a list. */
   readonly payees: ReadonlySet<string>;

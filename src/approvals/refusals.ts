@@ -94,8 +94,8 @@ function weightOf(field: ConditionFailure['field'], isAimed: boolean): number {
 }
 
 /**
- * Converts a rule's distance into the number of failed {@link SUBJECT_FIELDS} fields. A different message type
- * counts twice.
+ * Converts a rule's distance into the number of failed {@link SUBJECT_FIELDS} fields. A different message
+ * type counts twice.
  */
 export const remoteness = (distance: number): number => Math.floor(distance / MAX_REASONS);
 

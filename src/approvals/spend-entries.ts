@@ -16,7 +16,8 @@ export const entrySchema = z.strictObject({
   /** The name of the rule. */
   rule: z.string(),
   /**
-   * For `asset` and `conditions`, see {@link SpendAccount}. Entries from version 1 of the file have neither field.
+   * For `asset` and `conditions`, see {@link SpendAccount}. Entries from version 1 of the file have neither
+   * field.
    */
   asset: z.string().optional(),
   conditions: z.string().optional(),

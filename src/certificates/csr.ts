@@ -204,7 +204,9 @@ async function sign(
   };
 }
 
-/** The party's certificate, if the CA has issued it for this key and this host, and it is not about to expire. */
+/**
+ * The party's certificate, if the CA has issued it for this key and this host, and it is not about to expire.
+ */
 function certificateFor(
   { certPath, host }: ClusterParty,
   key: KeyObject,

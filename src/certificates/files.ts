@@ -1,4 +1,6 @@
-/** Reads and checks the certificates and keys that a cluster file names. Errors name the file and what to do. */
+/**
+ * Reads and checks the certificates and keys that a cluster file names. Errors name the file and what to do.
+ */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { ClusterConfig, ClusterParty } from '../config/cluster.js';

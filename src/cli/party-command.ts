@@ -34,8 +34,8 @@ export function requireSelf({ self, selfDoubt }: SharedOptions, alternative = ''
 
 /**
  * Runs `body` with a sink that prints the events of the party `self`. If `body` fails, emits an `error` event
- * and rethrows. Human-readable output goes to the stream `textStream`. `body` can call `nameKeys` to give the sink
- * a function that looks up key names.
+ * and rethrows. Human-readable output goes to the stream `textStream`. `body` can call `nameKeys` to give the
+ * sink a function that looks up key names.
  */
 export async function asParty(
   self: PartyName,

@@ -1,9 +1,14 @@
-/** Edits the settings file of a party. The rest of the file, its encoding and its line ends stay as they are. */
+/**
+ * Edits the settings file of a party. The rest of the file, its encoding and its line ends stay as they are.
+ */
 import { realpathSync, statSync } from 'node:fs';
 import { encodingOf, savedText } from '../core/saved-text.js';
 import { exists, putInPlace, readBytes, removeFile, SECRET } from '../storage/files/files.js';
 
-/** Applies `edit` to the valid JSON at `path`, or to an empty object if there is no file. Returns a function that undoes it. */
+/**
+ * Applies `edit` to the valid JSON at `path`, or to an empty object if there is no file. Returns a function
+ * that undoes it.
+ */
 export function editSettings(path: string, edit: (text: string) => string): () => void {
   if (!exists(path)) {
     putInPlace(path, edit('{}\n'), SECRET);

@@ -3,16 +3,16 @@
  * whole message. Every party decodes the message itself, and obtains the digests to sign only if it could
  * decode all of it.
  *
- * {@link decodeMessage} is the entry point. Its result has a one-line `summary` for lists, the `fields` that an
- * approver has to see (formatted by {@link describe}), the decoded fields that rules evaluate (`facts`), and
- * the `digests` to sign, each with the derivation path of its key.
+ * {@link decodeMessage} is the entry point. Its result has a one-line `summary` for lists, the `fields` that
+ * an approver has to see (formatted by {@link describe}), the decoded fields that rules evaluate (`facts`),
+ * and the `digests` to sign, each with the derivation path of its key.
  *
  * - `message-type.ts` defines the interface that every message type implements.
  * - `bytes.ts`, `text.ts`, `digest.ts`, `jwt.ts`, `dsse.ts` and `ssh.ts` each implement one message type. The
  *   other types are in the subfolders `bitcoin`, `ethereum`, `solana`, `ssh` and `x509`.
  * - `forms.ts` converts input formats such as hex, and `signed.ts` assembles the signed result.
- * - `catalog.ts` defines the listed tokens, chains, contracts and wallets, and `risk-flags.ts` defines the risk
- *   flags.
+ * - `catalog.ts` defines the listed tokens, chains, contracts and wallets, and `risk-flags.ts` defines the
+ *   risk flags.
  *
  * To add a message type, create a file for it and add a line to {@link MESSAGE_TYPES}.
  * docs/reference/message-types.md describes all types.

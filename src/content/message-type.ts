@@ -36,8 +36,8 @@ export interface DecoderContext extends Partial<Catalog> {
   /** The derivation path that the request names. By default, the key itself signs. */
   readonly path?: Path | undefined;
   /**
-   * The names that the approval policy's lists give to addresses, keyed by `normalizedAddress`. Undefined if the
-   * party does not decide by an approval policy.
+   * The names that the approval policy's lists give to addresses, keyed by `normalizedAddress`. Undefined if
+   * the party does not decide by an approval policy.
    */
   readonly names?: ReadonlyMap<string, string> | undefined;
   /** The recipients that the approval policy's rules name directly, instead of through a list. */

@@ -3,8 +3,9 @@ import { setMaxListeners } from 'node:events';
 import { asMpcError, type MpcError } from './errors.js';
 
 /**
- * Calls `act` with the reason when `signal` is aborted, immediately if it already is. Returns a function that removes the
- * listener. Turns off Node's warning about many listeners: each open session and running job has one.
+ * Calls `act` with the reason when `signal` is aborted, immediately if it already is. Returns a function that
+ * removes the listener. Turns off Node's warning about many listeners: each open session and running job has
+ * one.
  */
 export function whenAborted(signal: AbortSignal | undefined, act: (reason: MpcError) => void): () => void {
   if (!signal) return () => {};

@@ -1,9 +1,15 @@
-/** Byte strings: hex, concatenation, big-endian integers, constant-time comparison, and secrets that are wiped after use. */
+/**
+ * Byte strings: hex, concatenation, big-endian integers, constant-time comparison, and secrets that are wiped
+ * after use.
+ */
 import { randomFillSync, timingSafeEqual } from 'node:crypto';
 import { inspect } from 'node:util';
 import { invariant } from './errors.js';
 
-/** Returns `length` uniformly random bytes. `crypto` and `protocol` receive it as an argument, so that tests can replace it. */
+/**
+ * Returns `length` uniformly random bytes. `crypto` and `protocol` receive it as an argument, so that tests
+ * can replace it.
+ */
 export type Random = (length: number) => Uint8Array;
 
 /** The operating system's generator. Makes no second copy of the bytes, so the caller can wipe them. */
@@ -20,8 +26,8 @@ export function fromHex(text: string): Uint8Array | undefined {
 }
 
 /**
- * The bytes of well-formed hex. Does not use `Buffer.from`, which leaves a copy in Node's shared buffer pool, where it
- * cannot be wiped.
+ * The bytes of well-formed hex. Does not use `Buffer.from`, which leaves a copy in Node's shared buffer pool,
+ * where it cannot be wiped.
  */
 function parseHex(hex: string): Uint8Array {
   const bytes = new Uint8Array(hex.length / 2);
@@ -58,8 +64,8 @@ export const bytesToBigint = (bytes: Uint8Array): bigint =>
   bytes.length === 0 ? 0n : BigInt(`0x${toHex(bytes)}`);
 
 /**
- * A non-negative integer as big-endian bytes: `length` bytes, or without `length` as few as possible (none for 0).
- * Throws `BUG` when `value` is negative or too long.
+ * A non-negative integer as big-endian bytes: `length` bytes, or without `length` as few as possible (none
+ * for 0). Throws `BUG` when `value` is negative or too long.
  */
 export function bigintToBytes(value: bigint, length?: number): Uint8Array {
   invariant(value >= 0n, 'bigintToBytes: negative value');
@@ -95,8 +101,8 @@ export async function disposeOnFailure<T>(owned: Disposable, act: () => Promise<
 }
 
 /**
- * A secret byte string that is wiped when disposed. Hold it in a `using` declaration, or dispose it in `finally`.
- * Printing, JSON and structured cloning never show its content. Using it after disposal throws.
+ * A secret byte string that is wiped when disposed. Hold it in a `using` declaration, or dispose it in
+ * `finally`. Printing, JSON and structured cloning never show its content. Using it after disposal throws.
  */
 export class Secret implements Disposable {
   static #live = 0;

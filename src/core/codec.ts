@@ -1,6 +1,6 @@
 /**
- * The encoding of all messages and files: canonical CBOR (RFC 8949 §4.2.1) of plain data, and schema fields for integers
- * and lists.
+ * The encoding of all messages and files: canonical CBOR (RFC 8949 §4.2.1) of plain data, and schema fields
+ * for integers and lists.
  *
  * Every value has exactly one encoding. The decoder refuses all others.
  */
@@ -12,8 +12,8 @@ import { memoized } from './memoized.js';
 import { misplacedBytes } from './misplaced-bytes.js';
 
 /**
- * Data that can be encoded. Numbers are integers below 2^53 in magnitude; larger ones are encoded as byte strings. No key
- * is `__proto__` or consists of digits only.
+ * Data that can be encoded. Numbers are integers below 2^53 in magnitude; larger ones are encoded as byte
+ * strings. No key is `__proto__` or consists of digits only.
  */
 export type PlainData =
   | null
@@ -159,7 +159,10 @@ export const naturalField = (bits: number) =>
     { decode: (bytes) => bytesToBigint(bytes), encode: (value) => bigintToBytes(value) },
   );
 
-/** An integer |x| < 2^bits, encoded as a byte string: a sign byte (0 or 1), then |x| as in {@link naturalField}. */
+/**
+ * An integer |x| < 2^bits, encoded as a byte string: a sign byte (0 or 1), then |x| as in
+ * {@link naturalField}.
+ */
 export const integerField = (bits: number) =>
   z.codec(
     byteString.refine(

@@ -75,8 +75,8 @@ export interface MpcErrorDetails {
 }
 
 /**
- * An error with a stable code. Its message is lower case, has no full stop, and never contains a secret or unescaped text
- * from a peer.
+ * An error with a stable code. Its message is lower case, has no full stop, and never contains a secret or
+ * unescaped text from a peer.
  */
 export class MpcError extends Error {
   readonly code: ErrorCode;

@@ -9,8 +9,8 @@ type Schema = z.core.$ZodType;
 type DecodedMap = Readonly<Record<string, unknown>>;
 
 /**
- * The path of the first byte string in `value` where `schema` expects a map. zod tries every option of a union without a
- * discriminator, so such a union must not allow both a map and a byte string in one place.
+ * The path of the first byte string in `value` where `schema` expects a map. zod tries every option of a
+ * union without a discriminator, so such a union must not allow both a map and a byte string in one place.
  */
 export function misplacedBytes(schema: Schema | null | undefined, value: unknown): string[] | undefined {
   if (!schema || typeof value !== 'object' || value === null) return undefined;

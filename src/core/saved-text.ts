@@ -109,7 +109,10 @@ export function savedPieces(): (piece: Uint8Array) => Uint8Array {
   };
 }
 
-/** V8 keeps the text of the last match of any regular expression alive. This replaces that text, which may be a secret. */
+/**
+ * V8 keeps the text of the last match of any regular expression alive. This replaces that text, which may be
+ * a secret.
+ */
 export const forgetLastMatch = (): void => void /^/.test('');
 
 /**

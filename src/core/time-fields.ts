@@ -1,10 +1,16 @@
 /** Schema fields for times from peers. Every accepted value can be printed, stored and read again. */
 import { z } from 'zod';
 
-/** The last millisecond of the year 9999. `toISOString` gives later years six digits, which no stored format accepts. */
+/**
+ * The last millisecond of the year 9999. `toISOString` gives later years six digits, which no stored format
+ * accepts.
+ */
 export const MAX_TIME = 253_402_300_799_999;
 
-/** A date as `toISOString` writes it: exactly 24 characters. Without a precision, zod accepts any number of decimals. */
+/**
+ * A date as `toISOString` writes it: exactly 24 characters. Without a precision, zod accepts any number of
+ * decimals.
+ */
 export const dateField = z.iso.datetime({ precision: 3 });
 
 /** Milliseconds since 1970, up to {@link MAX_TIME}. */

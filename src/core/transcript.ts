@@ -1,6 +1,7 @@
 /**
- * The hash H(tag; f1, …, fk) of docs/security/protocol.md: SHAKE256 of the fields, encoded unambiguously as in NIST SP 800-185
- * (encode_string, right_encode). Long outputs are an AES-256-CTR stream with the hash as key.
+ * The hash H(tag; f1, …, fk) of docs/security/protocol.md: SHAKE256 of the fields, encoded unambiguously as
+ * in NIST SP 800-185 (encode_string, right_encode). Long outputs are an AES-256-CTR stream with the hash as
+ * key.
  */
 import { createCipheriv, createHash, type Hash } from 'node:crypto';
 import { bigintToBytes, bytesToBigint, signedToBytes } from './bytes.js';
@@ -14,8 +15,8 @@ export interface SignedField {
 }
 
 /**
- * One field: bytes, text in UTF-8, a non-negative integer in minimal big-endian bytes, a {@link SignedField}, or a list.
- * A list is hashed as its length, followed by each item as a field of its own.
+ * One field: bytes, text in UTF-8, a non-negative integer in minimal big-endian bytes, a {@link SignedField},
+ * or a list. A list is hashed as its length, followed by each item as a field of its own.
  */
 export type HashField = Uint8Array | string | bigint | SignedField | readonly HashField[];
 
@@ -86,9 +87,9 @@ class HashInput {
 /**
  * H(tag; fields), `length` bytes long (at most 4096).
  *
- * The input of SHAKE256 differs whenever the tag, the bytes of a field or the length differ. But the types of fields are
- * not hashed: 'a', the byte 0x61 and the integer 97 count as the same field. So always use a tag with the same types in
- * the same order.
+ * The input of SHAKE256 differs whenever the tag, the bytes of a field or the length differ. But the types of
+ * fields are not hashed: 'a', the byte 0x61 and the integer 97 count as the same field. So always use a tag
+ * with the same types in the same order.
  */
 export function hash(tag: string, fields: readonly HashField[], length = 32): Uint8Array {
   invariant(length > 0 && length <= 4096, 'hash: use hashStream for long outputs');

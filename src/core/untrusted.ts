@@ -188,7 +188,10 @@ export function quotedPair(first: string, second: string, max = QUOTE_MAX): read
   return [from(one), from(other)];
 }
 
-/** Like {@link HIDDEN}, for several lines. Of three or more line breaks in a row, only the first and the last are kept. */
+/**
+ * Like {@link HIDDEN}, for several lines. Of three or more line breaks in a row, only the first and the last
+ * are kept.
+ */
 const HIDDEN_IN_LINES = /(?<=\n)\n+(?=\n)| {2,}|^ | $|[^ -~\n]+/gmu;
 
 /**

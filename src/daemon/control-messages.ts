@@ -239,7 +239,10 @@ export const CONTROL_SCHEMAS = {
    * - `unknown`: the sender has not approved this request.
    */
   reserved: z.strictObject({ id, turn, answer: z.enum(['reserved', 'busy', 'unknown']) }),
-  /** The sender's request has ended. `parties` are those of the last proposal or attempt, if the sender still knows them. */
+  /**
+   * The sender's request has ended. `parties` are those of the last proposal or attempt, if the sender still
+   * knows them.
+   */
   end: z.strictObject({ id, state: z.enum(END_STATES), code, reason, parties: partiesField.exactOptional() }),
   /**
    * The answer to `end`: the request has also ended at the sender, and does not count towards the receiver's

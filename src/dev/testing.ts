@@ -1,5 +1,6 @@
 /**
- * `ecdsa-mpc/testing`: a throw-away cluster for the tests of an application. See docs/develop/local-cluster.md.
+ * `ecdsa-mpc/testing`: a throw-away cluster for the tests of an application. See
+ * docs/develop/local-cluster.md.
  *
  *     const cluster = await startCluster();
  *     const service = await connect({ url: cluster.url, secret: cluster.secret });

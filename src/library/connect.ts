@@ -255,7 +255,10 @@ export class Key {
     return this.#details.ethereum as `0x${string}` | undefined;
   }
 
-  /** The Bitcoin network of a key on secp256k1 or BIP-340: `mainnet`, `testnet`, `testnet4`, `signet` or `regtest`. */
+  /**
+   * The Bitcoin network of a key on secp256k1 or BIP-340: `mainnet`, `testnet`, `testnet4`, `signet` or
+   * `regtest`.
+   */
   get network(): string | undefined {
     return this.#details.network;
   }

@@ -26,7 +26,10 @@ export interface Endpoint {
 /** The error hint for when the daemon remains unreachable while a durable request is open. */
 export const WAIT_AGAIN = 'the request goes on: when the daemon is back, call `service.wait` with its id';
 
-/** A request is open while it is `waiting` or `running`. All other states are final: see docs/develop/requests.md. */
+/**
+ * A request is open while it is `waiting` or `running`. All other states are final: see
+ * docs/develop/requests.md.
+ */
 export type RequestState = (typeof REQUEST_STATES)[number];
 
 /** A request that continues to run after the call that created it has returned. */

@@ -50,7 +50,8 @@ export class Dialler {
     for (let failures = 0; !signal.aborted; failures += 1) {
       // Reset the backoff after a connection that worked, because the peer is probably still running.
       if (await this.#dial()) failures = 0;
-      // Half of the pause is random, so that parties that were cut off together do not all dial at the same time.
+      // Half of the pause is random, so that parties that were cut off together do not all dial at the same
+      // time.
       const longest = Math.min(redialMaxMillis, redialMillis * 2 ** Math.min(failures, 20));
       await pause(longest * (randomInt(500, 1000) / 1000), undefined, { signal, ref: false }).catch(() => {});
     }

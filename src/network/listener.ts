@@ -1,8 +1,8 @@
 /**
  * The listening side: accepts TLS connections on this party's port.
  *
- * Until a connection is authenticated, the limits of {@link UnauthenticatedConnections} apply to it. A connection from a party
- * is authenticated within milliseconds.
+ * Until a connection is authenticated, the limits of {@link UnauthenticatedConnections} apply to it. A
+ * connection from a party is authenticated within milliseconds.
  */
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls';

@@ -91,7 +91,10 @@ export function signingCertificate(signed: PartySignature, digest: Uint8Array): 
 export interface SignatureTrust {
   readonly authority: X509Certificate;
   readonly parties: readonly KnownParty[];
-  /** The fingerprint of the certificate that the signer is using, if known. It matters in a cluster without pins. */
+  /**
+   * The fingerprint of the certificate that the signer is using, if known. It matters in a cluster without
+   * pins.
+   */
   readonly inUse: string | undefined;
   readonly now: Date;
 }

@@ -364,8 +364,8 @@ interface ActiveTls {
 
 /**
  * Calls `use` with the TLS options for listening, and with the options for dialling and the CA certificates.
- * In both roles, OpenSSL checks the peer's certificate against the cluster's CA only, and {@link identifyPeer}
- * acts on the result.
+ * In both roles, OpenSSL checks the peer's certificate against the cluster's CA only, and
+ * {@link identifyPeer} acts on the result.
  *
  * The private key must not stay in memory outside of OpenSSL's contexts. A server keeps the options that it
  * was given, so it gets a copy of the key, which is wiped once the context has been created. Throws

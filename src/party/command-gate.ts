@@ -1,4 +1,7 @@
-/** The gate of commands that run without a daemon. Each party's operator starts the command, so no approval rules apply. */
+/**
+ * The gate of commands that run without a daemon. Each party's operator starts the command, so no approval
+ * rules apply.
+ */
 import type { OperationName } from '../config/operations.js';
 import { toHex } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';

@@ -347,7 +347,10 @@ export type DaemonEvent =
        */
       readonly request?: string | undefined;
     }
-  /** The approval policy in force has a test that fails, or an address with a wrong checksum. It stays in force. */
+  /**
+   * The approval policy in force has a test that fails, or an address with a wrong checksum. It stays in
+   * force.
+   */
   | {
       readonly event: 'approval-policy-warning';
       readonly party: PartyName;
@@ -363,7 +366,9 @@ export type DaemonEvent =
       /** The hash of the peer's policy; absent if it has none. */
       readonly hash?: string | undefined;
     }
-  /** A request with an idempotency key is now durable: it continues without its caller, and after a restart. */
+  /**
+   * A request with an idempotency key is now durable: it continues without its caller, and after a restart.
+   */
   | { readonly event: 'lasting'; readonly party: PartyName; readonly id: string }
   /** A request has finished, successfully or not. */
   | {
@@ -397,7 +402,10 @@ export type DaemonEvent =
       readonly person?: string | undefined;
       readonly id?: string | undefined;
     }
-  /** A check of oblivious transfers has failed: `peer` has cheated, or is broken. The pairwise setup is never used again. */
+  /**
+   * A check of oblivious transfers has failed: `peer` has cheated, or is broken. The pairwise setup is never
+   * used again.
+   */
   | {
       readonly event: 'setup-void';
       readonly party: PartyName;

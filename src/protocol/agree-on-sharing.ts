@@ -1,7 +1,7 @@
 /**
- * The first step of every operation on a stored key (docs/security/protocol.md §9). The hellos have determined the newest
- * sharing that all participants hold. Now they complete its confirmation, if that was interrupted, and choose a
- * set-up that all of them hold.
+ * The first step of every operation on a stored key (docs/security/protocol.md §9). The hellos have
+ * determined the newest sharing that all participants hold. Now they complete its confirmation, if that was
+ * interrupted, and choose a set-up that all of them hold.
  */
 import { z } from 'zod';
 import { equalBytes } from '../core/bytes.js';
@@ -68,9 +68,10 @@ const includes = (list: readonly Uint8Array[], id: Uint8Array): boolean =>
   list.some((other) => equalBytes(other, id));
 
 /**
- * Chooses one of `stored`, which the hello has listed. If all parties of the key take part and one of them has not
- * received all confirmations, all confirm the sharing again. A `shared` operation, beside which others use the key,
- * leaves that to a later one. All participants reach the same result, because it depends only on broadcast data.
+ * Chooses one of `stored`, which the hello has listed. If all parties of the key take part and one of them
+ * has not received all confirmations, all confirm the sharing again. A `shared` operation, beside which
+ * others use the key, leaves that to a later one. All participants reach the same result, because it depends
+ * only on broadcast data.
  */
 export async function agreeOnSharing(
   run: Run,

@@ -1,10 +1,11 @@
 /**
- * Joint Feldman verifiable secret sharing: what all ways to make shares have in common (docs/security/protocol.md §5, §9). Every
- * participant shares a secret a_i along the policy: it commits to its Feldman commitments F_i, then opens them and sends each
- * party of the policy its share, which that party checks. Feldman, FOCS 1987; Benaloh–Leichter, CRYPTO 1988.
+ * Joint Feldman verifiable secret sharing: what all ways to make shares have in common
+ * (docs/security/protocol.md §5, §9). Every participant shares a secret a_i along the policy: it commits to
+ * its Feldman commitments F_i, then opens them and sends each party of the policy its share, which that party
+ * checks. Feldman, FOCS 1987; Benaloh–Leichter, CRYPTO 1988.
  *
- * In a key generation a_i is random, and proved. In all others everybody knows a_i·G beforehand. So F_i is sent without it,
- * the constant of the root, and nobody can share anything else.
+ * In a key generation a_i is random, and proved. In all others everybody knows a_i·G beforehand. So F_i is
+ * sent without it, the constant of the root, and nobody can share anything else.
  */
 import { z } from 'zod';
 import { equalBytes } from '../core/bytes.js';
@@ -33,7 +34,10 @@ export interface DealingParams {
 
 /** The sum of all parties' dealings. */
 export interface Dealt {
-  /** Σ_j (this party's share of a_j) mod q; 0 without a place in the policy. Secret: keep it as bytes that can be wiped. */
+  /**
+   * Σ_j (this party's share of a_j) mod q; 0 without a place in the policy. Secret: keep it as bytes that can
+   * be wiped.
+   */
   readonly share: bigint;
   /** Σ_j a_j·G. */
   readonly constant: Point;
@@ -89,8 +93,8 @@ function commitment(run: Run, params: DealingParams, dealer: PartyName, opening:
 }
 
 /**
- * Runs the dealing among all parties of `run`. `secret` is this party's a_i where `constants` names it. Aborts naming the dealers
- * whose commitment, proof or share is invalid.
+ * Runs the dealing among all parties of `run`. `secret` is this party's a_i where `constants` names it.
+ * Aborts naming the dealers whose commitment, proof or share is invalid.
  */
 export async function deal(run: Run, params: DealingParams, secret = 0n): Promise<Dealt> {
   const { curve, policy } = params;

@@ -1,14 +1,20 @@
-/** The last two rounds of a signing session, which all schemes have in common (docs/security/protocol.md §8): the partial signatures, and the answer. */
+/**
+ * The last two rounds of a signing session, which all schemes have in common (docs/security/protocol.md §8):
+ * the partial signatures, and the answer.
+ */
 import { z } from 'zod';
 import { MpcError, type PartyName, throwIfAborted } from '../core/errors.js';
 import type { Signature } from '../crypto/curve/ecdsa.js';
 import { directRound, type PeerMap, type Round, type Run, toEach } from './session/run.js';
 
-/** The store of a party whose partial signatures must outlast the session. Nothing leaves the party until a promise resolves. */
+/**
+ * The store of a party whose partial signatures must outlast the session. Nothing leaves the party until a
+ * promise resolves.
+ */
 export interface PartialKeeper<T> {
   /**
-   * Called with the new partial signatures before `ready` leaves: so no signer's partial signature leaves before all signers have stored theirs.
-   * Resolves to whether all of the partial signatures are stored.
+   * Called with the new partial signatures before `ready` leaves: so no signer's partial signature leaves
+   * before all signers have stored theirs. Resolves to whether all of the partial signatures are stored.
    */
   readonly made: (partials: readonly T[]) => Promise<boolean> | undefined;
   /** Called at a receiver, before the other signers hear that it has the signatures. */
@@ -19,8 +25,9 @@ export interface Delivery<T> {
   /** The parties that get the signatures: members of the quorum. */
   readonly receivers: readonly PartyName[];
   /**
-   * Called once for all items before this party's partial signatures leave it, or are used here if nobody else gets
-   * them. They wait until it resolves. If it rejects, the session ends, and nobody has received anything.
+   * Called once for all items before this party's partial signatures leave it, or are used here if nobody
+   * else gets them. They wait until it resolves. If it rejects, the session ends, and nobody has received
+   * anything.
    */
   readonly gate: () => Promise<void>;
   readonly keeper?: PartialKeeper<T> | undefined;
@@ -35,13 +42,16 @@ export interface OwnPartials<Message> {
   readonly message: Message;
   /** Whether the partial signatures outlast the session. */
   readonly areStored: boolean;
-  /** Makes the signatures at a receiver, of the messages of its peers. Throws unless all signatures are valid. */
+  /**
+   * Makes the signatures at a receiver, of the messages of its peers. Throws unless all signatures are valid.
+   */
   readonly assemble: (messages: PeerMap<Message>) => readonly Signature[] | Promise<readonly Signature[]>;
 }
 
 /**
- * Returns the signatures to receivers, and `undefined` to the other signers once all receivers have answered that they have them.
- * Throws `UNDECIDED` when the session fails after this party's partial signatures have left it: another receiver may have the signatures.
+ * Returns the signatures to receivers, and `undefined` to the other signers once all receivers have answered
+ * that they have them. Throws `UNDECIDED` when the session fails after this party's partial signatures have
+ * left it: another receiver may have the signatures.
  */
 export async function deliverPartials<Message>(
   run: Run,
@@ -52,8 +62,8 @@ export async function deliverPartials<Message>(
   const otherReceivers = receivers.filter((name) => name !== run.self);
   const isReceiver = receivers.includes(run.self);
 
-  // Stored partial signatures that stay here count as used only when the others have come: until then this party can still sign with
-  // another quorum.
+  // Stored partial signatures that stay here count as used only when the others have come: until then this
+  // party can still sign with another quorum.
   const isUsedLate = areStored && otherReceivers.length === 0;
   if (!isUsedLate) await input.gate();
   throwIfAborted(run.signal);

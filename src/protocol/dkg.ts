@@ -1,6 +1,7 @@
 /**
- * Distributed key generation (docs/security/protocol.md §5). All parties commit to a Feldman sharing before they open it, so
- * that no party chooses its part after it has seen the others'. All confirm the key before anybody uses or shows it.
+ * Distributed key generation (docs/security/protocol.md §5). All parties commit to a Feldman sharing before
+ * they open it, so that no party chooses its part after it has seen the others'. All confirm the key before
+ * anybody uses or shows it.
  */
 import { type NetworkName, onNetwork } from '../core/bitcoin-networks.js';
 import { Secret } from '../core/bytes.js';
@@ -25,8 +26,8 @@ export const dkgRounds = (params: DkgParams): readonly AnyRound[] => [
 ];
 
 /**
- * Generates a key of epoch 0, which all n parties have confirmed. Calls `store` before it sends the confirmation. The
- * caller disposes the share.
+ * Generates a key of epoch 0, which all n parties have confirmed. Calls `store` before it sends the
+ * confirmation. The caller disposes the share.
  */
 export async function dkg(
   run: Run,

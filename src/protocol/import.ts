@@ -1,6 +1,7 @@
 /**
- * Import of a private key from elsewhere (docs/security/protocol.md §5): the importer shares it among all parties, and the others share 0.
- * Everybody knows X = x·G beforehand, so the importer cannot share another key, and nobody else can change it.
+ * Import of a private key from elsewhere (docs/security/protocol.md §5): the importer shares it among all
+ * parties, and the others share 0. Everybody knows X = x·G beforehand, so the importer cannot share another
+ * key, and nobody else can change it.
  */
 
 import { z } from 'zod';
@@ -64,8 +65,8 @@ export function importRounds(params: ImportParams): readonly AnyRound[] {
 }
 
 /**
- * Makes a sharing of the key, which all parties have confirmed. Calls `store` before it sends the confirmation. The caller
- * disposes the share.
+ * Makes a sharing of the key, which all parties have confirmed. Calls `store` before it sends the
+ * confirmation. The caller disposes the share.
  */
 export async function importKey(
   run: Run,

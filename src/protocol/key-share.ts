@@ -1,6 +1,6 @@
 /**
- * A sharing of a key and one party's share. Key generation makes them and a refresh replaces them (docs/security/protocol.md
- * §5, §9).
+ * A sharing of a key and one party's share. Key generation makes them and a refresh replaces them
+ * (docs/security/protocol.md §5, §9).
  */
 
 import type { TestNetwork } from '../core/bitcoin-networks.js';
@@ -46,8 +46,8 @@ export interface Sharing {
   /** 0 after key generation. Each later sharing has a higher one than all that its makers knew of. */
   readonly epoch: number;
   /**
-   * Identifier of this sharing, 32 bytes: a hash of the record. Unlike the epoch it is unique: parties that do not know of
-   * one another's sharings can make two of the same epoch.
+   * Identifier of this sharing, 32 bytes: a hash of the record. Unlike the epoch it is unique: parties that
+   * do not know of one another's sharings can make two of the same epoch.
    */
   readonly shid: Uint8Array;
   /** The public key X. */

@@ -1,4 +1,7 @@
-/** A party's partial signature, in either scheme, and the form in which it is stored (docs/security/protocol.md §8, Stored partial signatures). */
+/**
+ * A party's partial signature, in either scheme, and the form in which it is stored
+ * (docs/security/protocol.md §8, Stored partial signatures).
+ */
 import { z } from 'zod';
 import { bytesToBigint } from '../core/bytes.js';
 import { bytesField } from '../core/codec.js';

@@ -1,7 +1,7 @@
 /**
- * The first step of key generation with stored keys (docs/security/protocol.md §5). If an earlier key generation was
- * interrupted during the confirmation, and every party has stored its key, the parties complete that key instead of
- * making another.
+ * The first step of key generation with stored keys (docs/security/protocol.md §5). If an earlier key
+ * generation was interrupted during the confirmation, and every party has stored its key, the parties
+ * complete that key instead of making another.
  */
 import { z } from 'zod';
 import { equalBytes, sortedUnique } from '../core/bytes.js';
@@ -51,8 +51,8 @@ export interface Completed {
 }
 
 /**
- * Looks for a sharing that all parties have stored and at least one holds as pending. All confirm it; `undefined`: there is
- * none. All parties of the cluster take part.
+ * Looks for a sharing that all parties have stored and at least one holds as pending. All confirm it;
+ * `undefined`: there is none. All parties of the cluster take part.
  */
 export async function completePending(
   run: Run,

@@ -1,4 +1,7 @@
-/** The point multiplications of ECDSA batches, on worker threads: the main thread limits how many signatures a party can make. */
+/**
+ * The point multiplications of ECDSA batches, on worker threads: the main thread limits how many signatures a
+ * party can make.
+ */
 import { Secret } from '../core/bytes.js';
 import {
   type Coordinates,
@@ -72,5 +75,8 @@ export const multiplyBaseAll = multiplying('multiplyBaseAll');
 export const multiplyBasePublic = multiplying('multiplyBasePublic');
 export const areMultiples = checking('areMultiples', { toTheEnd: false });
 
-/** This check outlives its session: a receiver that has all partial signatures must still verify and store the signatures. */
+/**
+ * This check outlives its session: a receiver that has all partial signatures must still verify and store the
+ * signatures.
+ */
 export const areMultiplesPublic = checking('areMultiplesPublic', { toTheEnd: true });

@@ -1,10 +1,10 @@
 /**
- * Presigning (docs/security/protocol.md §8): Doerner–Kondi–Lee–shelat, "Threshold ECDSA in Three Rounds" (ePrint 2023/765),
- * Protocol 3.6, rounds 1 to 3, over any two-party multiplication.
+ * Presigning (docs/security/protocol.md §8): Doerner–Kondi–Lee–shelat, "Threshold ECDSA in Three Rounds"
+ * (ePrint 2023/765), Protocol 3.6, rounds 1 to 3, over any two-party multiplication.
  *
- * Symbols are the paper's: P_i multiplies its nonce share r_i and key share sk_i with every other party's φ_j by
- * one two-input multiplication per ordered pair; the consistency checks in the exponent tie the inputs of those
- * multiplications to R_i and pk_i.
+ * Symbols are the paper's: P_i multiplies its nonce share r_i and key share sk_i with every other party's φ_j
+ * by one two-input multiplication per ordered pair; the consistency checks in the exponent tie the inputs of
+ * those multiplications to R_i and pk_i.
  */
 import { z } from 'zod';
 import { equalBytes, Secret } from '../core/bytes.js';
@@ -48,8 +48,8 @@ export interface PresignatureBinding {
 }
 
 /**
- * A presignature, which signs one message. Two signatures with one presignature reveal the key. Therefore its secrets
- * can be reserved only once, and it has no encoding: it exists only in memory.
+ * A presignature, which signs one message. Two signatures with one presignature reveal the key. Therefore its
+ * secrets can be reserved only once, and it has no encoding: it exists only in memory.
  */
 export class Presignature implements Disposable {
   /** φ_i, u_i and v_i, 32 bytes each. */
@@ -66,8 +66,8 @@ export class Presignature implements Disposable {
   }
 
   /**
-   * Returns φ_i, u_i and v_i, 32 bytes each, which the caller disposes. Call it before sending the hello that names the
-   * presignature. Throws `BUG` at the second call, and after disposal.
+   * Returns φ_i, u_i and v_i, 32 bytes each, which the caller disposes. Call it before sending the hello that
+   * names the presignature. Throws `BUG` at the second call, and after disposal.
    */
   reserve(): Secret {
     const secret = this.#secret;
@@ -130,8 +130,8 @@ const commitment = (sid: Uint8Array, party: PartyName, R: readonly Point[], blin
   hash('presign commit', [sid, party, R.map((point) => point.toBytes()), blind]);
 
 /**
- * sk_i = λ_i·x_i + ζ_i, from the two summands of x_i. ζ_i joins the first product before the second does, so that no intermediate
- * value is a multiple of x_i. Exported for `make timing`.
+ * sk_i = λ_i·x_i + ζ_i, from the two summands of x_i. ζ_i joins the first product before the second does, so
+ * that no intermediate value is a multiple of x_i. Exported for `make timing`.
  */
 export const additiveShare = (
   curve: Curve,
@@ -144,7 +144,10 @@ export const additiveShare = (
 const present = <T>(values: PeerMap<T | undefined>): PeerMap<T> =>
   new Map([...values].filter((entry): entry is [PartyName, T] => entry[1] !== undefined));
 
-/** The consistency checks in the exponent: χ·R_j = Γ^u + d^u·G and χ·pk_j = Γ^v + d^v·G for every presignature. */
+/**
+ * The consistency checks in the exponent: χ·R_j = Γ^u + d^u·G and χ·pk_j = Γ^v + d^v·G for every
+ * presignature.
+ */
 const inputsFit = (
   run: Run,
   curve: Curve,
@@ -162,9 +165,9 @@ const inputsFit = (
   );
 
 /**
- * Makes `count` presignatures, 1 to 64, among the participants of `run`, which must be a reduced quorum: exactly the
- * parties that sign. The caller disposes them. Aborts naming the peers whose multiplication, commitment or consistency
- * check fails for any of them.
+ * Makes `count` presignatures, 1 to 64, among the participants of `run`, which must be a reduced quorum:
+ * exactly the parties that sign. The caller disposes them. Aborts naming the peers whose multiplication,
+ * commitment or consistency check fails for any of them.
  */
 export async function presign(run: Run, input: PresignInput, count = 1): Promise<Presignature[]> {
   invariant(count >= 1 && count <= MAX_PRESIGNATURES, `${count} presignatures in one session`);

@@ -1,6 +1,7 @@
 /**
- * Proactive refresh (docs/security/protocol.md §9). Every party deals a sharing of 0, which changes all shares but not the
- * key. The parties also make a new pairwise set-up. Each party stores both before it confirms them.
+ * Proactive refresh (docs/security/protocol.md §9). Every party deals a sharing of 0, which changes all
+ * shares but not the key. The parties also make a new pairwise set-up. Each party stores both before it
+ * confirms them.
  */
 
 import { onNetwork } from '../core/bitcoin-networks.js';
@@ -43,8 +44,8 @@ export const sharingState = (share: KeyShare, pairwise: PairwiseSetup): SharingS
 });
 
 /**
- * Makes the share and set-up of the next epoch, which all n parties have confirmed: the old ones may be erased. Calls
- * `store` before it sends the confirmation. The caller disposes the result, and `old`.
+ * Makes the share and set-up of the next epoch, which all n parties have confirmed: the old ones may be
+ * erased. Calls `store` before it sends the confirmation. The caller disposes the result, and `old`.
  */
 export async function refresh(
   run: Run,

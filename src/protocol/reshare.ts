@@ -1,9 +1,10 @@
 /**
- * Other parties, another policy, the same key (docs/security/protocol.md §9). A quorum of the old holders shares what its shares add up
- * to, the private key, among the new ones. Desmedt and Jajodia 1997; Wong, Wang and Wing 2002.
+ * Other parties, another policy, the same key (docs/security/protocol.md §9). A quorum of the old holders
+ * shares what its shares add up to, the private key, among the new ones. Desmedt and Jajodia 1997; Wong, Wang
+ * and Wing 2002.
  *
- * All participants note the new sharing before anybody stores a share of it, and the old shares are erased only when all new
- * ones are proved. succession.ts says who must be there.
+ * All participants note the new sharing before anybody stores a share of it, and the old shares are erased
+ * only when all new ones are proved. succession.ts says who must be there.
  */
 
 import { z } from 'zod';
@@ -38,8 +39,9 @@ export interface ReshareSteps {
 const MAX_KNOWN = 16;
 
 /**
- * What a participant tells of the sharings that it knows: the newest that is confirmed, and then the highest epochs. A peer can
- * cut off any number of attempts. Each participant checks those of which it does not tell by itself.
+ * What a participant tells of the sharings that it knows: the newest that is confirmed, and then the highest
+ * epochs. A peer can cut off any number of attempts. Each participant checks those of which it does not tell
+ * by itself.
  */
 function mostTelling(known: readonly KnownSharing[]): KnownSharing[] {
   const sorted = known.toSorted((a, b) => b.sharing.epoch - a.sharing.epoch);
@@ -78,9 +80,9 @@ export function reshareRounds({ old: { curve }, policy }: Succession): readonly 
 }
 
 /**
- * Gives the key other holders. `held` is this party's share of the old sharing, if it brings one, and stays the caller's. `known`
- * are all sharings of the key that this party has a share of or has noted. Returns the new sharing. Throws `DISAGREEMENT` when
- * the participants may not replace the old one.
+ * Gives the key other holders. `held` is this party's share of the old sharing, if it brings one, and stays
+ * the caller's. `known` are all sharings of the key that this party has a share of or has noted. Returns the
+ * new sharing. Throws `DISAGREEMENT` when the participants may not replace the old one.
  */
 export async function reshare(
   run: Run,

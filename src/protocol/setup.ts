@@ -1,6 +1,6 @@
 /**
- * Pairwise set-up (docs/security/protocol.md §6): a seed shared with each peer, from which every quorum derives sharings of
- * zero, and the state of the two-party multiplication.
+ * Pairwise set-up (docs/security/protocol.md §6): a seed shared with each peer, from which every quorum
+ * derives sharings of zero, and the state of the two-party multiplication.
  */
 import { z } from 'zod';
 import { equalBytes, Secret } from '../core/bytes.js';
@@ -106,8 +106,9 @@ export async function setup(run: Run, multiplication: Multiplication): Promise<P
 }
 
 /**
- * Makes a set-up for the sharing of `share` in a session of its own, and waits until all participants have confirmed
- * it: older ones may be erased. Calls `store` before it sends the confirmation. The caller disposes the set-up.
+ * Makes a set-up for the sharing of `share` in a session of its own, and waits until all participants have
+ * confirmed it: older ones may be erased. Calls `store` before it sends the confirmation. The caller disposes
+ * the set-up.
  */
 export async function confirmedSetup(
   run: Run,
@@ -120,7 +121,10 @@ export async function confirmedSetup(
   return made;
 }
 
-/** This party's share ζ_i of a sharing of zero: the ζ_i of all participants add up to 0 mod q. `sid` must be fresh. */
+/**
+ * This party's share ζ_i of a sharing of zero: the ζ_i of all participants add up to 0 mod q. `sid` must be
+ * fresh.
+ */
 export function zeroShare(run: Run, seeds: PeerMap<Secret>, sid: Uint8Array, q: bigint): bigint {
   const sum = run.peers.reduce((zeta, peer) => {
     const prf = hashToScalar('zero share', [ofPeer(seeds, peer).bytes, sid], q);

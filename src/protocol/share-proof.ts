@@ -1,9 +1,10 @@
 /**
- * Proofs of shares (docs/security/protocol.md §9): a party confirms a sharing by a proof that it knows its own
- * share of it. A hash would not do: whoever has stolen a party's TLS key, but not its share, could send that, too, and
- * make the others erase what still works.
+ * Proofs of shares (docs/security/protocol.md §9): a party confirms a sharing by a proof that it knows its
+ * own share of it. A hash would not do: whoever has stolen a party's TLS key, but not its share, could send
+ * that, too, and make the others erase what still works.
  *
- * The proofs of all parties are the confirmation of a sharing. It convinces anybody, so whoever has it can hand it on.
+ * The proofs of all parties are the confirmation of a sharing. It convinces anybody, so whoever has it can
+ * hand it on.
  */
 import { z } from 'zod';
 import { bytesToBigint, concatBytes, disposeOnFailure } from '../core/bytes.js';
@@ -28,8 +29,8 @@ export const confirmationSchema = z.strictObject({
 }) satisfies z.ZodType<Confirmation>;
 
 /**
- * The round `confirm` of a step, for {@link confirmShare}: H("holding"; shid), and Π^dlog for the sender's public share
- * X_i; null: it has none.
+ * The round `confirm` of a step, for {@link confirmShare}: H("holding"; shid), and Π^dlog for the sender's
+ * public share X_i; null: it has none.
  */
 export const shareProofRound = memoized((curve: Curve, step: string) =>
   directRound({
@@ -48,9 +49,10 @@ const contextOf = (
 ) => proofContext({ sid }, { step: confirmed, curve }, prover, '*', shid);
 
 /**
- * Exchanges proofs of the shares of `provers`, by default all participants. This party's `share` must be stored already.
- * Returns the confirmation, which is complete if all parties of the sharing have proved. Throws `EQUIVOCATION`, naming nobody,
- * if a peer confirms another sharing, and `PROTOCOL` naming the peers that do not prove their share.
+ * Exchanges proofs of the shares of `provers`, by default all participants. This party's `share` must be
+ * stored already. Returns the confirmation, which is complete if all parties of the sharing have proved.
+ * Throws `EQUIVOCATION`, naming nobody, if a peer confirms another sharing, and `PROTOCOL` naming the peers
+ * that do not prove their share.
  */
 export async function confirmShare(
   run: Run,
@@ -100,9 +102,9 @@ export function verifyConfirmation(sharing: Sharing, { sid, proofs }: Confirmati
 }
 
 /**
- * Stores `made`, which belongs to `share`, and then confirms it: peers may erase what it replaces as soon as they have
- * all proofs. `store` must resolve only when everything is on disk and has been read back; without it, nothing is
- * stored. Disposes `made` if it fails.
+ * Stores `made`, which belongs to `share`, and then confirms it: peers may erase what it replaces as soon as
+ * they have all proofs. `store` must resolve only when everything is on disk and has been read back; without
+ * it, nothing is stored. Disposes `made` if it fails.
  */
 export async function storeAndConfirm<T extends Disposable>(
   run: Run,

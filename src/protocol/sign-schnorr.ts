@@ -1,6 +1,7 @@
 /**
- * Makes up to 64 Schnorr signatures in one session (docs/security/protocol.md §8, Schnorr signatures). This is FROST (RFC 9591), with the
- * coefficients of a policy in the place of Lagrange's. Nonces are drawn here, after the messages are fixed, and never leave this file.
+ * Makes up to 64 Schnorr signatures in one session (docs/security/protocol.md §8, Schnorr signatures). This
+ * is FROST (RFC 9591), with the coefficients of a policy in the place of Lagrange's. Nonces are drawn here,
+ * after the messages are fixed, and never leave this file.
  */
 import { z } from 'zod';
 import { Secret, toHex } from '../core/bytes.js';
@@ -108,15 +109,18 @@ export const schnorrDescriptor = (items: readonly SchnorrItem[]): Descriptor =>
     ]),
   );
 
-/** The same for a session that sends stored partial signatures. Equal names show that all signers have seen the same nonce points. */
+/**
+ * The same for a session that sends stored partial signatures. Equal names show that all signers have seen
+ * the same nonce points.
+ */
 export const storedSchnorrDescriptor = (items: readonly StoredSchnorrItem[]): Descriptor => ({
   ...schnorrDescriptor(items),
   ...Object.fromEntries(items.map(({ name }, b) => [`nonces ${b + 1}`, toHex(name)])),
 });
 
 /**
- * Signs `items`, which the descriptor of `run` must name. `deliveryOf` is given a name for the nonces of each signature. Returns
- * and throws as {@link deliverPartials}. A wrong partial signature names its sender.
+ * Signs `items`, which the descriptor of `run` must name. `deliveryOf` is given a name for the nonces of each
+ * signature. Returns and throws as {@link deliverPartials}. A wrong partial signature names its sender.
  */
 export async function signSchnorr(
   run: Run,
@@ -133,7 +137,8 @@ export async function signSchnorr(
   const storing = delivery.keeper?.made(partials);
   const areStored = storing !== undefined && (await storing);
 
-  // Round 2: their echo. A signer who was shown other nonces would send a partial signature that looks wrong, and be named though honest.
+  // Round 2: their echo. A signer who was shown other nonces would send a partial signature that looks wrong,
+  // and be named though honest.
   const ready = await run.exchange(rounds.ready, toEach(run.peers, { echo }));
   run.checkEcho(rounds.nonces, (peer) => ofPeer(ready, peer).echo);
 
@@ -141,7 +146,10 @@ export async function signSchnorr(
   return await deliver(run, items, partials, delivery, areStored);
 }
 
-/** As {@link signSchnorr}, but finishes an earlier session with the partial signatures that were stored in it. No nonce is drawn. */
+/**
+ * As {@link signSchnorr}, but finishes an earlier session with the partial signatures that were stored in it.
+ * No nonce is drawn.
+ */
 export async function signSchnorrAgain(
   run: Run,
   items: readonly StoredSchnorrItem[],

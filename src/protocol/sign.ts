@@ -1,7 +1,8 @@
 /**
- * Signs up to 64 digests in one session, each with a presignature of its own (docs/security/protocol.md §8; DKLs23, Protocol 3.6,
- * signing phase). Every presignature is re-randomised by values that are fixed after the digest (Groth–Shoup, ePrint
- * 2021/1330). No partial signature leaves before all signers are known to have the same view of the session.
+ * Signs up to 64 digests in one session, each with a presignature of its own (docs/security/protocol.md §8;
+ * DKLs23, Protocol 3.6, signing phase). Every presignature is re-randomised by values that are fixed after
+ * the digest (Groth–Shoup, ePrint 2021/1330). No partial signature leaves before all signers are known to
+ * have the same view of the session.
  */
 import { z } from 'zod';
 import { bytesToBigint, equalBytes, type Secret, toHex } from '../core/bytes.js';
@@ -44,16 +45,19 @@ interface ReservedItem extends SigningItem {
 /** The signatures of one session. Disposing it wipes the presignatures that have not been used. */
 export interface ReservedItems extends Disposable {
   readonly items: readonly ReservedItem[];
-  /** The part of the session's descriptor that names the items: digest, public key and presignature of each. */
+  /**
+   * The part of the session's descriptor that names the items: digest, public key and presignature of each.
+   */
   readonly descriptor: Descriptor;
 }
 
 /**
- * Reserves the presignatures of `items`, 1 to 64, which must belong to one sharing and quorum. Call it before sending the
- * hello of the session.
+ * Reserves the presignatures of `items`, 1 to 64, which must belong to one sharing and quorum. Call it before
+ * sending the hello of the session.
  *
- * Throws `USAGE`, and reserves nothing, for a digest that is 0 mod q, and if two items have the same presignature.
- * Anybody can make a signature on 0 without the private key; two signatures with one presignature reveal that key.
+ * Throws `USAGE`, and reserves nothing, for a digest that is 0 mod q, and if two items have the same
+ * presignature. Anybody can make a signature on 0 without the private key; two signatures with one
+ * presignature reveal that key.
  */
 export function reserveItems(items: readonly SigningItem[]): ReservedItems {
   const [first] = items;
@@ -107,7 +111,10 @@ const itemTerms = (
   [`presignature ${b + 1}`, presignature],
 ];
 
-/** This party's partial signature: (w_i, u'_i), which fit only the re-randomised nonce point R' and one digest. */
+/**
+ * This party's partial signature: (w_i, u'_i), which fit only the re-randomised nonce point R' and one
+ * digest.
+ */
 export interface EcdsaPartial extends Partial {
   readonly R: Point;
 }
@@ -163,12 +170,12 @@ interface Partial {
 }
 
 /**
- * Signs the reserved items. Returns the signatures in their order to receivers, verified under their public keys, and
- * `undefined` to the other signers once all receivers have answered that they have them. If a signature is invalid, the
- * session ends with an error that names nobody.
+ * Signs the reserved items. Returns the signatures in their order to receivers, verified under their public
+ * keys, and `undefined` to the other signers once all receivers have answered that they have them. If a
+ * signature is invalid, the session ends with an error that names nobody.
  *
- * Throws `UNDECIDED` when the session fails after this party's partial signatures have left it: another receiver may have the
- * signatures.
+ * Throws `UNDECIDED` when the session fails after this party's partial signatures have left it: another
+ * receiver may have the signatures.
  */
 export async function sign(run: Run, input: SignInput): Promise<readonly Signature[] | undefined> {
   const { reserved, keeper } = input;
@@ -184,7 +191,10 @@ export async function sign(run: Run, input: SignInput): Promise<readonly Signatu
   return await exchangePartials(run, items, partials, input, storing !== undefined && (await storing));
 }
 
-/** The part of the descriptor of a session that sends stored partial signatures: that of the first session, and every R'. */
+/**
+ * The part of the descriptor of a session that sends stored partial signatures: that of the first session,
+ * and every R'.
+ */
 export const storedDescriptor = (items: readonly StoredItem[]): Descriptor =>
   Object.fromEntries(
     items.flatMap((item, b) => [
@@ -193,7 +203,10 @@ export const storedDescriptor = (items: readonly StoredItem[]): Descriptor =>
     ]),
   );
 
-/** As {@link sign}, but finishes an earlier session with the partial signatures that were stored in it. No new partial signature is made. */
+/**
+ * As {@link sign}, but finishes an earlier session with the partial signatures that were stored in it. No new
+ * partial signature is made.
+ */
 export function signAgain(
   run: Run,
   items: readonly StoredItem[],
@@ -279,7 +292,8 @@ async function assemble(
   if ([...w, ...u].includes(0n)) run.fail('the partial signatures add up to 0');
   const quotients = curve.quotients([...w, ...u], [...u, ...w]);
   const [s, inverses] = [quotients.slice(0, items.length), quotients.slice(items.length)];
-  // (r/s)·X_e = R' − (h/s)·G. This checks the whole point, not only its x as ECDSA does: the recovery id depends on its y.
+  // (r/s)·X_e = R' − (h/s)·G. This checks the whole point, not only its x as ECDSA does: the recovery id
+  // depends on its y.
   const areValid = await areMultiplesPublic(
     run,
     curve,

@@ -76,14 +76,17 @@ export const recordOf = (sharing: Sharing): Uint8Array =>
     history: sharing.history ?? null,
   });
 
-/** Whether two sharings are the same in every field. Equal shids do not show that: see {@link sharingOfRecord}. */
+/**
+ * Whether two sharings are the same in every field. Equal shids do not show that: see
+ * {@link sharingOfRecord}.
+ */
 export const isSameSharing = (a: Sharing, b: Sharing): boolean =>
   equalBytes(a.shid, b.shid) && equalBytes(recordOf(a), recordOf(b));
 
 /**
- * The sharing of a record. Throws {@link UndecodableError} unless it is sound: its public shares belong to its key. Without a
- * history the shid cannot be recomputed, so a peer can put any shid beside any other fields. Act on such a record only if it
- * {@link isSameSharing} as one that this party has stored.
+ * The sharing of a record. Throws {@link UndecodableError} unless it is sound: its public shares belong to
+ * its key. Without a history the shid cannot be recomputed, so a peer can put any shid beside any other
+ * fields. Act on such a record only if it {@link isSameSharing} as one that this party has stored.
  */
 export function sharingOfRecord(record: Uint8Array): Sharing {
   const fields = decodeAs(recordSchema, record, RECORD_MAX_BYTES);
@@ -103,8 +106,8 @@ export function sharingOfRecord(record: Uint8Array): Sharing {
 export const recordField = decodedField(sharingOfRecord, recordOf);
 
 /**
- * The sharing with these parts, whose public shares are in the order of `parties`. Throws {@link UndecodableError}
- * unless there is one for each party, and the history is that of the sharing.
+ * The sharing with these parts, whose public shares are in the order of `parties`. Throws
+ * {@link UndecodableError} unless there is one for each party, and the history is that of the sharing.
  */
 export function sharingFromFile(
   parts: Omit<Sharing, 'publicShares' | 'history'>,

@@ -1,6 +1,7 @@
 /**
- * Which sharing of a key follows which, when its parties change (docs/security/protocol.md §9). These rules, with the order in which
- * things are stored, see to it that no crash loses the key, and that no two sharings of it live on.
+ * Which sharing of a key follows which, when its parties change (docs/security/protocol.md §9). These rules,
+ * with the order in which things are stored, see to it that no crash loses the key, and that no two sharings
+ * of it live on.
  */
 import { MpcError, type PartyName } from '../core/errors.js';
 import { formatPolicy, isSatisfied, type Policy } from '../crypto/access/policy.js';
@@ -29,15 +30,16 @@ export interface Succession {
 }
 
 /**
- * The highest epoch of a sharing that follows one of `epoch`. Nobody can check the attempts of which a peer tells, so a peer can
- * reach it each time. In the upper half the steps are so small that it cannot use the epochs up.
+ * The highest epoch of a sharing that follows one of `epoch`. Nobody can check the attempts of which a peer
+ * tells, so a peer can reach it each time. In the upper half the steps are so small that it cannot use the
+ * epochs up.
  */
 const limitAfter = (epoch: number): number => epoch + (epoch < 2 ** 31 ? 1000 : 1);
 
 /**
- * The epoch of a sharing that follows one of `epoch`: above every one that a participant knows of, or at the limit. Names those who
- * are beyond it: somebody lies, since nobody gets there by following this rule. `confirmed` is the highest epoch that this party
- * itself has seen confirmed.
+ * The epoch of a sharing that follows one of `epoch`: above every one that a participant knows of, or at the
+ * limit. Names those who are beyond it: somebody lies, since nobody gets there by following this rule.
+ * `confirmed` is the highest epoch that this party itself has seen confirmed.
  */
 export async function nextEpoch(
   run: Run,
@@ -53,7 +55,8 @@ export async function nextEpoch(
     throw new MpcError('DISAGREEMENT', `${run.self} knows of a later epoch than ${next}`, {
       hint: `ask at ${run.self}`,
     });
-  // Otherwise attempts that build on attempts would bring this party beyond the limit of the sharing in force.
+  // Otherwise attempts that build on attempts would bring this party beyond the limit of the sharing in
+  // force.
   if (next > limitAfter(confirmed))
     throw new MpcError('DISAGREEMENT', `${run.self} has not seen epoch ${epoch} confirmed`, {
       hint: 'ask again: daemons hand the confirmation on',
@@ -62,9 +65,9 @@ export async function nextEpoch(
 }
 
 /**
- * Throws `DISAGREEMENT` unless `participants` may replace the sharing in force, given all sharings of the key that one of them
- * knows. It must be the newest that is confirmed. And those who are absent must not be able to use it, or any newer one: else
- * two sharings would live on.
+ * Throws `DISAGREEMENT` unless `participants` may replace the sharing in force, given all sharings of the key
+ * that one of them knows. It must be the newest that is confirmed. And those who are absent must not be able
+ * to use it, or any newer one: else two sharings would live on.
  */
 export function checkSuccession(
   { old, holders, lost }: Succession,

@@ -126,7 +126,10 @@ export const COMMANDS = {
     params: z.strictObject({ key, backup: backupField }),
     result: z.strictObject({ ...resultHead, ...sharingFields, backup: madeBackupField }),
   },
-  /** Creates all missing backups and manifests. Fails unless the settings name this recovery key (its SHA-256) and folder. */
+  /**
+   * Creates all missing backups and manifests. Fails unless the settings name this recovery key (its SHA-256)
+   * and folder.
+   */
   'backup-all': {
     params: z.strictObject({ recipient: z.string(), folder: z.string() }),
     result: z.strictObject({

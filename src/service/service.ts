@@ -146,9 +146,9 @@ export class Service implements PublicParts {
   }
 
   /**
-   * Waits for `result`, and then for the records to reach the disk. If they cannot be written, `idIfMayTakeEffect` is
-   * called. It returns the request id if the request may take effect anyway, and the error then becomes
-   * `UNDECIDED`.
+   * Waits for `result`, and then for the records to reach the disk. If they cannot be written,
+   * `idIfMayTakeEffect` is called. It returns the request id if the request may take effect anyway, and the
+   * error then becomes `UNDECIDED`.
    */
   async #afterRecordsSynced<T>(result: Promise<T>, idIfMayTakeEffect?: () => string | undefined): Promise<T> {
     let named: string | undefined;

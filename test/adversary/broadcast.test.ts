@@ -1,8 +1,9 @@
-// Equivocation: a party broadcasts different values to different peers, in every round with a broadcast. Both values are
-// valid, so only the echoes between the honest parties show it (docs/security/protocol.md §1; Goldwasser–Lindell, "Secure
-// multi-party computation without agreement", J. Cryptology 2005). Aumasson–Shlomovits (ePrint 2020/1052) and Kudelski
-// Security's audit of ING's library (2021) describe attacks that use it.
-// Equivocation about a hello is in test/protocol/session/disagreement.test.ts, wrong echoes in test/protocol/session/blame.test.ts.
+// Equivocation: a party broadcasts different values to different peers, in every round with a broadcast. Both
+// values are valid, so only the echoes between the honest parties show it (docs/security/protocol.md §1;
+// Goldwasser–Lindell, "Secure multi-party computation without agreement", J. Cryptology 2005).
+// Aumasson–Shlomovits (ePrint 2020/1052) and Kudelski Security's audit of ING's library (2021) describe
+// attacks that use it. Equivocation about a hello is in test/protocol/session/disagreement.test.ts, wrong
+// echoes in test/protocol/session/blame.test.ts.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { bigintToBytes, concatBytes, randomBytes } from '#src/core/bytes.js';

@@ -1,5 +1,5 @@
-// A dealer that cheats in a key generation. Except for the attack itself it follows the protocol as far as possible, so
-// that only the intended check of docs/security/protocol.md §5 can catch it.
+// A dealer that cheats in a key generation. Except for the attack itself it follows the protocol as far as
+// possible, so that only the intended check of docs/security/protocol.md §5 can catch it.
 import { test } from 'node:test';
 import { z } from 'zod';
 import { randomBytes } from '#src/core/bytes.js';
@@ -87,7 +87,8 @@ test('the dealer is named: no share for a party of the policy', async () => {
   assertNamed(await keygenWith({ dealing }), /the check of share against its commitments fails/);
 });
 
-// Sigma Prime, "Rogue key attack on DKG" (2020), found in drand: the last party to send its part chooses the key.
+// Sigma Prime, "Rogue key attack on DKG" (2020), found in drand: the last party to send its part chooses the
+// key.
 test('the dealer is named: a constant that makes the key what it likes, chosen after the others’', async () => {
   const { intercept, opened } = spyOn('alice', { step: 'keygen', curve, policy });
   const target = curve.multiplyBase(scalar());
@@ -101,7 +102,8 @@ test('the dealer is named: a constant that makes the key what it likes, chosen a
   assertNamed(outcomes, /the check of dealing commitment fails/);
 });
 
-// The other half of the defence: Gennaro–Jarecki–Krawczyk–Rabin, J. Cryptology 2007; Ristenpart–Yilek, EUROCRYPT 2007.
+// The other half of the defence: Gennaro–Jarecki–Krawczyk–Rabin, J. Cryptology 2007; Ristenpart–Yilek,
+// EUROCRYPT 2007.
 test('the dealer is named: a constant whose logarithm it does not know, with shares that fit', async () => {
   const pair = ['alice', CHEAT];
   const both = parsePolicy({ and: pair }, pair);

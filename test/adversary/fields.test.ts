@@ -1,9 +1,10 @@
-// The table of attacks on messages. It changes every field of every message of every protocol in every way, and drops,
-// repeats, delays, reorders and replaces every message. A party that detects the attack aborts and names the cheat, or
-// nobody where docs/security/protocol.md §11 says so. The parties that succeed have the same result, and no key is lost.
+// The table of attacks on messages. It changes every field of every message of every protocol in every way,
+// and drops, repeats, delays, reorders and replaces every message. A party that detects the attack aborts and
+// names the cheat, or nobody where docs/security/protocol.md §11 says so. The parties that succeed have the
+// same result, and no key is lost.
 //
-// The table is derived from the schemas of the rounds, so it covers new fields automatically. A normal run takes a sample
-// that contains every field. Set TORTURE in the environment to run the whole table.
+// The table is derived from the schemas of the rounds, so it covers new fields automatically. A normal run
+// takes a sample that contains every field. Set TORTURE in the environment to run the whole table.
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -95,7 +96,8 @@ test('every file that declares rounds has its place in the table', () => {
     'cli/ceremony/ceremony.ts',
     // Its round has no secret and no proof: test/daemon/freezes/resharing.test.ts falsifies it.
     'party/freezes/carry.ts',
-    // Its round has only a party's own word on its keys: test/daemon/batch-operations/processes.test.ts runs it.
+    // Its round has only a party's own word on its keys: test/daemon/batch-operations/processes.test.ts runs
+    // it.
     'party/batch-operations/one-shot.ts',
     // Only daemons run its rounds: test/daemon/approvals/gate-records.test.ts falsifies them.
     'party/operations/majority.ts',

@@ -1,7 +1,7 @@
-// The table of attacks on frames. It changes every field in the header of every kind of frame in every way, and drops,
-// repeats, delays, reorders and replaces whole frames. The table is derived from the schema of the header. What a peer
-// claims when it aborts or waits is never proof: no honest party is blamed for it. A control message does not affect
-// sessions.
+// The table of attacks on frames. It changes every field in the header of every kind of frame in every way,
+// and drops, repeats, delays, reorders and replaces whole frames. The table is derived from the schema of the
+// header. What a peer claims when it aborts or waits is never proof: no honest party is blamed for it. A
+// control message does not affect sessions.
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { PlainData } from '#src/core/codec.js';

@@ -1,5 +1,5 @@
-// Cheats in the import of a private key (docs/security/protocol.md §5): the importer shares another key than it has named, or another
-// party shares something of its own. Both are named.
+// Cheats in the import of a private key (docs/security/protocol.md §5): the importer shares another key than
+// it has named, or another party shares something of its own. Both are named.
 import { test } from 'node:test';
 import { randomBytes, Secret } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';

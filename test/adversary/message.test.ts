@@ -1,6 +1,6 @@
-// A party that signs another message than the others. If its hello says so, the session ends and every party shows both
-// hashes (docs/security/protocol.md §1). If it signs the other message secretly, there is no valid signature. Every signer hashes
-// the message itself, so a peer cannot replace it (§8).
+// A party that signs another message than the others. If its hello says so, the session ends and every party
+// shows both hashes (docs/security/protocol.md §1). If it signs the other message secretly, there is no valid
+// signature. Every signer hashes the message itself, so a peer cannot replace it (§8).
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { toHex } from '#src/core/bytes.js';

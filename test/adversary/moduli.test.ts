@@ -1,7 +1,7 @@
-// A party whose Paillier modulus is not a product of two large primes ≡ 3 mod 4. It knows the factors and makes the best
-// possible proofs. Π^mod and Π^fac catch it (docs/security/protocol.md §3, §7). Attacks with such moduli: Makriyannis, Yomtov and
-// Galansky, "Practical key extraction attacks in leading MPC wallets" (ePrint 2023/1234, BitForge, CVE-2023-33241);
-// Tymokhanov and Shlomovits, "Alpha-Rays" (ePrint 2021/1621).
+// A party whose Paillier modulus is not a product of two large primes ≡ 3 mod 4. It knows the factors and
+// makes the best possible proofs. Π^mod and Π^fac catch it (docs/security/protocol.md §3, §7). Attacks with
+// such moduli: Makriyannis, Yomtov and Galansky, "Practical key extraction attacks in leading MPC wallets"
+// (ePrint 2023/1234, BitForge, CVE-2023-33241); Tymokhanov and Shlomovits, "Alpha-Rays" (ePrint 2021/1621).
 import assert from 'node:assert/strict';
 import { generatePrimeSync, getDiffieHellman } from 'node:crypto';
 import { test } from 'node:test';
@@ -124,8 +124,8 @@ const SEEN: ReadonlyMap<string, () => BadModulus> = new Map([
 ]);
 
 /**
- * Refused by Π^mod. Π^fac holds if the cheat can claim two factors in range whose product is N. Other faults, such as
- * square factors and primes ≡ 1 mod 4, are in test/crypto/zk/mod.test.ts.
+ * Refused by Π^mod. Π^fac holds if the cheat can claim two factors in range whose product is N. Other faults,
+ * such as square factors and primes ≡ 1 mod 4, are in test/crypto/zk/mod.test.ts.
  */
 const NOT_BLUM: ReadonlyMap<string, () => BadModulus> = new Map([
   ['a prime', () => made([new Factor(bytesToBigint(getDiffieHellman('modp14').getPrime()))])],

@@ -1,6 +1,7 @@
-// A party that multiplies other numbers than the logarithms of its R_i and pk_i, or sends a wrong ψ. The consistency
-// checks in the exponent catch the first (docs/security/protocol.md §8.3; Doerner–Kondi–Lee–shelat, ePrint 2023/765, Protocol 3.6,
-// step 8). A wrong ψ only shows in the signature, which does not verify and is not released.
+// A party that multiplies other numbers than the logarithms of its R_i and pk_i, or sends a wrong ψ. The
+// consistency checks in the exponent catch the first (docs/security/protocol.md §8.3;
+// Doerner–Kondi–Lee–shelat, ePrint 2023/765, Protocol 3.6, step 8). A wrong ψ only shows in the signature,
+// which does not verify and is not released.
 import { test } from 'node:test';
 import type { MultiplicationSetup, ScalarPair } from '#src/protocol/multiplication/multiplication.js';
 import { sharingState } from '#src/protocol/refresh.js';

@@ -1,7 +1,7 @@
-// Invalid points in every field that holds a point: the identity, points that are not on the curve, other encodings.
-// Points of weak curves reveal secrets: Biehl–Meyer–Müller, CRYPTO 2000; Biham–Neumann, SAC 2019 (ePrint 2019/1043). The
-// identity as a public key or nonce makes the results predictable. Points in backups and PEM files are tested in
-// test/protocol/backup and test/crypto/curve.
+// Invalid points in every field that holds a point: the identity, points that are not on the curve, other
+// encodings. Points of weak curves reveal secrets: Biehl–Meyer–Müller, CRYPTO 2000; Biham–Neumann, SAC 2019
+// (ePrint 2019/1043). The identity as a public key or nonce makes the results predictable. Points in backups
+// and PEM files are tested in test/protocol/backup and test/crypto/curve.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decode, type PlainData } from '#src/core/codec.js';

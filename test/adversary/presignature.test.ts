@@ -1,8 +1,9 @@
-// Attacks on signing with a presignature. A presignature signs once, even if several requests use it at the same time,
-// and a wrong partial signature never leads to a signature. Two signatures with one presignature reveal the key, as
-// happened with the PlayStation 3 (fail0verflow, 27C3, 2010); restored backups can bring presignatures back (Blockdaemon's
-// Builder Vault documentation). Attacks with several sessions on one presignature: Groth–Shoup, "On the security of ECDSA
-// with additive key derivation and presignatures" (ePrint 2021/1330). See also test/protocol/presignature.test.ts.
+// Attacks on signing with a presignature. A presignature signs once, even if several requests use it at the
+// same time, and a wrong partial signature never leads to a signature. Two signatures with one presignature
+// reveal the key, as happened with the PlayStation 3 (fail0verflow, 27C3, 2010); restored backups can bring
+// presignatures back (Blockdaemon's Builder Vault documentation). Attacks with several sessions on one
+// presignature: Groth–Shoup, "On the security of ECDSA with additive key derivation and presignatures"
+// (ePrint 2021/1330). See also test/protocol/presignature.test.ts.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
@@ -32,7 +33,10 @@ const { curve, publicKey } = presigners;
 const text = (words: string) => new TextEncoder().encode(words);
 const [first, second] = [text('pay one'), text('pay another')];
 
-/** Both parties get two requests for one presignature at once, in the given orders. Returns how each request ended. */
+/**
+ * Both parties get two requests for one presignature at once, in the given orders. Returns how each request
+ * ended.
+ */
 async function race(
   orders: Readonly<Record<string, readonly [Uint8Array, Uint8Array]>>,
   { stuck = false } = {},
@@ -119,8 +123,8 @@ test('the nonce that signs is fixed after the message: R is moved by a hash of t
 });
 
 /**
- * Groth–Shoup (ePrint 2021/1330): an attacker who knows R may have one digest h signed, and turns (r, s) into a signature of
- * `target` with the nonce point c·R.
+ * Groth–Shoup (ePrint 2021/1330): an attacker who knows R may have one digest h signed, and turns (r, s) into
+ * a signature of `target` with the nonce point c·R.
  */
 function forgery(R: Point, target: Uint8Array) {
   const c = curve.randomScalar(randomBytes);

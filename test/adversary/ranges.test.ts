@@ -1,7 +1,7 @@
-// A party that sends invalid ciphertexts: plaintexts out of range, or numbers that are not ciphertexts. All equations of
-// its proofs hold, so only the checks of ranges and groups catch it (docs/security/protocol.md §3, §7). Without them a reduction
-// modulo N would depend on the victim's secret, as in the abort attacks on Lindell17 (CVE-2023-33242) and GG18
-// (Tymokhanov–Shlomovits, "Alpha-Rays", ePrint 2021/1621).
+// A party that sends invalid ciphertexts: plaintexts out of range, or numbers that are not ciphertexts. All
+// equations of its proofs hold, so only the checks of ranges and groups catch it (docs/security/protocol.md
+// §3, §7). Without them a reduction modulo N would depend on the victim's secret, as in the abort attacks on
+// Lindell17 (CVE-2023-33242) and GG18 (Tymokhanov–Shlomovits, "Alpha-Rays", ePrint 2021/1621).
 import { test } from 'node:test';
 import { z } from 'zod';
 import { bytesToBigint } from '#src/core/bytes.js';
@@ -51,7 +51,9 @@ const forged1 =
     return { C: C ?? K, enc: { ...enc, ...change } };
   };
 
-/** With A = z2 = 0 and S = 1, which commits to k = 0, all equations of Π^enc hold for any C and any challenge. */
+/**
+ * With A = z2 = 0 and S = 1, which commits to k = 0, all equations of Π^enc hold for any C and any challenge.
+ */
 const ANYTHING = [
   { alpha: 5n, gamma: 5n },
   { A: 0n, z2: 0n },

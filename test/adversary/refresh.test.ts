@@ -1,6 +1,7 @@
-// A dealer that cheats in a refresh: it does not share 0, which would change the key or make the shares inconsistent
-// (docs/security/protocol.md §9). Tymokhanov–Shlomovits, "Forget-and-forgive", and Aumasson–Shlomovits, "Attacking threshold
-// wallets" (ePrint 2020/1052), describe refreshes after which the shares no longer belong to the key.
+// A dealer that cheats in a refresh: it does not share 0, which would change the key or make the shares
+// inconsistent (docs/security/protocol.md §9). Tymokhanov–Shlomovits, "Forget-and-forgive", and
+// Aumasson–Shlomovits, "Attacking threshold wallets" (ePrint 2020/1052), describe refreshes after which the
+// shares no longer belong to the key.
 import { test } from 'node:test';
 import { z } from 'zod';
 import { randomBytes, Secret } from '#src/core/bytes.js';

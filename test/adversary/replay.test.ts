@@ -1,6 +1,7 @@
-// Replayed proofs and messages: valid proofs from another session, by another prover or for another verifier, and whole
-// messages of an earlier session. The statements are correct, so only the context of a proof shows the replay
-// (docs/security/protocol.md §0, ctx). Proofs of tss-lib could be replayed: CVE-2022-47930, CVE-2022-47931.
+// Replayed proofs and messages: valid proofs from another session, by another prover or for another verifier,
+// and whole messages of an earlier session. The statements are correct, so only the context of a proof shows
+// the replay (docs/security/protocol.md §0, ctx). Proofs of tss-lib could be replayed: CVE-2022-47930,
+// CVE-2022-47931.
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
@@ -111,7 +112,10 @@ describe('proofs of the set-up', () => {
   /** A Π^fac that nobody verifies. */
   const UNSEEN = { P: 0n, Q: 0n, A: 0n, B: 0n, T: 0n, sigma: 0n, z1: 0n, z2: 0n, w1: 0n, w2: 0n, v: 0n };
 
-  /** Runs a set-up of alice with one cheat for each of `proofs` and one honest party. Returns how it ended for alice. */
+  /**
+   * Runs a set-up of alice with one cheat for each of `proofs` and one honest party. Returns how it ended for
+   * alice.
+   */
   async function setUpWith(proofs: readonly Record<string, ContextChange>[]) {
     const cheats = [...proofs, {}].map((_, index) => `cheat-${index}`);
     const outcomes = await runParties(['alice', ...cheats], (party) => {

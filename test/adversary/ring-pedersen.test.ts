@@ -1,7 +1,7 @@
-// A party with ring-Pedersen parameters that do not hide the committed values. Its modulus is valid and its Π^prm holds
-// in as many lines as it can guess. Π^prm and the checks of s and t catch it (docs/security/protocol.md §2, §3). If s is not in
-// ⟨t⟩, or t = 1, a commitment s^k·t^μ reveals s^k and thereby information about k: CVE-2020-12118 (h2 = 1 in tss-lib),
-// TSSHOCK (Verichains 2023).
+// A party with ring-Pedersen parameters that do not hide the committed values. Its modulus is valid and its
+// Π^prm holds in as many lines as it can guess. Π^prm and the checks of s and t catch it
+// (docs/security/protocol.md §2, §3). If s is not in ⟨t⟩, or t = 1, a commitment s^k·t^μ reveals s^k and
+// thereby information about k: CVE-2020-12118 (h2 = 1 in tss-lib), TSSHOCK (Verichains 2023).
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';

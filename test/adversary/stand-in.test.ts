@@ -1,5 +1,6 @@
-// A stranger with the TLS key of one party, but without its share, takes that party's place. It must never bring the
-// others to erase shares or set-ups that work: every confirmation proves the share of its sender (docs/security/protocol.md §9).
+// A stranger with the TLS key of one party, but without its share, takes that party's place. It must never
+// bring the others to erase shares or set-ups that work: every confirmation proves the share of its sender
+// (docs/security/protocol.md §9).
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';

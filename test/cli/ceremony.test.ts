@@ -1,4 +1,5 @@
-// The ceremony with all its defaults: four processes over TLS, Paillier keys from new primes, and SAVE_BACKUP.
+// The ceremony with all its defaults: four processes over TLS, Paillier keys from new primes, and
+// SAVE_BACKUP.
 import assert from 'node:assert/strict';
 import { statSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
-// Four daemons over TLS are asked for signatures by several callers at once, while they are killed and started
-// again at random moments and the shares renewed: every request ends signed or refused, none twice, none in silence,
-// and the audit logs agree.
+// Four daemons over TLS are asked for signatures by several callers at once, while they are killed and
+// started again at random moments and the shares renewed: every request ends signed or refused, none twice,
+// none in silence, and the audit logs agree.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
@@ -33,8 +33,8 @@ const BETWEEN = {
 const LONGEST_SECONDS = 600;
 
 /**
- * What a request that did not end well may end with, while daemons are killed: somebody was not there any more, or went
- * on to use the key alone, because it had not learnt yet that somebody was not there.
+ * What a request that did not end well may end with, while daemons are killed: somebody was not there any
+ * more, or went on to use the key alone, because it had not learnt yet that somebody was not there.
  */
 const FAIR_ENDS: readonly ErrorCode[] = ['UNREACHABLE', 'PEER_LEFT', 'PEER_ABORTED', 'DISAGREEMENT'];
 

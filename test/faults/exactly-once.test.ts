@@ -1,5 +1,5 @@
-// A client pays over HTTPS with idempotency keys, and repeats whatever fails. Daemons are killed at random moments, also the one
-// that it asks. Each payment is signed once and counted once.
+// A client pays over HTTPS with idempotency keys, and repeats whatever fails. Daemons are killed at random
+// moments, also the one that it asks. Each payment is signed once and counted once.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -261,7 +261,8 @@ async function payThroughKills(context: TestContext, curve: CoinCurve): Promise<
     const answered = replies.flatMap(({ signatures = [] }) => signatures);
     const logged = records.flatMap((record) => (record.event === 'done' && record.signatures) || []);
     const signatures = distinct([...answered.map(({ der, signature }) => der ?? signature), ...logged]);
-    // No reason that docs/develop/requests.md names for `undecided` applies: all daemons come back, with their own folders.
+    // No reason that docs/develop/requests.md names for `undecided` applies: all daemons come back, with
+    // their own folders.
     assert.ok(!replies.some(({ code }) => code === 'UNDECIDED'), told);
     assert.equal(signatures.length, 1, told);
     assert.ok(answered.length > 0 && coin.isSigned(key, message, Buffer.from(signatures[0]!, 'hex')), told);

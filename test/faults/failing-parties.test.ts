@@ -1,5 +1,5 @@
-// A party that is killed, frozen, cut off, stuck or interrupted in any step: the others end in time, with status 3 and
-// its name, and no half-written file stays behind.
+// A party that is killed, frozen, cut off, stuck or interrupted in any step: the others end in time, with
+// status 3 and its name, and no half-written file stays behind.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
@@ -24,7 +24,10 @@ import { Chance, count, either } from '../support/torture.js';
 
 const makeFolder = clusterFolders();
 
-/** From the last sign of life of a party until the others have ended, on a machine that is busy with other tests. */
+/**
+ * From the last sign of life of a party until the others have ended, on a machine that is busy with other
+ * tests.
+ */
 const HEARTBEAT_LIMIT_MILLIS = DEFAULT_LIMITS.goneMillis + 15_000;
 
 interface Disaster {

@@ -1,6 +1,6 @@
-// One-shot commands are killed at any moment, above all at and between the calls that change their state folders. The
-// next command can use what they leave: all parties still sign under the same public key, and no share that the key
-// needs is lost.
+// One-shot commands are killed at any moment, above all at and between the calls that change their state
+// folders. The next command can use what they leave: all parties still sign under the same public key, and no
+// share that the key needs is lost.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readdirSync, rmSync } from 'node:fs';
@@ -100,7 +100,10 @@ class Lives {
     await this.#assertWhole();
   }
 
-  /** The machine of a party is lost, and its share recovered on another, from a backup; a refresh has to follow. */
+  /**
+   * The machine of a party is lost, and its share recovered on another, from a backup; a refresh has to
+   * follow.
+   */
   async recover(): Promise<void> {
     const self = this.#chance.pick(this.#parties);
     const safe = `safe-${this.#backups}`;
@@ -161,7 +164,10 @@ class Lives {
     return this.#processes.insist(parties, { args, own, inspect });
   }
 
-  /** Checks that all parties hold good shares of one sharing, whether they know it or not; and returns their keys. */
+  /**
+   * Checks that all parties hold good shares of one sharing, whether they know it or not; and returns their
+   * keys.
+   */
   async #assertHeld(): Promise<StoredKey[]> {
     const keys = await Promise.all(
       this.#parties.map(async (self) => {

@@ -1,5 +1,5 @@
-// Lines between the parties that are cut, stalled, slow, or deliver bytes that nobody sent: TLS over them ends, a new
-// connection takes over, and every message arrives once and in order.
+// Lines between the parties that are cut, stalled, slow, or deliver bytes that nobody sent: TLS over them
+// ends, a new connection takes over, and every message arrives once and in order.
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { test } from 'node:test';

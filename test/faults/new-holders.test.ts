@@ -1,5 +1,5 @@
-// Daemons as processes over TLS: a key with an address on Ethereum gets other holders, while processes are killed at any
-// moment. In the end the new holders pay from the old address, and nobody else has a share.
+// Daemons as processes over TLS: a key with an address on Ethereum gets other holders, while processes are
+// killed at any moment. In the end the new holders pay from the old address, and nobody else has a share.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -84,7 +84,8 @@ test('3 of 4 become 2 of 3, with one old party dead and two new ones, and pay fr
   await daemons.stopAll();
 });
 
-// Long form only. In the short form, test/daemon/keys/reshare.test.ts ends parties in the middle of a resharing.
+// Long form only. In the short form, test/daemon/keys/reshare.test.ts ends parties in the middle of a
+// resharing.
 describe('processes are killed while the holders change', () => {
   for (let life = 1; life <= either(0, 12); life += 1)
     test(`life ${life}`, async (context) => {

@@ -1,4 +1,5 @@
-// Strangers at every party's endpoint throughout a ceremony: it ends well, and the log has a few lines about them.
+// Strangers at every party's endpoint throughout a ceremony: it ends well, and the log has a few lines about
+// them.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

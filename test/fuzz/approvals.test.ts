@@ -1,4 +1,7 @@
-/** Approval policies and personal approvals as others may send them: sound, or refused in the one way in which they may. */
+/**
+ * Approval policies and personal approvals as others may send them: sound, or refused in the one way in which
+ * they may.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';

@@ -1,4 +1,7 @@
-/** Audit logs, spoiled: what is read as a record is one in its only text, and all else is refused or told as a fault. */
+/**
+ * Audit logs, spoiled: what is read as a record is one in its only text, and all else is refused or told as a
+ * fault.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -68,7 +71,10 @@ test('a line', () => {
   assert.ok(read > 0);
 });
 
-/** Whether a log has what only a copy for `audit verify` may have: a CR, a byte order mark, empty lines, or spaces around a line. */
+/**
+ * Whether a log has what only a copy for `audit verify` may have: a CR, a byte order mark, empty lines, or
+ * spaces around a line.
+ */
 const isResaved = (bytes: Uint8Array): boolean =>
   /\r|(^|\n)[\n\t \ufeff]|[\t ]\n/.test(Buffer.from(bytes).toString());
 

@@ -1,4 +1,7 @@
-/** Calls, declarations and ABI files, spoiled and at their limits: each is refused in words that can be shown, or read as viem reads it. */
+/**
+ * Calls, declarations and ABI files, spoiled and at their limits: each is refused in words that can be shown,
+ * or read as viem reads it.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';

@@ -1,4 +1,7 @@
-/** cluster.json, certificates, TLS keys and durations as users may have them: read, or refused with the right code. */
+/**
+ * cluster.json, certificates, TLS keys and durations as users may have them: read, or refused with the right
+ * code.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

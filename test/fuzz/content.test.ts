@@ -1,6 +1,6 @@
 /**
- * Messages to sign, spoiled: a reader refuses them in words that can be shown, or reads the same in them as an independent
- * library does.
+ * Messages to sign, spoiled: a reader refuses them in words that can be shown, or reads the same in them as
+ * an independent library does.
  */
 
 import assert from 'node:assert/strict';
@@ -60,7 +60,9 @@ async function unlessRefused(read: Promise<DecodedMessage>): Promise<DecodedMess
   }
 }
 
-/** Reads spoiled copies of `honest` messages, and has `agrees` compare what others read in those that pass. */
+/**
+ * Reads spoiled copies of `honest` messages, and has `agrees` compare what others read in those that pass.
+ */
 async function fuzz(
   kind: MessageTypeName,
   context: DecoderContext,

@@ -1,4 +1,5 @@
-// What a malicious party can send to a daemon outside of sessions: spoiled messages, and honest ones in any order.
+// What a malicious party can send to a daemon outside of sessions: spoiled messages, and honest ones in any
+// order.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';

@@ -1,4 +1,5 @@
-// What a client can send to the endpoint for JSON-RPC: any body gives calls and answers, and any parameters are read or refused.
+// What a client can send to the endpoint for JSON-RPC: any body gives calls and answers, and any parameters
+// are read or refused.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';

@@ -1,6 +1,6 @@
 /**
- * The files of a state folder, spoiled: the header, which anybody can read and write, and what lies behind the
- * encryption, which only a fault here or a holder of the passphrase could spoil.
+ * The files of a state folder, spoiled: the header, which anybody can read and write, and what lies behind
+ * the encryption, which only a fault here or a holder of the passphrase could spoil.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';

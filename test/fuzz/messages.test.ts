@@ -1,7 +1,7 @@
 /**
- * The message of every round of every protocol, spoiled in its bytes and in its shape: it is undecodable, or a value of
- * the round's schema that encodes to the same bytes. The honest messages are those of a real key, made, refreshed and
- * used.
+ * The message of every round of every protocol, spoiled in its bytes and in its shape: it is undecodable, or
+ * a value of the round's schema that encodes to the same bytes. The honest messages are those of a real key,
+ * made, refreshed and used.
  */
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';

@@ -1,4 +1,5 @@
-// What a program can send to the PKCS#11 endpoint: frames cut anywhere, spoiled calls, and honest calls in any order.
+// What a program can send to the PKCS#11 endpoint: frames cut anywhere, spoiled calls, and honest calls in
+// any order.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';

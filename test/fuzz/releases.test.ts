@@ -1,4 +1,7 @@
-/** Attestations, headers of tokens and calls of cosign, spoiled or at their limits: each is refused in words, or read whole. */
+/**
+ * Attestations, headers of tokens and calls of cosign, spoiled or at their limits: each is refused in words,
+ * or read whole.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';

@@ -1,4 +1,7 @@
-/** Revocation lists and OCSP answers at their limits, and spoiled: the ASN.1 library finds the same entries in what is read. */
+/**
+ * Revocation lists and OCSP answers at their limits, and spoiled: the ASN.1 library finds the same entries in
+ * what is read.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AsnConvert } from '@peculiar/asn1-schema';

@@ -1,7 +1,7 @@
 /**
- * Whatever a peer sends: a session ends well or with a known error, no honest party is named, nothing is thrown at the
- * network, nothing else breaks, and what is kept stays within bounds. (node:test fails a test for whose sake a
- * rejection goes unhandled.)
+ * Whatever a peer sends: a session ends well or with a known error, no honest party is named, nothing is
+ * thrown at the network, nothing else breaks, and what is kept stays within bounds. (node:test fails a test
+ * for whose sake a rejection goes unhandled.)
  */
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
@@ -215,7 +215,9 @@ interface Arrival {
   readonly bytes: Uint8Array;
 }
 
-/** What arrives at alice in a session in which everybody is honest; the same every time, as her randomness is. */
+/**
+ * What arrives at alice in a session in which everybody is honest; the same every time, as her randomness is.
+ */
 const honestly: Arrival[] = [];
 
 const PEERS = ['bob', 'charlie'];

@@ -1,4 +1,7 @@
-/** Sign-ins at the console as strangers may send them: refused in the ways in which they may be, and never taken. */
+/**
+ * Sign-ins at the console as strangers may send them: refused in the ways in which they may be, and never
+ * taken.
+ */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { test } from 'node:test';

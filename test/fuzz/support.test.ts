@@ -1,4 +1,7 @@
-/** The tools of the fuzz tests can fail: they spoil what they are given, and they see what is allocated and kept. */
+/**
+ * The tools of the fuzz tests can fail: they spoil what they are given, and they see what is allocated and
+ * kept.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';

@@ -1,4 +1,7 @@
-/** Whatever bytes come over a connection: frames or a FrameError, hellos or an UndecodableError, within the limits. */
+/**
+ * Whatever bytes come over a connection: frames or a FrameError, hellos or an UndecodableError, within the
+ * limits.
+ */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { test } from 'node:test';

@@ -1,4 +1,6 @@
-/** Typed data and logins, spoiled and at their limits: each is refused, or read as viem and ethers read it. */
+/**
+ * Typed data and logins, spoiled and at their limits: each is refused, or read as viem and ethers read it.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';

@@ -1,4 +1,6 @@
-/** Calls inside calls, spoiled and at their limits: each is refused in words, or shown as no other call is. */
+/**
+ * Calls inside calls, spoiled and at their limits: each is refused in words, or shown as no other call is.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';

@@ -38,7 +38,8 @@ const callerOf =
     const ask = () => product.fetch(ports.api, path, { headers, body, ca });
     const follow = (id: string) => product.fetch(ports.api, `/v1/requests/${id}?wait=30s`, { headers, ca });
     let reply = await ask();
-    // On a busy machine any request may take so long. A refresh that is ordered again after its end is a second refresh.
+    // On a busy machine any request may take so long. A refresh that is ordered again after its end is a
+    // second refresh.
     while (!name.includes('waits') && (reply.status === 202 || reply.text.includes('DependencyTimeout')))
       reply = await (reply.status === 202 ? follow(JSON.parse(reply.text).request) : ask());
     return product.note(name, [{ type: reply.type, body: JSON.parse(reply.text) }], reply.status).body;
@@ -115,7 +116,10 @@ async function kms(daemons: Daemons, shop: Secrets): Promise<void> {
   await call('Encrypt', { KeyId });
 }
 
-/** Imports each of the package's `exports` as a program does that has installed it, and notes what they export. */
+/**
+ * Imports each of the package's `exports` as a program does that has installed it, and notes what they
+ * export.
+ */
 async function importAll(product: Product): Promise<Answer> {
   const { folder, checkout, manifest } = product;
   mkdirSync(join(folder, 'node_modules'));

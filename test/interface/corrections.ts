@@ -1,4 +1,7 @@
-/** Where today's product differs from a recorded one on purpose. A corrected wrong result is no break; anything else is. */
+/**
+ * Where today's product differs from a recorded one on purpose. A corrected wrong result is no break;
+ * anything else is.
+ */
 
 export interface Correction {
   /** Matches the differences that the test reports. */

@@ -1,4 +1,7 @@
-/** A built checkout as its users reach it: by the program of `bin`, by sockets, and over HTTP. Notes what each step gives. */
+/**
+ * A built checkout as its users reach it: by the program of `bin`, by sockets, and over HTTP. Notes what each
+ * step gives.
+ */
 import assert from 'node:assert/strict';
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -154,7 +157,10 @@ export class Product implements Disposable {
     return this.note(name, linesOf(output.stdout), code, endsWithResult);
   }
 
-  /** Runs a command with --json. Long hex arguments differ from run to run, and are left out of the name of the step. */
+  /**
+   * Runs a command with --json. Long hex arguments differ from run to run, and are left out of the name of
+   * the step.
+   */
   async run(line: string, input = ''): Promise<Answer> {
     const { status, stdout } = await this.output(`${line} --json`, input);
     return this.note(line.replace(/\b[0-9a-f]{32,}\b/g, 'HEX'), linesOf(stdout), status);
@@ -174,7 +180,9 @@ export class Product implements Disposable {
     return this.note(`socket of ${party}: ${name}`, lines);
   }
 
-  /** Sends a request to a port of this machine: a POST if there is a body, and over TLS if there is a `ca`. */
+  /**
+   * Sends a request to a port of this machine: a POST if there is a body, and over TLS if there is a `ca`.
+   */
   async fetch(
     port: number,
     path: string,

@@ -1,4 +1,7 @@
-/** What the script has seen of a product, in a form that is the same in every run, and the comparison of two such forms. */
+/**
+ * What the script has seen of a product, in a form that is the same in every run, and the comparison of two
+ * such forms.
+ */
 
 export type Json = null | boolean | number | string | Json[] | { [field: string]: Json };
 
@@ -105,7 +108,10 @@ function differencesOf(then: Json, now: Json | undefined, path: string): string[
 
 const eventOf = (line: Json): string => (isObject(line) && typeof line.event === 'string' ? line.event : '');
 
-/** Events may come in another order, and there may be further ones. A result stays the last line, and a single line stays alone. */
+/**
+ * Events may come in another order, and there may be further ones. A result stays the last line, and a single
+ * line stays alone.
+ */
 function differencesOfStep(then: Step, now: Step | undefined): string[] {
   if (now === undefined) return ['the step is missing'];
   const found = then.status === now.status ? [] : [`the status was ${then.status}, and is ${now.status}`];
@@ -131,8 +137,8 @@ export const differences = (then: Transcript, now: Transcript): string[] =>
   );
 
 /**
- * What all runs of one product have in common. A token that looks random and is the same each time is kept. Throws for any other
- * difference between the runs, which is a race in the script.
+ * What all runs of one product have in common. A token that looks random and is the same each time is kept.
+ * Throws for any other difference between the runs, which is a race in the script.
  */
 export function agreed(runs: readonly Transcript[]): Transcript {
   const tokens = runs.map(tokensOf);

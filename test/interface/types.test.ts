@@ -1,4 +1,7 @@
-/** Applications keep compiling: test/fixtures/consumer-*.mts.txt each compiled against the types of one release. */
+/**
+ * Applications keep compiling: test/fixtures/consumer-*.mts.txt each compiled against the types of one
+ * release.
+ */
 import assert from 'node:assert/strict';
 import { copyFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** The part of the script for the user of a daemon: commands, orders of the control socket, and what approval programs read. */
+/**
+ * The part of the script for the user of a daemon: commands, orders of the control socket, and what approval
+ * programs read.
+ */
 import { createHash, generateKeyPairSync, sign } from 'node:crypto';
 import { type Daemons, eventually } from './daemons.js';
 import { type Answer, linesOf } from './product.js';

@@ -1,4 +1,7 @@
-/** The part of the script that needs no daemon: certificates, the ceremony, commands that all parties run, and backups. */
+/**
+ * The part of the script that needs no daemon: certificates, the ceremony, commands that all parties run, and
+ * backups.
+ */
 import { until } from '../support/until.js';
 import { freePort, type Product } from './product.js';
 

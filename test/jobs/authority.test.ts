@@ -1,5 +1,5 @@
-// The commands of docs/integrations/authority.md run in one bash, in their order, while two people approve in a browser. Only ports and the paths
-// of the modules differ.
+// The commands of docs/integrations/authority.md run in one bash, in their order, while two people approve in
+// a browser. Only ports and the paths of the modules differ.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { NO_BROWSER } from '../support/programs/browser.js';

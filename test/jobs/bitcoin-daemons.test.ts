@@ -1,4 +1,7 @@
-/** Daemons sign for a multisig wallet of cluster.json, and for P2PKH. Bob allows `other-scripts`, and Charlie does not. */
+/**
+ * Daemons sign for a multisig wallet of cluster.json, and for P2PKH. Bob allows `other-scripts`, and Charlie
+ * does not.
+ */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

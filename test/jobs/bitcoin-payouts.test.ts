@@ -1,4 +1,5 @@
-// Jobs with many inputs or outputs, and a higher fee. bitcoinjs-lib writes the PSBTs, and Bitcoin Core's interpreter judges them.
+// Jobs with many inputs or outputs, and a higher fee. bitcoinjs-lib writes the PSBTs, and Bitcoin Core's
+// interpreter judges them.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { address, Psbt, Transaction } from 'bitcoinjs-lib';

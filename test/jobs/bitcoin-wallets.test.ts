@@ -1,6 +1,6 @@
 /**
- * Real wallets watch the key, write PSBTs, and finalise the signed ones. The script interpreter of Bitcoin Core judges the
- * finished transactions.
+ * Real wallets watch the key, write PSBTs, and finalise the signed ones. The script interpreter of Bitcoin
+ * Core judges the finished transactions.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

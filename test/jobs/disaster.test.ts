@@ -1,4 +1,6 @@
-/** "If all machines are lost" in docs/operate/recovery.md, with real daemons that are killed during a refresh. */
+/**
+ * "If all machines are lost" in docs/operate/recovery.md, with real daemons that are killed during a refresh.
+ */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
@@ -18,7 +20,10 @@ reuseProcesses();
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const SETTINGS = { approval: 'auto', approveAlso: ['reshare'] };
-/** The options of `keygen`, by key name. BIP-340 allows only one message type, so that key has a non-default network. */
+/**
+ * The options of `keygen`, by key name. BIP-340 allows only one message type, so that key has a non-default
+ * network.
+ */
 const KEYS = {
   releases: ['--curve=P-256', '--kinds=text'],
   treasury: ['--curve=secp256k1', '--kinds=ethereum,text'],

@@ -1,5 +1,6 @@
-// A treasury's week on a chain node with real contracts. Each job has its effect on the chain, the other party's text has payee,
-// amount and function, and the rules refuse a near miss. test/README.md lists the jobs. SHOW_TEXTS=1 prints what approvers read.
+// A treasury's week on a chain node with real contracts. Each job has its effect on the chain, the other
+// party's text has payee, amount and function, and the rules refuse a near miss. test/README.md lists the
+// jobs. SHOW_TEXTS=1 prints what approvers read.
 import '../support/shortcuts.js';
 import './payments.js';
 import './trading.js';

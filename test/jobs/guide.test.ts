@@ -1,4 +1,5 @@
-// The commands of docs/integrations/treasury.md run in one bash, in their order, while two people approve in a browser. Only the ports differ.
+// The commands of docs/integrations/treasury.md run in one bash, in their order, while two people approve in
+// a browser. Only the ports differ.
 import assert from 'node:assert/strict';
 import { dirname } from 'node:path';
 import { after, test } from 'node:test';

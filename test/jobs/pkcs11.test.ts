@@ -1,4 +1,5 @@
-// pkcs11-tool, OpenSSL, Java, GnuTLS and libp11 use keys of the cluster through the PKCS#11 endpoint, as docs/integrations/pkcs11.md tells.
+// pkcs11-tool, OpenSSL, Java, GnuTLS and libp11 use keys of the cluster through the PKCS#11 endpoint, as
+// docs/integrations/pkcs11.md tells.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';

@@ -1,5 +1,6 @@
-// Follows docs/deploy/production.md, and counts its commands. The machines are folders, and the approvers have only a browser of a
-// phone's size. What runs as root is tried in scripts/package.test.ts. SCREENSHOTS=FOLDER keeps pictures for the manual.
+// Follows docs/deploy/production.md, and counts its commands. The machines are folders, and the approvers
+// have only a browser of a phone's size. What runs as root is tried in scripts/package.test.ts.
+// SCREENSHOTS=FOLDER keeps pictures for the manual.
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';

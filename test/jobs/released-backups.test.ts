@@ -1,4 +1,7 @@
-/** A quorum recovers from the backups that releases have written, without manifests, signs, and gives the third party a share. */
+/**
+ * A quorum recovers from the backups that releases have written, without manifests, signs, and gives the
+ * third party a share.
+ */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { cpSync, readdirSync } from 'node:fs';

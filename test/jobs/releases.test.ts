@@ -1,4 +1,7 @@
-/** Releases and tokens through real daemons: stock cosign with the plug-in, a list of checksums, and jose with the JWKS. */
+/**
+ * Releases and tokens through real daemons: stock cosign with the plug-in, a list of checksums, and jose with
+ * the JWKS.
+ */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createHash, createPublicKey, verify } from 'node:crypto';

@@ -1,4 +1,7 @@
-/** docs/operate/recovery.md with real daemons: refreshes by schedule, and the replacement of a machine. REPLACED_KEYS sets the number of keys. */
+/**
+ * docs/operate/recovery.md with real daemons: refreshes by schedule, and the replacement of a machine.
+ * REPLACED_KEYS sets the number of keys.
+ */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';

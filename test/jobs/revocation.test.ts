@@ -1,4 +1,5 @@
-// Daemons sign revocation lists and OCSP answers for the command line, the KMS endpoint and the package, and OpenSSL takes them.
+// Daemons sign revocation lists and OCSP answers for the command line, the KMS endpoint and the package, and
+// OpenSSL takes them.
 import '../support/shortcuts.js';
 import 'reflect-metadata';
 import assert from 'node:assert/strict';

@@ -44,7 +44,10 @@ interface Kit {
   getNonce(): Promise<number>;
 }
 
-/** A provider of EIP-1193 for the endpoint. With a URL, protocol-kit would need NODE_EXTRA_CA_CERTS at the start of this process. */
+/**
+ * A provider of EIP-1193 for the endpoint. With a URL, protocol-kit would need NODE_EXTRA_CA_CERTS at the
+ * start of this process.
+ */
 async function askEndpoint(asked: { method: string; params?: unknown }): Promise<unknown> {
   const sent = request(endpoint.url, { method: 'POST', ca: readFileSync(endpoint.ca), agent: false });
   sent.setHeader('content-type', 'application/json').end(JSON.stringify({ jsonrpc: '2.0', id: 1, ...asked }));
@@ -81,7 +84,10 @@ const safeIn = ({ logs }: viem.TransactionReceipt): Contract => ({
   address: viem.getAddress(logs[0]!.address),
 });
 
-/** A Safe with money and a rule for payments. `ours` signs through the JSON-RPC endpoint, `theirs` is the other owner. */
+/**
+ * A Safe with money and a rule for payments. `ours` signs through the JSON-RPC endpoint, `theirs` is the
+ * other owner.
+ */
 const funded = shared(async () => {
   const safe = safeIn(await chain.send(await creation(chain.stranger.address, 1n)));
   await chain.node.fund(safe.address);

@@ -22,7 +22,10 @@ import {
   weth,
 } from './week.js';
 
-/** A pool needs more gas in a later second than in that of its last change. So an estimate may be too low once people have approved. */
+/**
+ * A pool needs more gas in a later second than in that of its last change. So an estimate may be too low once
+ * people have approved.
+ */
 const trade = (swap: Call): Promise<unknown> => send({ ...swap, gas: 500_000n });
 
 /** Gives the stranger 2,000,000 USDC and 1000 WETH, which `spender` may take. */

@@ -1,6 +1,7 @@
 /**
- * The treasury of all jobs: two daemons, one key that signs no bare digests, a chain, and an approval policy. Each job adds its
- * contracts and rules to that policy. alice asks, and bea reads and approves at the console of bob.
+ * The treasury of all jobs: two daemons, one key that signs no bare digests, a chain, and an approval policy.
+ * Each job adds its contracts and rules to that policy. alice asks, and bea reads and approves at the console
+ * of bob.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -44,7 +45,10 @@ export let signer: KeySigner;
 export let own: viem.Address;
 export let usdc: Contract;
 export let weth: Contract;
-/** The URL of the JSON-RPC endpoint with the secret of a client, and the file of the authority that its clients must trust. */
+/**
+ * The URL of the JSON-RPC endpoint with the secret of a client, and the file of the authority that its
+ * clients must trust.
+ */
 export let endpoint: { readonly url: string; readonly ca: string };
 
 interface Additions {
@@ -69,7 +73,10 @@ let policy = {
   rules: [{ name: 'keys', operation: 'keygen', approvals: 0 }] as object[],
 };
 
-/** Adds to the approval policy of both parties. Each rule is for the treasury's key and chain, and needs one person. */
+/**
+ * Adds to the approval policy of both parties. Each rule is for the treasury's key and chain, and needs one
+ * person.
+ */
 export async function permit({ rules = [], ...catalog }: Additions): Promise<void> {
   const next = structuredClone(policy);
   for (const list of ['tokens', 'chains', 'contracts'] as const)

@@ -1,6 +1,6 @@
 /**
- * `make mutate`: takes out each security check in turn, and expects a test to fail. `ARGS="presign nonce"`: only the
- * mutants whose list or name contains one of these words.
+ * `make mutate`: takes out each security check in turn, and expects a test to fail. `ARGS="presign nonce"`:
+ * only the mutants whose list or name contains one of these words.
  */
 import { availableParallelism } from 'node:os';
 import { REPOSITORY } from '../support/processes/command.js';

@@ -3,7 +3,10 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { REPOSITORY } from '../support/processes/command.js';
 
-/** `from` must occur exactly once in the compiled file. White space in `from` matches any white space, or none. */
+/**
+ * `from` must occur exactly once in the compiled file. White space in `from` matches any white space, or
+ * none.
+ */
 export type Edit = readonly [from: string, to: string];
 
 /** The program without one of its checks. */

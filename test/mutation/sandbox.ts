@@ -123,7 +123,8 @@ export class Sandbox implements Disposable {
       [`--test-reporter=${REPORTER}`, `--test-name-pattern=${pattern}`, `dist/test/${test}.test.js`],
       {
         cwd: this.#root,
-        // Tests that are cut short leave their files in the sandbox. Under node:test, the child would not use the reporter.
+        // Tests that are cut short leave their files in the sandbox. Under node:test, the child would not use
+        // the reporter.
         env: { ...process.env, TMPDIR: join(this.#root, '.t'), NODE_TEST_CONTEXT: undefined },
         detached: true,
         stdio: ['ignore', 'pipe', 'pipe'],

@@ -265,8 +265,8 @@ test(
     const alice = await TestNode.start(cluster, 'alice');
     const first = await TestNode.start(cluster, 'bob');
     await alice.ready();
-    // bob's second process listens on another port, as if on another machine, so it does not conflict with the
-    // first.
+    // bob's second process listens on another port, as if on another machine, so it does not conflict with
+    // the first.
     const elsewhere = await two.moved();
     const second = await TestNode.start(elsewhere, 'bob', { via: { alice: cluster.port('alice') } });
     await alice.until(() => alice.lost.length === 1);

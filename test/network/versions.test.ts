@@ -49,8 +49,8 @@ for (const [self, peer, why] of [
       const { message, hint, ...rest } = disagreementWith(self);
       await assert.rejects(node.ready(), { ...rest, message, hint });
       assert.equal(node.transport.problems[self], `${message}: ${hint}`);
-      // Close this side immediately, as an exiting process would. The other side must still have received this
-      // side's version.
+      // Close this side immediately, as an exiting process would. The other side must still have received
+      // this side's version.
       await closeAll(node);
       await old.closed;
       const [answer] = old.received;

@@ -1,6 +1,7 @@
-// A party starts expensive checks of a message when it arrives, while it waits for slower peers. This holds for every
-// round with expensive checks: in the set-ups and in presigning, with both multiplications. The early start must not
-// change who is named, which fault is reported first, and that a failed session leaves no secrets.
+// A party starts expensive checks of a message when it arrives, while it waits for slower peers. This holds
+// for every round with expensive checks: in the set-ups and in presigning, with both multiplications. The
+// early start must not change who is named, which fault is reported first, and that a failed session leaves
+// no secrets.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
@@ -107,7 +108,10 @@ interface Meeting {
   readonly intercept?: Intercept;
 }
 
-/** Runs alice, bob and charlie, who is slow towards alice. She gets no aborts, so she must find every fault herself. */
+/**
+ * Runs alice, bob and charlie, who is slow towards alice. She gets no aborts, so she must find every fault
+ * herself.
+ */
 function meet({ act, late, meanwhile = () => {}, forGood = false, intercept }: Meeting) {
   const held = holdBack({ from: 'charlie', to: 'alice', ...late }, meanwhile, { forGood });
   return rehearse({

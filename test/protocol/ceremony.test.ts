@@ -1,5 +1,5 @@
-// Key generation, presigning and signing among 2 to 5 parties in memory, on both curves and under many policies;
-// signatures are verified by node:crypto and by noble.
+// Key generation, presigning and signing among 2 to 5 parties in memory, on both curves and under many
+// policies; signatures are verified by node:crypto and by noble.
 import assert from 'node:assert/strict';
 import { createPublicKey, verify as nodeVerify } from 'node:crypto';
 import { test } from 'node:test';

@@ -1,4 +1,7 @@
-/** Every text, list, map, byte string and time that a peer sends has an upper bound. A new field without one fails here. */
+/**
+ * Every text, list, map, byte string and time that a peer sends has an upper bound. A new field without one
+ * fails here.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';

@@ -135,7 +135,8 @@ function batch(
   return runParties(parties, cheatingAs(act, cheat));
 }
 
-// Two signatures with one r_i reveal the key. So can two with one φ_i. A fresh sk_i keeps the share itself out of the products.
+// Two signatures with one r_i reveal the key. So can two with one φ_i. A fresh sk_i keeps the share itself
+// out of the products.
 test('no two presignatures share a nonce, a mask or a summand of the key, in one batch or in two', async () => {
   const values: unknown[] = [];
   for (const _ of ['first batch', 'second batch']) {

@@ -1,6 +1,6 @@
 /**
- * Every protocol wipes its secrets: after success, and when a party falls silent or sends invalid data in any round.
- * Objects that hold secrets do not show them when they are printed.
+ * Every protocol wipes its secrets: after success, and when a party falls silent or sends invalid data in any
+ * round. Objects that hold secrets do not show them when they are printed.
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';

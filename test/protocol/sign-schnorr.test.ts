@@ -73,7 +73,10 @@ for (const { name, curve, made } of keys) {
     for (const [b, { M, K }] of items.entries()) assert.ok(judge.verify(signatures[b]!.bytes, M, short(K)));
   };
 
-  /** A session of the usual quorum. `released` are the honest parties that were about to give out their shares. */
+  /**
+   * A session of the usual quorum. `released` are the honest parties that were about to give out their
+   * shares.
+   */
   async function session(intercept: Intercept, receivers = ['alice']) {
     const [items, released] = [two(), new Set<PartyName>()];
     const outcomes = await runParties(

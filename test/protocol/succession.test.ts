@@ -1,4 +1,5 @@
-// Each rule about which sharing of a key may follow which, and about its confirmation, refuses what breaks it.
+// Each rule about which sharing of a key may follow which, and about its confirmation, refuses what breaks
+// it.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { MpcError } from '#src/core/errors.js';

@@ -1,5 +1,6 @@
-// When the launcher and npm's script `prepare` build a clone, and when they must not. The clone has our scripts and the real compiler, but a
-// program of one line, and an npm that only notes its arguments. install.test.ts has the real ones.
+// When the launcher and npm's script `prepare` build a clone, and when they must not. The clone has our
+// scripts and the real compiler, but a program of one line, and an npm that only notes its arguments.
+// install.test.ts has the real ones.
 import assert from 'node:assert/strict';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';

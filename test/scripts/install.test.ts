@@ -1,6 +1,7 @@
-// From the repository to a program that runs, with the real git and npm: npx in a clone, and installs from a git URL. The repository is a
-// new one, of the files of this working tree. package.test.ts installs the packed file. Only the long form installs packages and
-// compiles: in the short form the clone gets those of this checkout, and build.test.ts checks when a clone is built.
+// From the repository to a program that runs, with the real git and npm: npx in a clone, and installs from a
+// git URL. The repository is a new one, of the files of this working tree. package.test.ts installs the
+// packed file. Only the long form installs packages and compiles: in the short form the clone gets those of
+// this checkout, and build.test.ts checks when a clone is built.
 import assert from 'node:assert/strict';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,7 +18,10 @@ after(() => fs.rmSync(folder, { recursive: true }));
 const origin = join(folder, 'origin');
 const { version } = JSON.parse(fs.readFileSync(join(REPOSITORY, 'package.json'), 'utf8'));
 
-/** What a make, npm or git around this test has set is no part of it. The settings of npm's registry and cache stay. */
+/**
+ * What a make, npm or git around this test has set is no part of it. The settings of npm's registry and cache
+ * stay.
+ */
 const OUTER = /^(MAKE|MFLAGS|MESSAGE$|CONFIG$|GIT_|npm_(?!config_)|npm_config_(local_prefix|loglevel)$)/;
 const env = {
   ...Object.fromEntries(Object.entries(NPM_ENVIRONMENT).filter(([name]) => !OUTER.test(name))),
@@ -51,7 +55,10 @@ before(async () => {
   await shell(`git init -q && git add -A && git ${settings} commit -q --no-verify -m sources`, origin);
 });
 
-/** Gives a clone the packages and the build of this checkout. Each package is a link of its own, so npm cannot delete it here. */
+/**
+ * Gives a clone the packages and the build of this checkout. Each package is a link of its own, so npm cannot
+ * delete it here.
+ */
 function lendBuild(clone: string): void {
   fs.mkdirSync(join(clone, 'node_modules'));
   for (const name of fs.readdirSync(join(REPOSITORY, 'node_modules')))

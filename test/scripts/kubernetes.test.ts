@@ -1,5 +1,5 @@
-// examples/kubernetes has the types of the Kubernetes API, and its pod runs as docs/deploy/services.md says, as far as that is possible
-// without a kubelet.
+// examples/kubernetes has the types of the Kubernetes API, and its pod runs as docs/deploy/services.md says,
+// as far as that is possible without a kubelet.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';

@@ -1,5 +1,5 @@
-// `make package`, and the way from its file to a service that docs/deploy/production.md shows. The service and the containers each
-// install the file again, and belong to the long form.
+// `make package`, and the way from its file to a service that docs/deploy/production.md shows. The service
+// and the containers each install the file again, and belong to the long form.
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';

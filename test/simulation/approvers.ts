@@ -1,4 +1,7 @@
-/** Those who decide in a run: an operator at each party, or under an approval policy one person at each console. */
+/**
+ * Those who decide in a run: an operator at each party, or under an approval policy one person at each
+ * console.
+ */
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
 import { type Clock, pause } from '#src/core/clock.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
@@ -84,7 +87,10 @@ export class Approvers {
     });
   }
 
-  /** The person at the console rejects an open request, however far it is. Or the operator takes an approval back. */
+  /**
+   * The person at the console rejects an open request, however far it is. Or the operator takes an approval
+   * back.
+   */
   reject(machine: Machine): void {
     if (machine.life === undefined) return;
     const { daemon, context } = machine.life;

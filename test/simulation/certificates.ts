@@ -1,7 +1,7 @@
 /**
- * The CA of a simulated cluster, and the bundles that it writes (docs/deploy/tls.md). The certificates are real, so the
- * product's own code decides which signatures of parties can still be checked. Ed25519 signs without randomness, so they
- * are the same in every process.
+ * The CA of a simulated cluster, and the bundles that it writes (docs/deploy/tls.md). The certificates are
+ * real, so the product's own code decides which signatures of parties can still be checked. Ed25519 signs
+ * without randomness, so they are the same in every process.
  */
 import {
   createHash,

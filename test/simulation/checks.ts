@@ -48,7 +48,10 @@ function* bugs({ honest, users: { asked }, plan }: Run): Iterable<string> {
     if (party !== plan.liar && error?.code === 'BUG') yield `${party} reports a bug: ${error.stack}`;
 }
 
-/** No party gives out its partial signature for a request that its operator, or enough people, have not approved. */
+/**
+ * No party gives out its partial signature for a request that its operator, or enough people, have not
+ * approved.
+ */
 function* unapproved({ plan, witness, approvers, users }: Run): Iterable<string> {
   for (const { party, id } of witness.shares) {
     const approved = approvers.approved.get(id) ?? new Set();
@@ -59,8 +62,9 @@ function* unapproved({ plan, witness, approvers, users }: Run): Iterable<string>
 }
 
 /**
- * A request has one signature. The exception of docs/security/protocol.md §12: each honest signer of both quorums has forgotten its share
- * by an old image. Then an honest initiator must not have heard from a signer that remembers.
+ * A request has one signature. The exception of docs/security/protocol.md §12: each honest signer of both
+ * quorums has forgotten its share by an old image. Then an honest initiator must not have heard from a signer
+ * that remembers.
  */
 function* repeated({ witness: { shares }, users, plan }: Run): Iterable<string> {
   for (const { party: initiator, id } of users.asked) {
@@ -82,7 +86,9 @@ function* repeated({ witness: { shares }, users, plan }: Run): Iterable<string> 
   }
 }
 
-/** The logs tell the same, and lack nothing. No request is signed twice, and no presignature is used for two. */
+/**
+ * The logs tell the same, and lack nothing. No request is signed twice, and no presignature is used for two.
+ */
 function* disagreements({ honest, witness }: Run): Iterable<string> {
   // An old image lacks records, and may tell another end.
   if (witness.hasOldImage()) return;
@@ -131,7 +137,10 @@ const setsBack = ({ plan }: Run, party?: PartyName): boolean =>
     (step) => 'image' in step && step.image !== undefined && step.party === (party ?? step.party),
   );
 
-/** A user who was told that their request lasts gets one end from every later daemon, and the audit log has the same. */
+/**
+ * A user who was told that their request lasts gets one end from every later daemon, and the audit log has
+ * the same.
+ */
 function* storedEnds(run: Run): Iterable<string> {
   for (const { party, id, lasts: isDurable, ends } of run.users.asked) {
     if (!isDurable || party === run.plan.liar || setsBack(run, party)) continue;
@@ -152,7 +161,10 @@ function* storedEnds(run: Run): Iterable<string> {
   }
 }
 
-/** Where nobody lies, forgets or objects, and clocks are right, a lasting request is signed whatever else happens. */
+/**
+ * Where nobody lies, forgets or objects, and clocks are right, a lasting request is signed whatever else
+ * happens.
+ */
 function* unsigned(run: Run): Iterable<string> {
   const { plan, users, approvers } = run;
   if (plan.liar !== undefined || setsBack(run) || plan.steps.some(({ kind }) => kind === 'clock')) return;
@@ -184,7 +196,10 @@ function* forgotten({ honest, users: { asked }, witness }: Run): Iterable<string
   }
 }
 
-/** Where nothing fails, a liar cannot keep the others from signing among themselves: no key is shut for too long. */
+/**
+ * Where nothing fails, a liar cannot keep the others from signing among themselves: no key is shut for too
+ * long.
+ */
 function* heldUp({ plan, users: { asked } }: Run): Iterable<string> {
   if (plan.steps.some(({ kind }) => kind !== 'ask' && kind !== 'clock')) return;
   for (const { isAmongHonest, party, id, error } of asked) {

@@ -1,4 +1,7 @@
-/** Daemons at a fixed distance, whose disks and processors take no time. So the world's clock counts only round trips and waits. */
+/**
+ * Daemons at a fixed distance, whose disks and processors take no time. So the world's clock counts only
+ * round trips and waits.
+ */
 import assert from 'node:assert/strict';
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
 import { pause } from '#src/core/clock.js';
@@ -99,7 +102,10 @@ export class Distant implements AsyncDisposable {
     return this.run.world.time - began;
   }
 
-  /** Keeps so many requests of alice open for so long. Returns the signatures a second. `look` is called every five milliseconds. */
+  /**
+   * Keeps so many requests of alice open for so long. Returns the signatures a second. `look` is called every
+   * five milliseconds.
+   */
   async rush(atATime: number, millis: number, look: () => void = () => {}): Promise<number> {
     let open: Asked[] = [];
     let done = 0;

@@ -1,4 +1,5 @@
-// A lone signing takes two round trips. A head start that comes to nothing costs its presignature, and nothing else.
+// A lone signing takes two round trips. A head start that comes to nothing costs its presignature, and
+// nothing else.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { encodeControl } from '#src/daemon/control-messages.js';

@@ -1,4 +1,5 @@
-// The parties of a key change while machines end, die or are set back: nobody loses the key, and one sharing of it is left.
+// The parties of a key change while machines end, die or are set back: nobody loses the key, and one sharing
+// of it is left.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { allOf, parsePolicy } from '#src/crypto/access/policy.js';

@@ -1,7 +1,8 @@
 /**
- * Random lives of one key among six machines, whose parties change again and again while machines are off, end at any step, die
- * for good, or are set back to an earlier image of their disk. Key store and rules are the real ones; sessions are calls. It
- * shows that the order of steps and the rules of src/protocol/succession.ts never lose the key, and leave one sharing of it.
+ * Random lives of one key among six machines, whose parties change again and again while machines are off,
+ * end at any step, die for good, or are set back to an earlier image of their disk. Key store and rules are
+ * the real ones; sessions are calls. It shows that the order of steps and the rules of
+ * src/protocol/succession.ts never lose the key, and leave one sharing of it.
  */
 import { randomBytes, Secret } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';

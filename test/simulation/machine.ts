@@ -1,6 +1,6 @@
 /**
- * The machine of one party: a disk that stays, and daemons that live and die on it. Everything of a daemon is real, but
- * for what src/daemon/host.ts gives it: time, network, disk and chance come from the world.
+ * The machine of one party: a disk that stays, and daemons that live and die on it. Everything of a daemon is
+ * real, but for what src/daemon/host.ts gives it: time, network, disk and chance come from the world.
  */
 
 import type { ClusterConfig } from '#src/config/cluster.js';
@@ -82,7 +82,9 @@ export interface Watcher {
 /** How long records may wait for a sync, and how long it may take. */
 const SYNC_MILLIS = 100;
 
-/** A daemon that is configured as operators do it. Without one, a machine has fixed settings and no backups. */
+/**
+ * A daemon that is configured as operators do it. Without one, a machine has fixed settings and no backups.
+ */
 export interface Deployment {
   /** A real folder, for the files that a daemon writes by their paths. */
   readonly stateFolder: string;
@@ -135,7 +137,10 @@ export interface Life extends AssembledDaemon {
   readonly waiting: ManualApprovals;
   readonly clock: Clock;
   readonly end: AbortController;
-  /** Reads the files of the deployment again, as src/daemon/host.ts does. Returns false if they need a restart. */
+  /**
+   * Reads the files of the deployment again, as src/daemon/host.ts does. Returns false if they need a
+   * restart.
+   */
   readonly reload: () => boolean;
 }
 
@@ -424,8 +429,8 @@ export class Machine {
   }
 
   /**
-   * Ends the machine as a power cut would, which may take the last records and changes that were not synced. What still runs of the daemon
-   * can neither write nor send.
+   * Ends the machine as a power cut would, which may take the last records and changes that were not synced.
+   * What still runs of the daemon can neither write nor send.
    */
   kill(): void {
     const end = this.#end;

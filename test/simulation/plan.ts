@@ -1,6 +1,7 @@
 /**
- * What happens in a run: a plan that follows from the seed. Users ask and cancel, approvers reject, machines end and get old disks,
- * links are cut, clocks jump, and in some runs one party lies. Steps can be left out of a plan, and the others stay the same.
+ * What happens in a run: a plan that follows from the seed. Users ask and cancel, approvers reject, machines
+ * end and get old disks, links are cut, clocks jump, and in some runs one party lies. Steps can be left out
+ * of a plan, and the others stay the same.
  */
 import type { PartyName } from '#src/core/errors.js';
 import type { OldImage } from './machine.js';
@@ -14,7 +15,10 @@ export const TROUBLE_MILLIS = 120_000;
 
 export type OperationName = 'sign' | 'refresh' | 'terms' | 'keygen';
 
-/** Records and control messages. Each begins a short part of a request's life, which a step at any time would seldom hit. */
+/**
+ * Records and control messages. Each begins a short part of a request's life, which a step at any time would
+ * seldom hit.
+ */
 const CUES = [
   'request',
   'decided',
@@ -40,7 +44,10 @@ export interface Manner {
   readonly isForAll: boolean;
 }
 
-/** What happens at `party`, `at` so many milliseconds after the beginning, or after `cue` has first occurred anywhere. */
+/**
+ * What happens at `party`, `at` so many milliseconds after the beginning, or after `cue` has first occurred
+ * anywhere.
+ */
 export type Step = {
   readonly at: number;
   readonly cue?: (typeof CUES)[number] | 'presign';
@@ -57,7 +64,9 @@ export type Step = {
     })
   /** Its user cancels an open request. Or its operator, or the person at its console, rejects one. */
   | { readonly kind: 'cancel' | 'reject' }
-  /** Its machine ends and is started again after `millis`: now, at one of its next writes, or in good order. */
+  /**
+   * Its machine ends and is started again after `millis`: now, at one of its next writes, or in good order.
+   */
   | { readonly kind: 'kill' | 'stop'; readonly image: OldImage | undefined }
   | {
       readonly kind: 'crash';
@@ -79,7 +88,10 @@ export interface Plan {
   readonly threshold: number;
   /** Undefined: the pool follows the demand. */
   readonly presignatures: number | undefined;
-  /** Each party has signed before the plan begins, most approvals come at once, and the parties are far from each other. */
+  /**
+   * Each party has signed before the plan begins, most approvals come at once, and the parties are far from
+   * each other.
+   */
   readonly isBrisk?: boolean;
   /** The longest time that a disk takes. Default: that of machine.ts. */
   readonly syncMillis?: number;
@@ -178,7 +190,9 @@ export function planOf(seed: number, curve = curveOf(seed)): Plan {
   };
 }
 
-/** A plan in which lone signings have head starts, and rushes have batches of presignatures made side by side. */
+/**
+ * A plan in which lone signings have head starts, and rushes have batches of presignatures made side by side.
+ */
 export function briskPlanOf(seed: number, curve = curveOf(seed)): Plan {
   const plan = planOf(seed, curve);
   const dice = new Dice(~seed);

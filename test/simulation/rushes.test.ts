@@ -22,7 +22,8 @@ function poolOf(distant: Distant): {
   return { ready, wanted, held: distant.at('bob').context.pool.heldFor('alice') };
 }
 
-// One batch at a time gives at most 32 signatures in three round trips from a pool, and 64 without: 133 and 267 a second.
+// One batch at a time gives at most 32 signatures in three round trips from a pool, and 64 without: 133 and
+// 267 a second.
 for (const presignatures of [undefined, 0, 64])
   test(`distant parties sign more than one batch at a time gives, with the setting ${presignatures}`, async (context) => {
     await using distant = await Distant.start({ presignatures });

@@ -1,5 +1,5 @@
-// Keys for Schnorr signatures in the simulation: test/README.md. Both liars must reach each of their rounds, and faults that are
-// put in on purpose must be found, or the seeds with such keys would prove nothing.
+// Keys for Schnorr signatures in the simulation: test/README.md. Both liars must reach each of their rounds,
+// and faults that are put in on purpose must be found, or the seeds with such keys would prove nothing.
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
@@ -20,7 +20,10 @@ const MOST = 40;
 for (const curve of ['Ed25519', 'BIP-340'] as const) {
   const ROUNDS = schnorrRounds(curveByName(curve), 1).map(placeOf);
 
-  /** Tries seeds until the liar has lied in all `wanted` rounds or steps. Nothing may be wrong in any. Returns the number of lies. */
+  /**
+   * Tries seeds until the liar has lied in all `wanted` rounds or steps. Nothing may be wrong in any. Returns
+   * the number of lies.
+   */
   const liesIn = async (wanted: readonly string[], run: (seed: number) => Promise<Result>) => {
     const told: string[] = [];
     const missing = () => wanted.filter((place) => !told.some((each) => each.startsWith(place)));

@@ -1,6 +1,7 @@
 /**
- * What replaces sessions in most runs. Its messages are objects, and nothing is encoded, hashed or echoed, which takes most of
- * the time of the real ones. It ends as they do when a party leaves, fails or lies: see src/protocol/session/channel.ts.
+ * What replaces sessions in most runs. Its messages are objects, and nothing is encoded, hashed or echoed,
+ * which takes most of the time of the real ones. It ends as they do when a party leaves, fails or lies: see
+ * src/protocol/session/channel.ts.
  */
 import { whenAborted } from '#src/core/abort-signal.js';
 import { equalBytes } from '#src/core/bytes.js';

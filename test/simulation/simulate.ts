@@ -4,8 +4,8 @@
  *     node dist/test/simulation/simulate.js --seeds 100000 [--from 1]
  *     node dist/test/simulation/simulate.js --seed 17
  *
- * With --forging, the histories are those of the folder `forging`. With --brisk, they have head starts and rushes.
- * The seed chooses the curve, unless --curve names one.
+ * With --forging, the histories are those of the folder `forging`. With --brisk, they have head starts and
+ * rushes. The seed chooses the curve, unless --curve names one.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

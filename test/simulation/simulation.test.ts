@@ -39,7 +39,10 @@ async function assertFound(fault: RegExp, story: keyof typeof STORIES): Promise<
 }
 
 describe('the simulation finds', () => {
-  /** The search begins at `first`, a seed that has found the fault: that saves time as long as its history stays. */
+  /**
+   * The search begins at `first`, a seed that has found the fault: that saves time as long as its history
+   * stays.
+   */
   const finds = (what: string, fault: RegExp, first: number, putIn: (context: TestContext) => void): void => {
     test(what, async (context) => {
       putIn(context);

@@ -1,7 +1,8 @@
 /**
- * What replaces cryptography in the simulation: a group in which k·G is k, and a multiplication that hides nothing. Both
- * stand behind the interfaces of the real ones and obey the same equations. So all protocols run as they are, and their
- * checks hold or fail as always, in a hundredth of the time. Nothing here keeps anything secret.
+ * What replaces cryptography in the simulation: a group in which k·G is k, and a multiplication that hides
+ * nothing. Both stand behind the interfaces of the real ones and obey the same equations. So all protocols
+ * run as they are, and their checks hold or fail as always, in a hundredth of the time. Nothing here keeps
+ * anything secret.
  */
 import { z } from 'zod';
 import { MESSAGE_TYPES } from '#src/content/content.js';
@@ -42,7 +43,10 @@ import type { Compute } from '#src/protocol/session/run.js';
 export const CURVES = ['P-256', 'Ed25519', 'BIP-340'] as const;
 export type SimulatedCurve = (typeof CURVES)[number];
 
-/** k·G, represented by k. Its x-coordinate is k, too. On BIP-340, P and −P have the same x, and one of them has an odd y. */
+/**
+ * k·G, represented by k. Its x-coordinate is k, too. On BIP-340, P and −P have the same x, and one of them
+ * has an odd y.
+ */
 class Multiple {
   readonly Z = 1n;
   readonly x: bigint;
@@ -161,7 +165,9 @@ export function openMultiplication(curve: Curve): Multiplication {
   };
 }
 
-/** Runs jobs in this thread. A backup has the real format and opens with its recovery key, but has no proof. */
+/**
+ * Runs jobs in this thread. A backup has the real format and opens with its recovery key, but has no proof.
+ */
 export function withoutBackupProofs(random: Random): Compute {
   const compute = inlineCompute(random);
   const cheaper = new Map<string, unknown>([

@@ -1,4 +1,7 @@
-/** Plans that need too many things at once for a seed to hit them often. In each, alice asks for one thing: mostly a lasting signature. */
+/**
+ * Plans that need too many things at once for a seed to hit them often. In each, alice asks for one thing:
+ * mostly a lasting signature.
+ */
 import type { OldImage } from './machine.js';
 import type { Plan, Step } from './plan.js';
 

@@ -1,4 +1,7 @@
-/** The users of a run. They ask, go away, cancel, and come back for their lasting requests after each start of their daemon. */
+/**
+ * The users of a run. They ask, go away, cancel, and come back for their lasting requests after each start of
+ * their daemon.
+ */
 import { whenAborted } from '#src/core/abort-signal.js';
 import { toHex } from '#src/core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '#src/core/errors.js';

@@ -1,4 +1,7 @@
-/** Watches the sessions of honest parties: whom they blame, and what they do with the nonces of Schnorr signatures. */
+/**
+ * Watches the sessions of honest parties: whom they blame, and what they do with the nonces of Schnorr
+ * signatures.
+ */
 import { toHex } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';

@@ -1,6 +1,6 @@
 /**
- * Sees what no disk tells at the end of a run: which rejections and cancellations have reached a party, and which shares and
- * signatures there were before an old image took the place of a disk.
+ * Sees what no disk tells at the end of a run: which rejections and cancellations have reached a party, and
+ * which shares and signatures there were before an old image took the place of a disk.
  */
 import { toHex } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';

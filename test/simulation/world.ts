@@ -1,6 +1,6 @@
 /**
- * Time, networks and disks, all driven by one seed. Time passes only when nothing else can happen: then the next event
- * takes place. So one seed has one history, however fast the machine is.
+ * Time, networks and disks, all driven by one seed. Time passes only when nothing else can happen: then the
+ * next event takes place. So one seed has one history, however fast the machine is.
  */
 import type { Random } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
@@ -215,7 +215,9 @@ export class Wires {
     this.#dial(one, other);
   }
 
-  /** The daemon of `self` has reloaded its bundle. Some peers may be refused from now on, and others admitted. */
+  /**
+   * The daemon of `self` has reloaded its bundle. Some peers may be refused from now on, and others admitted.
+   */
   reconsider(self: PartyName): void {
     for (const peer of this.#parties) {
       if (peer === self) continue;

@@ -1,6 +1,7 @@
 /**
- * A test file imports this module if its subject is none of these: the base transfers of a set-up, the key of a passphrase,
- * several worker threads. The short form then saves that work. The long form (`make torture`) takes no shortcut.
+ * A test file imports this module if its subject is none of these: the base transfers of a set-up, the key of
+ * a passphrase, several worker threads. The short form then saves that work. The long form (`make torture`)
+ * takes no shortcut.
  */
 import crypto, { createHash, type ScryptOptions } from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';

@@ -1,6 +1,6 @@
 /**
- * The two forms of the tests: a short one, a fixed sample, for every day, and a long one with TORTURE=1 in the
- * environment (`make torture`), which adds up what the tests {@link count}.
+ * The two forms of the tests: a short one, a fixed sample, for every day, and a long one with TORTURE=1 in
+ * the environment (`make torture`), which adds up what the tests {@link count}.
  */
 import type { TestContext } from 'node:test';
 
@@ -14,7 +14,10 @@ export function count(context: TestContext, what: string, number: number): void 
   context.diagnostic(`count: ${what} ${number}`);
 }
 
-/** Choices that follow from a seed: TEST_SEED, or else a fixed one in the short form and a random one in the long form. */
+/**
+ * Choices that follow from a seed: TEST_SEED, or else a fixed one in the short form and a random one in the
+ * long form.
+ */
 export class Chance {
   readonly seed: number;
   #state: number;

@@ -4,7 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const LOOK_AGAIN_MILLIS = 5;
 
-/** Calls `look` again and again, and returns its first truthy result. Fails after so many seconds without one. */
+/**
+ * Calls `look` again and again, and returns its first truthy result. Fails after so many seconds without one.
+ */
 export async function until<T>(
   look: () => T | Promise<T>,
   what: string,

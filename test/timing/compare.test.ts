@@ -4,7 +4,10 @@ import { test } from 'node:test';
 import { compareTimes, LEAK, measure, type Operation } from './compare.js';
 import { operations } from './operations.js';
 
-/** Measures an operation that takes 1 ms, up to 0.2 ms of noise, and `leak` more for the fixed secret; and 1 in 20 stalls. */
+/**
+ * Measures an operation that takes 1 ms, up to 0.2 ms of noise, and `leak` more for the fixed secret; and 1
+ * in 20 stalls.
+ */
 function measured(leak: number) {
   let [time, seed] = [0, 1];
   const random = (): number => {

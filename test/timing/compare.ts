@@ -1,17 +1,23 @@
 /**
- * Does the time of an operation depend on its secret? Measured as in Reparaz, Balasch, Verbauwhede, "Dude, is my code
- * constant time?" (DATE 2017): a fixed secret against random ones, in random order, and Welch's t-test of the times. Slow
- * samples are cropped at several places, because garbage collection and the like have nothing to do with the secret.
+ * Does the time of an operation depend on its secret? Measured as in Reparaz, Balasch, Verbauwhede, "Dude, is
+ * my code constant time?" (DATE 2017): a fixed secret against random ones, in random order, and Welch's
+ * t-test of the times. Slow samples are cropped at several places, because garbage collection and the like
+ * have nothing to do with the secret.
  */
 import { randomInt } from 'node:crypto';
 
-/** Prepares the operation, with the fixed secret or with a random one. Only the call of the result is timed. */
+/**
+ * Prepares the operation, with the fixed secret or with a random one. Only the call of the result is timed.
+ */
 export type Operation = (isFixed: boolean) => () => unknown;
 
 export interface Comparison {
   /** Mean time of the operation, microseconds. */
   readonly micros: number;
-  /** By how much the fixed secret takes longer, and half the width of the 95 % confidence interval. Microseconds. */
+  /**
+   * By how much the fixed secret takes longer, and half the width of the 95 % confidence interval.
+   * Microseconds.
+   */
   readonly difference: number;
   readonly uncertainty: number;
   /** Welch's t, the largest of all croppings. Beyond ±{@link LEAK}, the time depends on the secret. */
@@ -26,19 +32,25 @@ const KEPT = [1, 0.99, 0.95, 0.9, 0.75, 0.5, 0.25, 0.1] as const;
 /** The cropping whose times are reported. The narrower ones find a difference, but make it smaller. */
 const REPORTED = KEPT.indexOf(0.9);
 
-/** With fewer samples of one kind there is nothing to compare. Then the difference shows in the other croppings. */
+/**
+ * With fewer samples of one kind there is nothing to compare. Then the difference shows in the other
+ * croppings.
+ */
 const MIN_SAMPLES = 10;
 
 /**
- * Processor time of this process in milliseconds, precise to a thousandth. Unlike the time of day it stands still while
- * other processes run. A peer sees the same differences under more noise.
+ * Processor time of this process in milliseconds, precise to a thousandth. Unlike the time of day it stands
+ * still while other processes run. A peer sees the same differences under more noise.
  */
 function processorMillis(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
 }
 
-/** Shortest sample. A faster operation is repeated until it takes so long, so that the clock is precise enough. */
+/**
+ * Shortest sample. A faster operation is repeated until it takes so long, so that the clock is precise
+ * enough.
+ */
 const SAMPLE_MILLIS = 0.2;
 
 interface Moments {

@@ -1,6 +1,6 @@
 /**
- * `make timing`: measures whether the time of what a peer can wait for depends on a secret. `ARGS="10 5 ot"`: ten seconds
- * of processor time, five times, for each operation whose name contains "ot", and the controls.
+ * `make timing`: measures whether the time of what a peer can wait for depends on a secret. `ARGS="10 5 ot"`:
+ * ten seconds of processor time, five times, for each operation whose name contains "ot", and the controls.
  */
 import { LEAK, leaks, measure } from './compare.js';
 import { operations } from './operations.js';

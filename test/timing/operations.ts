@@ -1,4 +1,6 @@
-/** What a peer can time from afar while it depends on a secret: it sends something, and waits for the answer. */
+/**
+ * What a peer can time from afar while it depends on a secret: it sends something, and waits for the answer.
+ */
 
 import { randomInt } from 'node:crypto';
 import { modPow as bigintModPow } from 'bigint-crypto-utils';
@@ -22,11 +24,12 @@ import { testPrivateKey, testRingPedersen } from '../support/protocol/primes.js'
 import type { Operation } from './compare.js';
 
 /**
- * Compares one secret with 64 others, all from `make` unless `fixed` is given. `prepare` must copy the secret, so that no
- * kind is nearer to the processor than the other.
+ * Compares one secret with 64 others, all from `make` unless `fixed` is given. `prepare` must copy the
+ * secret, so that no kind is nearer to the processor than the other.
  */
 function on<T>(make: () => T, prepare: (secret: T) => () => unknown, fixed = make()): Operation {
-  // Both kinds take the same steps, and lie at as many places. What happens just before the clock starts shows in the time.
+  // Both kinds take the same steps, and lie at as many places. What happens just before the clock starts
+  // shows in the time.
   const again = (): T => (fixed instanceof Uint8Array ? (Uint8Array.from(fixed) as T) : fixed);
   const pairs = Array.from({ length: 64 }, () => [make(), again()] as const);
   return (isFixed) => prepare(pairs[Math.floor(Math.random() * pairs.length)]![Number(isFixed)]!);
@@ -108,7 +111,10 @@ function partial(fixed?: Uint8Array): Operation {
   );
 }
 
-/** z of FROST by the share of the key, as a session computes it: the nonces and the summands are fresh each time. */
+/**
+ * z of FROST by the share of the key, as a session computes it: the nonces and the summands are fresh each
+ * time.
+ */
 function schnorrPartial(name: 'Ed25519' | 'BIP-340'): Operation {
   const group = curveByName(name);
   const factors = { rho: group.q / 3n, weight: group.q / 5n };

@@ -1,4 +1,6 @@
-/** `ecdsa-mpc backup recover FOLDER`: recovers all shares of a party. One bad file does not stop the others. */
+/**
+ * `ecdsa-mpc backup recover FOLDER`: recovers all shares of a party. One bad file does not stop the others.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { type ClusterConfig, clusterParty, loadCluster, partiesOf } from '../../config/cluster.js';
 import { type Secret, toHex } from '../../core/bytes.js';

@@ -83,7 +83,10 @@ export async function planBackups(
   return { ...key, state, settingsFile, control, folder, setsFolder, isReadOnly };
 }
 
-/** Creates the folder, and writes the copy of the key and the setting. Returns a function that restores the settings. */
+/**
+ * Creates the folder, and writes the copy of the key and the setting. Returns a function that restores the
+ * settings.
+ */
 export function writeBackupSettings(plan: BackupPlan, created: (path: string) => void): () => void {
   const { folder, settingsFile } = plan;
   if (!exists(folder)) {

@@ -1,4 +1,7 @@
-/** `ecdsa-mpc backup setup`: turns on automatic backups for a running or stopped daemon, and backs up every share. */
+/**
+ * `ecdsa-mpc backup setup`: turns on automatic backups for a running or stopped daemon, and backs up every
+ * share.
+ */
 import { clusterParty, loadCluster } from '../../config/cluster.js';
 import { systemClock } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';

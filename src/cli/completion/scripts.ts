@@ -3,8 +3,8 @@
  * words, skipping the values of options, and then looks up its completions in built-in tables. The scripts
  * never run ecdsa-mpc.
  *
- * This folder implements shell completion for bash, zsh and fish. `src/cli/completion/command-completions.ts` collects the
- * data for the tables from the command tree.
+ * This folder implements shell completion for bash, zsh and fish. `src/cli/completion/command-completions.ts`
+ * collects the data for the tables from the command tree.
  */
 import type { Command } from 'commander';
 import { allCompletionsOf, type CommandCompletions, type ValueCompletions } from './command-completions.js';

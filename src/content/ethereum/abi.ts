@@ -47,8 +47,8 @@ export const MAX_CALL_BYTES = 128 * 1024;
 const WORD = 32;
 
 /**
- * Returns the function selector (the first four bytes of the call data) in the format that {@link FunctionSignature}
- * uses.
+ * Returns the function selector (the first four bytes of the call data) in the format that
+ * {@link FunctionSignature} uses.
  */
 export const selectorOf = (data: Uint8Array): string => `0x${toHex(data.subarray(0, 4))}`;
 

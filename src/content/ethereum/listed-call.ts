@@ -68,8 +68,8 @@ export function decodeListedCall(
     return roles.to === undefined ? unlistedAddressesText(decoded.leaves, scene) : '';
   };
   const guesses = outflows.filter(({ qualifier }) => qualifier);
-  // Do not repeat a guess that the summary already contains. `mainArgumentsText` shows a single guessed amount, but
-  // shows its recipient only if that address is unlisted.
+  // Do not repeat a guess that the summary already contains. `mainArgumentsText` shows a single guessed
+  // amount, but shows its recipient only if that address is unlisted.
   const isGuessSaid = guesses.every(
     ({ to: { name, isOwn, address } }) =>
       details === '' && guesses.length === 1 && (!name || isOwn || address === to),

@@ -60,7 +60,8 @@ export interface RevocationExtension extends ExtensionContent {
 const MAX_EXTENSIONS = 100;
 
 /**
- * Decodes the extensions in the SEQUENCE `list`. An extension without a decoder in `decoders` is shown in hex.
+ * Decodes the extensions in the SEQUENCE `list`. An extension without a decoder in `decoders` is shown in
+ * hex.
  */
 export function extensionsIn(
   asn1: Asn1,

@@ -1,10 +1,12 @@
 /**
- * Access policies (docs/security/protocol.md §4): which parties together may use a key. A policy is a tree. Its leaves are parties,
- * each exactly once. Its gates are thresholds over their children: AND needs all of them, OR needs one.
+ * Access policies (docs/security/protocol.md §4): which parties together may use a key. A policy is a tree.
+ * Its leaves are parties, each exactly once. Its gates are thresholds over their children: AND needs all of
+ * them, OR needs one.
  *
  * A policy has three forms:
  * - JSON in cluster.json: `{"threshold": 2, "of": ["alice", {"and": ["bob", "carol"]}]}`
- * - plain data in messages and files, nested less deeply: `["threshold", 2, "alice", ["and", "bob", "carol"]]`
+ * - plain data in messages and files, nested less deeply: `["threshold", 2, "alice", ["and", "bob",
+ *   "carol"]]`
  * - text for users: `Threshold(2, Leaf(alice), And(Leaf(bob), Leaf(carol)))`
  */
 
@@ -29,7 +31,10 @@ export type PolicyNode = Leaf | Gate;
 /** A policy that has passed every check of this file. Other code does not check it again. */
 export type Policy = Gate;
 
-/** Maximal number of gates on a path from the root: two fewer than the codec's depth, so that it fits into a message. */
+/**
+ * Maximal number of gates on a path from the root: two fewer than the codec's depth, so that it fits into a
+ * message.
+ */
 export const MAX_GATES_DEEP = 6;
 /** Maximal number of parties in a policy, and so in a cluster. */
 export const MAX_PARTIES = 64;
@@ -54,7 +59,10 @@ export function parsePolicy(json: unknown, parties: readonly PartyName[], ofSome
   return policy;
 }
 
-/** A policy of trustees (docs/security/protocol.md §10): like that of a key, but one of them may satisfy it alone. */
+/**
+ * A policy of trustees (docs/security/protocol.md §10): like that of a key, but one of them may satisfy it
+ * alone.
+ */
 export const parseTrusteePolicy = (json: unknown): Policy => parse(json, true).policy;
 
 /** The policy that needs all parties. Throws `CONFIG` for fewer than two. */
@@ -70,7 +78,10 @@ export function policyFromPlain(plain: PlainData, ofTrustees = false): Policy {
   }
 }
 
-/** The plain form: a name for a leaf; for a gate a list of its kind, its threshold (only if the kind is that), its children. */
+/**
+ * The plain form: a name for a leaf; for a gate a list of its kind, its threshold (only if the kind is that),
+ * its children.
+ */
 export function policyToPlain(policy: Policy): PlainData {
   const plainOf = (node: PolicyNode): PlainData => {
     if (node.kind === 'leaf') return node.name;
@@ -116,8 +127,8 @@ export function chosenChildren(gate: Gate, present: ReadonlySet<PartyName>): Chi
 }
 
 /**
- * The parties of `present` that are needed to satisfy the policy: at each gate the first `threshold` satisfied children.
- * In the policy's order. `undefined` when `present` does not satisfy it.
+ * The parties of `present` that are needed to satisfy the policy: at each gate the first `threshold`
+ * satisfied children. In the policy's order. `undefined` when `present` does not satisfy it.
  */
 export function reduceQuorum(policy: Policy, present: ReadonlySet<PartyName>): PartyName[] | undefined {
   const chosen = (node: PolicyNode): PartyName[] =>
@@ -129,7 +140,10 @@ export function reduceQuorum(policy: Policy, present: ReadonlySet<PartyName>): P
 
 // Parsing
 
-/** The error for a policy that breaks a rule. `path` names the field as in cluster.json, `hint` says what to do. */
+/**
+ * The error for a policy that breaks a rule. `path` names the field as in cluster.json, `hint` says what to
+ * do.
+ */
 const refusal = (path: string, problem: string, hint: string): MpcError =>
   new MpcError('CONFIG', `${path} ${problem}`, { hint });
 

@@ -1,6 +1,6 @@
 /**
- * The polynomials of a sharing (docs/security/protocol.md §4). Apart from sharing.ts, because worker threads use this: what reads
- * policies takes longer to load than their jobs take to run.
+ * The polynomials of a sharing (docs/security/protocol.md §4). Apart from sharing.ts, because worker threads
+ * use this: what reads policies takes longer to load than their jobs take to run.
  */
 import type { PartyName } from '../../core/errors.js';
 import type { Curve } from '../curve/curve.js';
@@ -14,7 +14,10 @@ export interface Polynomials {
   readonly coefficients: readonly bigint[];
 }
 
-/** Shares `secret` among the parties of `policy`. `next` gives each non-constant coefficient, uniform modulo q. */
+/**
+ * Shares `secret` among the parties of `policy`. `next` gives each non-constant coefficient, uniform modulo
+ * q.
+ */
 export function shareWith(curve: Curve, policy: Policy, secret: bigint, next: () => bigint): Polynomials {
   const shares = new Map<PartyName, bigint>();
   const coefficients = [secret];

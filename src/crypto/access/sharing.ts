@@ -1,9 +1,11 @@
 /**
- * Secret sharing for a policy (Benaloh–Leichter 1988; docs/security/protocol.md §4) with Feldman's commitments (1987).
+ * Secret sharing for a policy (Benaloh–Leichter 1988; docs/security/protocol.md §4) with Feldman's
+ * commitments (1987).
  *
- * A gate with threshold k shares its value by a polynomial f of degree k − 1: f(0) is the value, and f(u) is the value of
- * the u-th child. The commitments are the coefficients times G: first the root's constant, then the non-constant
- * coefficients of each gate, a gate before the gates below it. The constants of inner gates follow from these.
+ * A gate with threshold k shares its value by a polynomial f of degree k − 1: f(0) is the value, and f(u) is
+ * the value of the u-th child. The commitments are the coefficients times G: first the root's constant, then
+ * the non-constant coefficients of each gate, a gate before the gates below it. The constants of inner gates
+ * follow from these.
  */
 import type { Random } from '../../core/bytes.js';
 import { invariant, type PartyName } from '../../core/errors.js';
@@ -25,8 +27,9 @@ export function share(curve: Curve, policy: Policy, secret: bigint, random: Rand
 }
 
 /**
- * The public share of every party, or of those in `wanted`: its share times G, computed from the commitments. Throws `BUG`
- * unless there are exactly {@link coefficientCount} commitments; the schema of the message must check this.
+ * The public share of every party, or of those in `wanted`: its share times G, computed from the commitments.
+ * Throws `BUG` unless there are exactly {@link coefficientCount} commitments; the schema of the message must
+ * check this.
  */
 export function publicShares(
   curve: Curve,
@@ -61,8 +64,8 @@ const evaluateInExponent = (curve: Curve, F: readonly Point[], u: bigint): Point
   F.reduceRight((sum, A) => sum.multiplyPublic(u).add(A), curve.identity);
 
 /**
- * The coefficients λ_i with which Σ λ_i·share_i is the secret, for the parties of {@link reduceQuorum}(`quorum`). Throws
- * `BUG` when `quorum` does not satisfy the policy.
+ * The coefficients λ_i with which Σ λ_i·share_i is the secret, for the parties of
+ * {@link reduceQuorum}(`quorum`). Throws `BUG` when `quorum` does not satisfy the policy.
  */
 export function coefficients(
   curve: Curve,
@@ -104,7 +107,10 @@ export const publicSummands = (
     ]),
   );
 
-/** The Lagrange coefficients λ_u with f(0) = Σ λ_u·f(u), for different `us` and every f of a degree below their number. */
+/**
+ * The Lagrange coefficients λ_u with f(0) = Σ λ_u·f(u), for different `us` and every f of a degree below
+ * their number.
+ */
 function lagrange(curve: Curve, us: readonly number[]): bigint[] {
   return us.map((u) => {
     const others = us.filter((v) => v !== u);
@@ -115,8 +121,9 @@ function lagrange(curve: Curve, us: readonly number[]): bigint[] {
 }
 
 /**
- * Whether the public shares belong to a sharing of the private key of X for `policy`. That is so if there is one for each
- * party, the values of each gate's children are on one polynomial of its degree, and the value of the root is X.
+ * Whether the public shares belong to a sharing of the private key of X for `policy`. That is so if there is
+ * one for each party, the values of each gate's children are on one polynomial of its degree, and the value
+ * of the root is X.
  */
 export function isConsistent(
   curve: Curve,
@@ -133,11 +140,12 @@ export function isConsistent(
 }
 
 /**
- * The value of a gate, given the values of its children; `undefined` when these are not on one polynomial of its degree.
+ * The value of a gate, given the values of its children; `undefined` when these are not on one polynomial of
+ * its degree.
  *
- * Uses finite differences, because subtracting points is hundreds of times faster than multiplying them. The children
- * have the x-coordinates 1, 2, 3, … Their values are on a polynomial f of degree below k if and only if all k-th
- * differences are 0. Then f(0) = f(1) − Δf(1) + Δ²f(1) − …
+ * Uses finite differences, because subtracting points is hundreds of times faster than multiplying them. The
+ * children have the x-coordinates 1, 2, 3, … Their values are on a polynomial f of degree below k if and only
+ * if all k-th differences are 0. Then f(0) = f(1) − Δf(1) + Δ²f(1) − …
  */
 function gateValue(curve: Curve, gate: Gate, values: readonly (Point | undefined)[]): Point | undefined {
   if (!values.every((value) => value !== undefined)) return undefined;

@@ -1,13 +1,16 @@
 /**
- * Elliptic curves, their points and their scalars, over @noble/curves (SEC 1, SEC 2; NIST SP 800-186; RFC 8032).
+ * Elliptic curves, their points and their scalars, over @noble/curves (SEC 1, SEC 2; NIST SP 800-186; RFC
+ * 8032).
  *
- * Three rules differ from noble's: the identity neither encodes nor decodes, multiplying by 0 gives the identity
- * instead of throwing, and an encoding has exactly 33 bytes (compressed). Every group has prime order, and only
- * its own points decode. To add a curve of 256 bits, provide its `Group`, name it in names.ts, and add it to the table at the end.
+ * Three rules differ from noble's: the identity neither encodes nor decodes, multiplying by 0 gives the
+ * identity instead of throwing, and an encoding has exactly 33 bytes (compressed). Every group has prime
+ * order, and only its own points decode. To add a curve of 256 bits, provide its `Group`, name it in
+ * names.ts, and add it to the table at the end.
  *
- * Scalars are BigInts, whose arithmetic is not constant time. Multiplications by long-lived secrets therefore run in
- * OpenSSL, in constant time: multiples of the base point on P-256 and secp256k1, and of other points on P-256. On
- * secp256k1, secrets that serve one session only are multiplied in floating point, which is faster (secp256k1.ts).
+ * Scalars are BigInts, whose arithmetic is not constant time. Multiplications by long-lived secrets therefore
+ * run in OpenSSL, in constant time: multiples of the base point on P-256 and secp256k1, and of other points
+ * on P-256. On secp256k1, secrets that serve one session only are multiplied in floating point, which is
+ * faster (secp256k1.ts).
  */
 import { bigintToBytes, type Random } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
@@ -69,7 +72,10 @@ export class Point {
     return this.#with(this.#value.negate());
   }
 
-  /** k·P for a small public integer k, whose time depends on k. For others, {@link Curve.multiplyAllPublic} is faster. */
+  /**
+   * k·P for a small public integer k, whose time depends on k. For others, {@link Curve.multiplyAllPublic} is
+   * faster.
+   */
   multiplyPublic(k: bigint): Point {
     const scalar = this.curve.mod(k);
     // Lagrange coefficients are often small negative numbers. Then −k is much shorter than k mod q.
@@ -83,13 +89,19 @@ export class Point {
     return this.#value.equals(this.#operand(other));
   }
 
-  /** 33 bytes: SEC 1's compressed encoding, or that of ed25519.ts. Throws `BUG` for the identity, which no message may contain. */
+  /**
+   * 33 bytes: SEC 1's compressed encoding, or that of ed25519.ts. Throws `BUG` for the identity, which no
+   * message may contain.
+   */
   toBytes(): Uint8Array {
     invariant(!this.isIdentity, 'the identity has no encoding');
     return this.curve.parameters.encode(this.#value);
   }
 
-  /** What users get: the 65 bytes of SEC 1's uncompressed encoding. Ed25519 has only its 32 bytes. Throws `BUG` for the identity. */
+  /**
+   * What users get: the 65 bytes of SEC 1's uncompressed encoding. Ed25519 has only its 32 bytes. Throws
+   * `BUG` for the identity.
+   */
   toUncompressed(): Uint8Array {
     invariant(!this.isIdentity, 'the identity has no encoding');
     return this.curve.parameters.encodeForUsers(this.#value);
@@ -142,7 +154,10 @@ export class Curve {
     }
   }
 
-  /** Points that another thread of this process has computed or decoded. Never use this for a peer's data: see {@link point}. */
+  /**
+   * Points that another thread of this process has computed or decoded. Never use this for a peer's data: see
+   * {@link point}.
+   */
   uncheckedPoints(list: readonly Coordinates[]): Point[] {
     const { group } = this.parameters;
     return list.map((xy) => (xy ? new Point(this, group.fromAffine({ x: xy[0], y: xy[1] })) : this.identity));
@@ -170,11 +185,12 @@ export class Curve {
   }
 
   /**
-   * Whether k_i·P_i = Q_i + d_i·G for all i, with secret k_i ≠ 0 and d_i. Whoever chose P_i and Q_i before this call deceives it
-   * with probability 1/q.
+   * Whether k_i·P_i = Q_i + d_i·G for all i, with secret k_i ≠ 0 and d_i. Whoever chose P_i and Q_i before
+   * this call deceives it with probability 1/q.
    *
-   * On P-256 an x-coordinate takes half the time of a point. So it adds k_i·S to both sides, for a random S, and compares their
-   * x-coordinates: equal ones mean that the sides are equal or opposite, and opposite for one S only.
+   * On P-256 an x-coordinate takes half the time of a point. So it adds k_i·S to both sides, for a random S,
+   * and compares their x-coordinates: equal ones mean that the sides are equal or opposite, and opposite for
+   * one S only.
    */
   areMultiples(
     Ps: readonly Point[],
@@ -251,7 +267,10 @@ export class Curve {
     return inverse;
   }
 
-  /** a_i/b_i mod q, which share one division, in time that depends on the b_i. Throws `BUG` when q divides one of them. */
+  /**
+   * a_i/b_i mod q, which share one division, in time that depends on the b_i. Throws `BUG` when q divides one
+   * of them.
+   */
   quotients(as: readonly bigint[], bs: readonly bigint[]): bigint[] {
     return quotients(this.parameters.group.Fn, as, bs).map((quotient) => {
       invariant(quotient !== undefined, 'a division by 0');

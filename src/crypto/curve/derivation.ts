@@ -1,10 +1,10 @@
 /**
- * Derived keys: public keys that follow from one key and its chain code. BIP-32 defines them for secp256k1, and SLIP-0010
- * for P-256.
+ * Derived keys: public keys that follow from one key and its chain code. BIP-32 defines them for secp256k1,
+ * and SLIP-0010 for P-256.
  *
- * A child key is X + t·G, where t comes from a hash of X, the chain code and the child's index. So everybody who knows X and
- * the chain code can compute all derived public keys, and the holders of X can sign under them. Hardened derivation hashes
- * the private key instead, which no party has.
+ * A child key is X + t·G, where t comes from a hash of X, the chain code and the child's index. So everybody
+ * who knows X and the chain code can compute all derived public keys, and the holders of X can sign under
+ * them. Hardened derivation hashes the private key instead, which no party has.
  */
 import { createHmac } from 'node:crypto';
 import { bigintToBytes, bytesToBigint, concatBytes } from '../../core/bytes.js';
@@ -12,7 +12,9 @@ import { invariant, MpcError } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
 import type { Point } from './curve.js';
 
-/** The index of the child at each level, from the root down: 0 to {@link MAX_PATH_LENGTH} indices below 2^31. */
+/**
+ * The index of the child at each level, from the root down: 0 to {@link MAX_PATH_LENGTH} indices below 2^31.
+ */
 export type Path = readonly number[];
 
 export const MAX_PATH_LENGTH = 10;
@@ -30,7 +32,10 @@ export interface DerivedKey extends ExtendedKey {
   readonly offset: bigint;
 }
 
-/** The chain code of a new key: H("chain code"; X, rid), where rid are the joint random bytes of its key generation. */
+/**
+ * The chain code of a new key: H("chain code"; X, rid), where rid are the joint random bytes of its key
+ * generation.
+ */
 export const chainCodeOf = (publicKey: Point, rid: Uint8Array): Uint8Array =>
   hash('chain code', [publicKey.toBytes(), rid]);
 
@@ -60,9 +65,9 @@ export function deriveKey(root: ExtendedKey, path: Path): DerivedKey {
 }
 
 /**
- * CKDpub of SLIP-0010. In BIP-32, an index has no key if the hash is no scalar or the result is the identity. SLIP-0010
- * then hashes again until there is one. That happens for one of 2^32 indices on P-256, but never in practice on secp256k1
- * (one of 2^127), so this serves for BIP-32, too.
+ * CKDpub of SLIP-0010. In BIP-32, an index has no key if the hash is no scalar or the result is the identity.
+ * SLIP-0010 then hashes again until there is one. That happens for one of 2^32 indices on P-256, but never in
+ * practice on secp256k1 (one of 2^127), so this serves for BIP-32, too.
  */
 function childOf({ publicKey, chainCode, offset }: DerivedKey, index: number): DerivedKey {
   const { curve } = publicKey;

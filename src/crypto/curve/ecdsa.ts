@@ -1,8 +1,9 @@
 /**
- * What surrounds the threshold protocol in ECDSA (FIPS 186-5 §6): signatures in the forms that applications expect.
+ * What surrounds the threshold protocol in ECDSA (FIPS 186-5 §6): signatures in the forms that applications
+ * expect.
  *
- * (r, s) and (r, q − s) are both valid under the same key. Only the signature with the smaller s is ever made, because
- * many verifiers refuse the other.
+ * (r, s) and (r, q − s) are both valid under the same key. Only the signature with the smaller s is ever
+ * made, because many verifiers refuse the other.
  */
 import { DER } from '@noble/curves/abstract/weierstrass.js';
 import { p256 } from '@noble/curves/nist.js';
@@ -13,7 +14,10 @@ import { type Curve, type Point, SCALAR_BYTES } from './curve.js';
 
 /** An ECDSA signature with the smaller of its two possible s. */
 export class Signature {
-  /** `recovery` identifies the nonce point R: bit 0 says whether its y is odd, bit 1 whether its x ≥ q (SEC 1 §4.1.6). */
+  /**
+   * `recovery` identifies the nonce point R: bit 0 says whether its y is odd, bit 1 whether its x ≥ q (SEC 1
+   * §4.1.6).
+   */
   constructor(
     readonly r: bigint,
     readonly s: bigint,

@@ -1,8 +1,9 @@
 /**
- * Public arithmetic on edwards25519 by OpenSSL's X25519 (RFC 7748), which is several times faster than BigInt.
+ * Public arithmetic on edwards25519 by OpenSSL's X25519 (RFC 7748), which is several times faster than
+ * BigInt.
  *
- * X25519 knows a point by u = (1 + y)/(1 − y), which P and −P have in common. It takes only *clamped* scalars: multiples of 8
- * between 2^254 and 2^255.
+ * X25519 knows a point by u = (1 + y)/(1 − y), which P and −P have in common. It takes only *clamped*
+ * scalars: multiples of 8 between 2^254 and 2^255.
  */
 import { createPrivateKey, createPublicKey, diffieHellman, type KeyObject } from 'node:crypto';
 import type { EdwardsPoint } from '@noble/curves/abstract/edwards.js';
@@ -36,8 +37,8 @@ let projection: KeyObject | undefined;
 /**
  * Whether q·P is the identity, for a P other than the identity.
  *
- * Write P = P' + T, with P' in the subgroup and 8·T = 0. Then (5q − 1)·P = −P', whose u only P' and −P' have. So it equals the u of P
- * exactly if P is in the subgroup. For P' = 0 OpenSSL throws.
+ * Write P = P' + T, with P' in the subgroup and 8·T = 0. Then (5q − 1)·P = −P', whose u only P' and −P' have.
+ * So it equals the u of P exactly if P is in the subgroup. For P' = 0 OpenSSL throws.
  */
 export function isInSubgroup({ y }: EdwardsPoint): boolean {
   projection ??= createPrivateKey({
@@ -72,8 +73,9 @@ export function publicMultiple(P: EdwardsPoint, k: bigint): EdwardsPoint {
 }
 
 /**
- * The ladder gives y_1 = a/b of k·P and y_2 = c/e of k·P + P. The law of addition, y_2 = (y_1·y + x_1·x)/(1 − d·x_1·x·y_1·y), then
- * has one unknown: x_1 = (y_2 − y_1·y)/(x·(1 + d·y·y_1·y_2)). Undefined where that fails.
+ * The ladder gives y_1 = a/b of k·P and y_2 = c/e of k·P + P. The law of addition, y_2 = (y_1·y + x_1·x)/(1 −
+ * d·x_1·x·y_1·y), then has one unknown: x_1 = (y_2 − y_1·y)/(x·(1 + d·y·y_1·y_2)). Undefined where that
+ * fails.
  */
 function byLadders(P: EdwardsPoint, k: bigint): EdwardsPoint | undefined {
   const [first, second] = [scalarKey(k), scalarKey(k + 1n)];

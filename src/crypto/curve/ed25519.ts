@@ -1,9 +1,11 @@
 /**
- * The subgroup of prime order of edwards25519 (RFC 8032). The curve has eight times as many points, and none of the others
- * decodes: a dealer could otherwise pass all checks of a key generation with a key outside the group.
+ * The subgroup of prime order of edwards25519 (RFC 8032). The curve has eight times as many points, and none
+ * of the others decodes: a dealer could otherwise pass all checks of a key generation with a key outside the
+ * group.
  *
- * In messages, files and hashes a point is 0xED and then the 32 bytes of RFC 8032, as long as a point of the other curves.
- * Noble multiplies by secrets, which it blinds. Public numbers go to OpenSSL (ed25519-ladder.ts).
+ * In messages, files and hashes a point is 0xED and then the 32 bytes of RFC 8032, as long as a point of the
+ * other curves. Noble multiplies by secrets, which it blinds. Public numbers go to OpenSSL
+ * (ed25519-ladder.ts).
  */
 import { normalizeZ } from '@noble/curves/abstract/curve.js';
 import type { EdwardsPoint } from '@noble/curves/abstract/edwards.js';

@@ -1,4 +1,7 @@
-/** What curve.ts needs of a group of prime order. sec1.ts provides it for Weierstrass curves, and ed25519.ts for Ed25519. */
+/**
+ * What curve.ts needs of a group of prime order. sec1.ts provides it for Weierstrass curves, and ed25519.ts
+ * for Ed25519.
+ */
 import type { CurveName } from './names.js';
 import type { HashSuite, NobleField } from './parameters.js';
 

@@ -1,16 +1,16 @@
 /**
- * Hashing to curves (RFC 9380): points that are uniform in the group and whose discrete logarithm nobody knows. The
- * suites are P256_XMD:SHA-256_SSWU_RO_ and secp256k1_XMD:SHA-256_SSWU_RO_.
+ * Hashing to curves (RFC 9380): points that are uniform in the group and whose discrete logarithm nobody
+ * knows. The suites are P256_XMD:SHA-256_SSWU_RO_ and secp256k1_XMD:SHA-256_SSWU_RO_.
  *
- * The hash to the field is noble's. The map to the curve is ours, because noble's map is too slow for a set-up
- * (docs/security/dependencies.md). Nearly all of the time goes into square roots and inversions. OpenSSL computes the roots: the map
- * yields two x-coordinates, exactly one of which belongs to a point, and decoding that point gives its y. All messages share
- * each inversion.
+ * The hash to the field is noble's. The map to the curve is ours, because noble's map is too slow for a
+ * set-up (docs/security/dependencies.md). Nearly all of the time goes into square roots and inversions.
+ * OpenSSL computes the roots: the map yields two x-coordinates, exactly one of which belongs to a point, and
+ * decoding that point gives its y. All messages share each inversion.
  *
- * The map does not exist for secp256k1 itself, only for a curve E' with an isogeny to it (§6.6.3). The isogeny multiplies
- * y by a rational function of x. So it takes x-coordinates of points on E' to x-coordinates of points on secp256k1, and
- * other x to other x. Therefore x alone goes through the isogeny; y is found on secp256k1, and its sign is then corrected
- * to the one that the point has on E'.
+ * The map does not exist for secp256k1 itself, only for a curve E' with an isogeny to it (§6.6.3). The
+ * isogeny multiplies y by a rational function of x. So it takes x-coordinates of points on E' to
+ * x-coordinates of points on secp256k1, and other x to other x. Therefore x alone goes through the isogeny; y
+ * is found on secp256k1, and its sign is then corrected to the one that the point has on E'.
  */
 import { hash_to_field } from '@noble/curves/abstract/hash-to-curve.js';
 import { sha256 } from '@noble/hashes/sha2.js';
@@ -36,7 +36,10 @@ export interface HashInput {
 }
 
 interface HashOptions {
-  /** Whether inputs are secret. Then both x-coordinates are always tried, so that the time does not tell which one fits. */
+  /**
+   * Whether inputs are secret. Then both x-coordinates are always tried, so that the time does not tell which
+   * one fits.
+   */
   readonly secret: boolean;
 }
 
@@ -66,7 +69,9 @@ export function mapToCurve(curve: Curve, us: readonly bigint[], { secret }: Hash
   return withSigns(curve, found, us);
 }
 
-/** The point with this x-coordinate whose y is odd if and only if u is; `undefined` when no point has that x. */
+/**
+ * The point with this x-coordinate whose y is odd if and only if u is; `undefined` when no point has that x.
+ */
 function decode(curve: Curve, x: bigint | undefined, u: bigint): Point | undefined {
   if (x === undefined) return undefined;
   const encoded = bigintToBytes(x, POINT_BYTES);
@@ -93,8 +98,8 @@ function candidatesOf(curve: Curve, us: readonly bigint[]): [bigint, bigint][] {
 }
 
 /**
- * The isogeny's images of x-coordinates. `undefined` where its denominator is 0: no point has such an x, because it would
- * have order 3.
+ * The isogeny's images of x-coordinates. `undefined` where its denominator is 0: no point has such an x,
+ * because it would have order 3.
  */
 function imagesOf(curve: Curve, xs: readonly bigint[]): readonly (bigint | undefined)[] {
   const { isogeny } = hashSuiteOf(curve);
@@ -109,8 +114,8 @@ function imagesOf(curve: Curve, xs: readonly bigint[]): readonly (bigint | undef
 }
 
 /**
- * Each point or its opposite: the one that is the image of a point on the map's curve whose y is odd if and only if u is.
- * `x` is the x-coordinate on the map's curve.
+ * Each point or its opposite: the one that is the image of a point on the map's curve whose y is odd if and
+ * only if u is. `x` is the x-coordinate on the map's curve.
  */
 function withSigns(
   curve: Curve,

@@ -1,4 +1,7 @@
-/** The id of a key: the same at every party, in every epoch and in every backup (docs/security/protocol.md §5). */
+/**
+ * The id of a key: the same at every party, in every epoch and in every backup (docs/security/protocol.md
+ * §5).
+ */
 import { hash } from '../../core/transcript.js';
 import type { Curve, Point } from './curve.js';
 

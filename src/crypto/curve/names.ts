@@ -1,8 +1,13 @@
-/** The names of the curves, and the scheme that each stands for. Help and schemas need these, and load no curve. */
+/**
+ * The names of the curves, and the scheme that each stands for. Help and schemas need these, and load no
+ * curve.
+ */
 
 export type SchemeName = 'ecdsa' | 'schnorr';
 
-/** The name of its curve fixes the scheme of a key for life: no proof is known for two schemes with one key. */
+/**
+ * The name of its curve fixes the scheme of a key for life: no proof is known for two schemes with one key.
+ */
 const SCHEMES = {
   'P-256': 'ecdsa',
   secp256k1: 'ecdsa',

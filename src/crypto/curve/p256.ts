@@ -1,11 +1,11 @@
 /**
- * P-256: its parameters, and multiplication of its points by secrets. OpenSSL does it in constant time, and in a tenth
- * of the time that BigInt takes.
+ * P-256: its parameters, and multiplication of its points by secrets. OpenSSL does it in constant time, and
+ * in a tenth of the time that BigInt takes.
  *
- * Node.js offers no multiplication of points, only the Diffie–Hellman function, which returns the x-coordinate of the
- * multiple. The x-coordinates of k·P and (k + 1)·P together determine the y-coordinate of k·P (Okeya–Sakurai 2001; here
- * for the Weierstrass form: take the chord through P and k·P, and solve for y(k·P)). This divides by 2·y(P), which is
- * neither 0 nor secret.
+ * Node.js offers no multiplication of points, only the Diffie–Hellman function, which returns the
+ * x-coordinate of the multiple. The x-coordinates of k·P and (k + 1)·P together determine the y-coordinate of
+ * k·P (Okeya–Sakurai 2001; here for the Weierstrass form: take the chord through P and k·P, and solve for
+ * y(k·P)). This divides by 2·y(P), which is neither 0 nor secret.
  */
 import { createECDH, type ECDH } from 'node:crypto';
 import { normalizeZ } from '@noble/curves/abstract/curve.js';

@@ -1,4 +1,7 @@
-/** What distinguishes one Weierstrass curve from another. Each has a file that provides it: p256.ts, secp256k1.ts. */
+/**
+ * What distinguishes one Weierstrass curve from another. Each has a file that provides it: p256.ts,
+ * secp256k1.ts.
+ */
 import type { WeierstrassPoint, WeierstrassPointCons } from '@noble/curves/abstract/weierstrass.js';
 import type { CurveName } from './names.js';
 
@@ -19,7 +22,10 @@ export interface HashSuite {
   /** The curve y² = x³ + A·x + B that the map leads to. */
   readonly A: bigint;
   readonly B: bigint;
-  /** The rational map from that curve to the suite's own (RFC 9380 §6.6.3); `undefined` when they are the same. */
+  /**
+   * The rational map from that curve to the suite's own (RFC 9380 §6.6.3); `undefined` when they are the
+   * same.
+   */
   readonly isogeny?: {
     readonly xNum: Polynomial;
     readonly xDen: Polynomial;
@@ -41,7 +47,8 @@ export interface CurveParameters {
   /** k_i·P_i for secret k_i. */
   multiplyAll(points: readonly NoblePoint[], scalars: readonly bigint[]): NoblePoint[];
   /**
-   * The x-coordinates of k_i·P_i for secret k_i ≠ 0 and points P_i with Z = 1. Missing where they take as long as the whole points.
+   * The x-coordinates of k_i·P_i for secret k_i ≠ 0 and points P_i with Z = 1. Missing where they take as
+   * long as the whole points.
    */
   xsOfMultiples?(points: readonly NoblePoint[], scalars: readonly bigint[]): bigint[];
   /** k_i·P_i for public k_i; the time may depend on them. */

@@ -23,7 +23,9 @@ export function publicKeyObject({ name }: Curve, X: Point): KeyObject {
 export const publicKeyPem = (curve: Curve, X: Point): string =>
   publicKeyObject(curve, X).export({ type: 'spki', format: 'pem' }) as string;
 
-/** `x`, 32 bytes, as PEM of its PKCS #8 without a passphrase: the bytes of the file. The caller disposes them. */
+/**
+ * `x`, 32 bytes, as PEM of its PKCS #8 without a passphrase: the bytes of the file. The caller disposes them.
+ */
 export function privateKeyPem(curve: Curve, x: Secret): Secret {
   invariant(curve.name !== 'Ed25519', 'PKCS #8 would take the scalar for a seed, which is another key');
   const publicKey = publicKeyObject(curve, curve.multiplyBase(x.toBigint()));

@@ -1,4 +1,7 @@
-/** The group of a Weierstrass curve of prime order, with the encodings of SEC 1. Every point on such a curve is in its group. */
+/**
+ * The group of a Weierstrass curve of prime order, with the encodings of SEC 1. Every point on such a curve
+ * is in its group.
+ */
 import { createECDH } from 'node:crypto';
 import { normalizeZ } from '@noble/curves/abstract/curve.js';
 import { bigintToBytes } from '../../core/bytes.js';

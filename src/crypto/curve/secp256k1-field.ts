@@ -1,12 +1,14 @@
 /**
- * Numbers modulo the prime p of secp256k1, in floating point: eleven words of 24 bits and either sign, the least significant first.
- * Sums and products of integers are exact in floating point up to 2^53. No branch and no index depends on a value.
+ * Numbers modulo the prime p of secp256k1, in floating point: eleven words of 24 bits and either sign, the
+ * least significant first. Sums and products of integers are exact in floating point up to 2^53. No branch
+ * and no index depends on a value.
  *
- * Bounds. An element has *size* n if no word exceeds n·(2^23 + 2^12) in magnitude. Sizes add up in sums, and multiply in products.
- * {@link reduce} takes products whose sizes add up to at most 10, and gives size 1. A column of such products is at most
- * 11·10·(2^23 + 2^12)² < 0.87·2^53, and what is folded onto it is below 2^48. The comments below give each step's bound.
- * test/crypto/curve/secp256k1-bounds.test.ts follows the bounds through this code and through the formulas for points. For that test,
- * words only ever meet in sums and products: signs come from {@link lowOf}, {@link carryOf} and the factors n alone.
+ * Bounds. An element has *size* n if no word exceeds n·(2^23 + 2^12) in magnitude. Sizes add up in sums, and
+ * multiply in products. {@link reduce} takes products whose sizes add up to at most 10, and gives size 1. A
+ * column of such products is at most 11·10·(2^23 + 2^12)² < 0.87·2^53, and what is folded onto it is below
+ * 2^48. The comments below give each step's bound. test/crypto/curve/secp256k1-bounds.test.ts follows the
+ * bounds through this code and through the formulas for points. For that test, words only ever meet in sums
+ * and products: signs come from {@link lowOf}, {@link carryOf} and the factors n alone.
  */
 import type { Random } from '../../core/bytes.js';
 import { mod } from '../math/modular.js';
@@ -20,7 +22,8 @@ const WORDS = 11;
 const LOW = 977 * 2 ** 8;
 const HIGH = 2 ** 16;
 
-// Doubles near 3·2^75 are 2^24 apart. So adding and subtracting that number rounds a word to a multiple of 2^24.
+// Doubles near 3·2^75 are 2^24 apart. So adding and subtracting that number rounds a word to a multiple of
+// 2^24.
 /** word/2^24, rounded. At most 2^29 in magnitude. */
 const carryOf = (word: number): number => (word + 3 * 2 ** 75 - 3 * 2 ** 75) * 2 ** -24;
 /** What stays of a word without its carry. At most 2^23 in magnitude. */
@@ -107,7 +110,9 @@ export function pick(to: Element, from: readonly Element[], index: number): void
   to[10] = t10;
 }
 
-/** The sum of products that is being computed: column k counts 2^(24k) times. All are 0 after {@link reduce}. */
+/**
+ * The sum of products that is being computed: column k counts 2^(24k) times. All are 0 after {@link reduce}.
+ */
 const columns = new Float64Array(2 * WORDS - 1);
 
 /** Adds a·b to the sum of products. */
@@ -141,7 +146,8 @@ export function addProduct(a: Element, b: Element): void {
 /** Moves the sum of products to `to`, modulo p. The sizes of the products add up to at most 10. Size 1. */
 // biome-ignore format: one line for each step
 export function reduce(to: Element): void {
-  // Columns 11 to 20 and the carry of column 10 become the words u_k of a multiple of 2^264. Each is below 2^29 + 2^23; u10 below 2^26.
+  // Columns 11 to 20 and the carry of column 10 become the words u_k of a multiple of 2^264. Each is below
+  // 2^29 + 2^23; u10 below 2^26.
   const u0 = lowOf(columns[11]!) + carryOf(columns[10]!);
   const u1 = lowOf(columns[12]!) + carryOf(columns[11]!);
   const u2 = lowOf(columns[13]!) + carryOf(columns[12]!);
@@ -153,8 +159,9 @@ export function reduce(to: Element): void {
   const u8 = lowOf(columns[19]!) + carryOf(columns[18]!);
   const u9 = lowOf(columns[20]!) + carryOf(columns[19]!);
   const u10 = carryOf(columns[20]!);
-  // Times LOW + HIGH·2^24, they are folded onto columns 0 to 11. Column 11 is `top`, below 2^42, and is folded once more.
-  // Carries pass along four short chains, which the processor can run side by side. Every t_k is below 0.9·2^53.
+  // Times LOW + HIGH·2^24, they are folded onto columns 0 to 11. Column 11 is `top`, below 2^42, and is
+  // folded once more. Carries pass along four short chains, which the processor can run side by side. Every
+  // t_k is below 0.9·2^53.
   const t9 = columns[9]! + LOW * u9 + HIGH * u8;
   const t10 = lowOf(columns[10]!) + LOW * u10 + HIGH * u9 + carryOf(t9);
   const top = HIGH * u10 + carryOf(t10);
@@ -167,7 +174,8 @@ export function reduce(to: Element): void {
   const t0 = columns[0]! + LOW * (u0 + lowOf(top));
   const t1 = columns[1]! + LOW * (u1 + carryOf(top)) + HIGH * (u0 + lowOf(top)) + carryOf(t0);
   const t2 = columns[2]! + LOW * u2 + HIGH * (u1 + carryOf(top)) + carryOf(t1);
-  // The first word of each chain takes the last carry of the chain below. It is then below 2^29, and its own carry at most 32.
+  // The first word of each chain takes the last carry of the chain below. It is then below 2^29, and its own
+  // carry at most 32.
   const v3 = lowOf(t3) + carryOf(t2);
   const v6 = lowOf(t6) + carryOf(t5);
   const v9 = lowOf(t9) + carryOf(t8);

@@ -1,8 +1,9 @@
 /**
- * Sums of points of secp256k1, by the formulas of Renes, Costello and Batina (ePrint 2015/1060, algorithms 7 to 9). They hold for all
- * points, including the identity and equal or opposite points, so nothing branches.
+ * Sums of points of secp256k1, by the formulas of Renes, Costello and Batina (ePrint 2015/1060, algorithms 7
+ * to 9). They hold for all points, including the identity and equal or opposite points, so nothing branches.
  *
- * All coordinates have size 1 (see secp256k1-field.ts). The comments give the sizes of sums, and of what is reduced: at most 10.
+ * All coordinates have size 1 (see secp256k1-field.ts). The comments give the sizes of sums, and of what is
+ * reduced: at most 10.
  */
 import {
   addProduct,
@@ -84,7 +85,10 @@ export function addAffine(to: Projective, P: Projective, x: Element, y: Element)
   finishSum(to);
 }
 
-/** The sum of two points, from the products of their coordinates: xx, yy and zz of size 1, and xy, yz and xz of size 3. */
+/**
+ * The sum of two points, from the products of their coordinates: xx, yy and zz of size 1, and xy, yz and xz
+ * of size 3.
+ */
 function finishSum(to: Projective): void {
   scale(xx, 3, xx);
   scale(zz, B3, zz);

@@ -1,13 +1,16 @@
 /**
- * secp256k1: its parameters, and multiplication of its points. OpenSSL has no fast arithmetic for this curve, so it is done here, in
- * floating point (secp256k1-field.ts, secp256k1-points.ts).
+ * secp256k1: its parameters, and multiplication of its points. OpenSSL has no fast arithmetic for this curve,
+ * so it is done here, in floating point (secp256k1-field.ts, secp256k1-points.ts).
  *
- * A multiplication splits the scalar into windows of five bits. For every window of a secret it reads a whole table and adds one entry,
- * whatever the scalar is. BigInt only prepares the scalar and takes the result, whose coordinates have a random factor.
+ * A multiplication splits the scalar into windows of five bits. For every window of a secret it reads a whole
+ * table and adds one entry, whatever the scalar is. BigInt only prepares the scalar and takes the result,
+ * whose coordinates have a random factor.
  *
- * - The base point G has a table for each window, and needs no doubling. A random number of this thread is added to each scalar.
- * - For other points, λ·P is P with its x-coordinate times β (Gallant–Lambert–Vanstone 2001). So k·P = k_1·P + k_2·λP for every pair
- *   with k_1 + k_2·λ = k mod q. The shortest pairs have half the length of k; random ones of a few more bits hide k.
+ * - The base point G has a table for each window, and needs no doubling. A random number of this thread is
+ *   added to each scalar.
+ * - For other points, λ·P is P with its x-coordinate times β (Gallant–Lambert–Vanstone 2001). So k·P = k_1·P
+ *   + k_2·λP for every pair with k_1 + k_2·λ = k mod q. The shortest pairs have half the length of k; random
+ *   ones of a few more bits hide k.
  */
 import { normalizeZ } from '@noble/curves/abstract/curve.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
@@ -46,9 +49,9 @@ const BLIND_BYTES = 8;
 export const HALF_BITS = 8 * BLIND_BYTES + 129;
 
 /**
- * k_1, k_2 with k_1 + k_2·λ = k mod q, for 0 ≤ k < q. Without blinds, this is (k, 0) minus close multiples of (A1, −B1)
- * and (A2, A1), so both numbers have at most 130 bits and either sign. The blinds add multiples of (A2, A1) and of
- * (A2 − A1, A1 + B1), whose numbers are positive.
+ * k_1, k_2 with k_1 + k_2·λ = k mod q, for 0 ≤ k < q. Without blinds, this is (k, 0) minus close multiples of
+ * (A1, −B1) and (A2, A1), so both numbers have at most 130 bits and either sign. The blinds add multiples of
+ * (A2, A1) and of (A2 − A1, A1 + B1), whose numbers are positive.
  */
 const split = (k: bigint, first = 0n, second = 0n): readonly [bigint, bigint] => {
   const c = ((k * A1_OVER_Q) >> SHIFT) + second;
@@ -73,7 +76,9 @@ const HALF_WINDOW = 2 ** (WINDOW_BITS - 1);
 /** Splits numbers of either sign whose magnitude has at most `bits` bits into digits. */
 class Windows {
   readonly count: number;
-  /** 16 in each window. Adding it makes every digit positive, and the length of the number always the same. */
+  /**
+   * 16 in each window. Adding it makes every digit positive, and the length of the number always the same.
+   */
   readonly #offset: bigint;
 
   constructor(bits: number) {
@@ -103,7 +108,10 @@ function setPoint(to: Projective, { X, Y, Z }: NoblePoint): Projective {
   return to;
 }
 
-/** The multiple that is being computed, the entry that is added to it, and the factor of its coordinates. Wiped after each multiple. */
+/**
+ * The multiple that is being computed, the entry that is added to it, and the factor of its coordinates.
+ * Wiped after each multiple.
+ */
 const [sum, entry, factor] = [blank(), blank(), element()];
 
 /** How a multiplication treats its scalar. */
@@ -191,8 +199,8 @@ function multiple(
 const baseWindows = new Windows(257);
 
 /**
- * For window w the points (d + 1/2)·32^w·G with d = 0 … 15, and Z = 1. Their opposites serve the digits −1 … −16. So no entry is the
- * identity, and a multiple is too large by E = Σ 32^w·G/2 unless it starts from −E.
+ * For window w the points (d + 1/2)·32^w·G with d = 0 … 15, and Z = 1. Their opposites serve the digits −1 …
+ * −16. So no entry is the identity, and a multiple is too large by E = Σ 32^w·G/2 unless it starts from −E.
  */
 interface BaseTable {
   readonly xs: readonly Element[];

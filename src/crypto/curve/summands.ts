@@ -1,4 +1,7 @@
-/** Keeps a key share away from BigInt, whose time depends on its operands (docs/security/side-channels.md, Timing). */
+/**
+ * Keeps a key share away from BigInt, whose time depends on its operands (docs/security/side-channels.md,
+ * Timing).
+ */
 import { bytesToBigint, randomBytes, type Secret } from '../../core/bytes.js';
 import type { Curve } from './curve.js';
 
@@ -6,8 +9,8 @@ import type { Curve } from './curve.js';
 export const MASK_BYTES = 48;
 
 /**
- * The share x as two summands, for a fresh random `mask`, which is wiped. The time of BigInt depends on its numbers, also when it
- * reads them. So the mask is added byte by byte, and BigInt never sees x.
+ * The share x as two summands, for a fresh random `mask`, which is wiped. The time of BigInt depends on its
+ * numbers, also when it reads them. So the mask is added byte by byte, and BigInt never sees x.
  */
 export function summandsOf(
   curve: Curve,

@@ -1,8 +1,9 @@
 /**
  * Linear forms modulo q: Σ m_l·X_l mod q for fixed public residues m_l and many lists of numbers X_l.
  *
- * Numbers are words of 24 bits, the most significant first. Their products are added in floating point, which is exact up to 53
- * bits, and only the sums are reduced. This takes a fraction of the time of BigInt, and the time does not depend on the X_l.
+ * Numbers are words of 24 bits, the most significant first. Their products are added in floating point, which
+ * is exact up to 53 bits, and only the sums are reduced. This takes a fraction of the time of BigInt, and the
+ * time does not depend on the X_l.
  */
 import { bigintToBytes, viewOf } from '../../core/bytes.js';
 
@@ -13,7 +14,10 @@ const MASK = WORD - 1;
 const RESIDUE_BYTES = 32;
 const RESIDUE_WORDS = 11;
 
-/** So many products are added before a reduction. Each is at most 2^24·2^23 in magnitude, so that 64 would reach 2^53. */
+/**
+ * So many products are added before a reduction. Each is at most 2^24·2^23 in magnitude, so that 64 would
+ * reach 2^53.
+ */
 const RUN = 60;
 
 /** Writes the 11 words of the 32 big-endian bytes at `at`, from `first` on. */
@@ -33,8 +37,9 @@ export function wordsOf(residues: Uint8Array, length = RESIDUE_WORDS): Int32Arra
 }
 
 /**
- * The number that is being computed, wiped after each use. `sums` are its words divided by 2^24: what stands before the point is
- * the carry. `residue` is the same number once it is reduced. Both have a buffer, which the garbage collector does not copy.
+ * The number that is being computed, wiped after each use. `sums` are its words divided by 2^24: what stands
+ * before the point is the carry. `residue` is the same number once it is reduced. Both have a buffer, which
+ * the garbage collector does not copy.
  */
 const sums = new Float64Array(new ArrayBuffer(8 * RESIDUE_WORDS));
 const residue = new Int32Array(new ArrayBuffer(4 * RESIDUE_WORDS));
@@ -44,7 +49,10 @@ export class LinearForm {
   readonly #q: Int32Array;
   /** 2^264/q, for quotients. */
   readonly #scale: number;
-  /** For each word of the X_l the residue that it is multiplied by: its {@link balanced} words, divided by 2^24. */
+  /**
+   * For each word of the X_l the residue that it is multiplied by: its {@link balanced} words, divided by
+   * 2^24.
+   */
   readonly #factors: number[] = [];
   /** Words of all X_l. */
   readonly #length: number;
@@ -72,9 +80,9 @@ export class LinearForm {
   }
 
   /**
-   * The values for `count` lists of X_l, 32 big-endian bytes each. List i begins at `next`·i of `x`, and takes every
-   * `step`-th word from there. Words may be negative or longer than 24 bits, if the magnitudes of up to 60 in a row add up to at
-   * most 60·2^24.
+   * The values for `count` lists of X_l, 32 big-endian bytes each. List i begins at `next`·i of `x`, and
+   * takes every `step`-th word from there. Words may be negative or longer than 24 bits, if the magnitudes of
+   * up to 60 in a row add up to at most 60·2^24.
    */
   values(x: Int32Array, count = 1, next = this.#length, step = 1): Uint8Array {
     const values = new DataView(new ArrayBuffer(count * RESIDUE_BYTES));
@@ -99,8 +107,8 @@ export class LinearForm {
   }
 
   /**
-   * Sets `sums` to `residue` plus the products of the words `from` to `to`. Variables keep the sums in the processor's registers,
-   * and `| 0` spares it the checks for overflow.
+   * Sets `sums` to `residue` plus the products of the words `from` to `to`. Variables keep the sums in the
+   * processor's registers, and `| 0` spares it the checks for overflow.
    */
   #addProducts(x: Int32Array, first: number, step: number, from: number, to: number): void {
     const m = this.#factors;
@@ -142,10 +150,13 @@ export class LinearForm {
     sums[10] = s10;
   }
 
-  /** Sets `residue` to `sums` modulo q. Each sum is below 2^29 in magnitude, and the quotient below 61·2^24. */
+  /**
+   * Sets `residue` to `sums` modulo q. Each sum is below 2^29 in magnitude, and the quotient below 61·2^24.
+   */
   #reduce(): void {
     const q = this.#q;
-    // With 2^−10 more than the quotient, what is left is below q, whatever the error of rounding. It may be negative.
+    // With 2^−10 more than the quotient, what is left is below q, whatever the error of rounding. It may be
+    // negative.
     const top = sums[0]! + sums[1]! / WORD + sums[2]! / WORD ** 2;
     const quotient = Math.floor(top * this.#scale + 2 ** -10) / WORD;
     let carry = 0;

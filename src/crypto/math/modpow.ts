@@ -1,21 +1,22 @@
 /**
- * Modular exponentiation with secrets. Three other files compute powers too: public-power.ts for public numbers, roots.ts
- * for the roots of Π^mod, and prime.ts for the first test of prime candidates.
+ * Modular exponentiation with secrets. Three other files compute powers too: public-power.ts for public
+ * numbers, roots.ts for the roots of Π^mod, and prime.ts for the first test of prime candidates.
  *
- * BigInt exponentiation is slow, and its time depends on the secrets. OpenSSL has a constant-time routine that is 7 to 10
- * times faster. Node.js offers it through the Diffie–Hellman class, for any odd modulus: with the modulus as "prime" and
- * the exponent as private key, `computeSecret(base)` returns base^exponent.
+ * BigInt exponentiation is slow, and its time depends on the secrets. OpenSSL has a constant-time routine
+ * that is 7 to 10 times faster. Node.js offers it through the Diffie–Hellman class, for any odd modulus: with
+ * the modulus as "prime" and the exponent as private key, `computeSecret(base)` returns base^exponent.
  *
- * That class refuses to return 0, 1 and modulus − 1. A slower way for these results would reveal them by its time: a peer
- * could send elements of small order k and learn whether k divides a secret exponent. So a power modulo m is computed
- * modulo 3^323·m, with a base that is a multiple of 3. The power is then a multiple of 3 as well, as is the modulus.
- * Hence it is neither 1 nor −1; and a power of a unit is never 0. The factor 3^323 has two more advantages:
+ * That class refuses to return 0, 1 and modulus − 1. A slower way for these results would reveal them by its
+ * time: a peer could send elements of small order k and learn whether k divides a secret exponent. So a power
+ * modulo m is computed modulo 3^323·m, with a base that is a multiple of 3. The power is then a multiple of 3
+ * as well, as is the modulus. Hence it is neither 1 nor −1; and a power of a unit is never 0. The factor
+ * 3^323 has two more advantages:
  *
- * - OpenSSL tests a new modulus for primality, which takes as long as many powers. With a small factor, this test ends at
- *   once. So every call can make a new object, and no secret modulus stays in memory.
- * - 3^323 has 512 bits. OpenSSL is fastest for moduli whose length is a multiple of 512 bits. Compared with the modulus m,
- *   a power modulo 3^323·m takes a sixth longer at 6144 bits and half as long again at 2048 bits; modulo 3·m it would take
- *   twice as long.
+ * - OpenSSL tests a new modulus for primality, which takes as long as many powers. With a small factor, this
+ *   test ends at once. So every call can make a new object, and no secret modulus stays in memory.
+ * - 3^323 has 512 bits. OpenSSL is fastest for moduli whose length is a multiple of 512 bits. Compared with
+ *   the modulus m, a power modulo 3^323·m takes a sixth longer at 6144 bits and half as long again at 2048
+ *   bits; modulo 3·m it would take twice as long.
  */
 import { createDiffieHellman, type DiffieHellman } from 'node:crypto';
 import { bigintToBytes, bitLength, bytesToBigint } from '../../core/bytes.js';
@@ -38,8 +39,9 @@ const SAMPLE_EXPONENT = (1n << 64n) / 3n;
 const openSslGroup = (modulus: Uint8Array): DiffieHellman => createDiffieHellman(modulus, 2);
 
 /**
- * `base` to the power of the exponent that was set. Throws when OpenSSL refuses or fails. Some versions of Node.js, such
- * as 20.20 and 22.23, then return no bytes or zeros instead of throwing; this throws there, too.
+ * `base` to the power of the exponent that was set. Throws when OpenSSL refuses or fails. Some versions of
+ * Node.js, such as 20.20 and 22.23, then return no bytes or zeros instead of throwing; this throws there,
+ * too.
  */
 function powerOf(group: DiffieHellman, base: bigint): bigint {
   const bytes = bigintToBytes(base);
@@ -87,7 +89,8 @@ export class Engine {
     if (modulus === 1n) return 0n;
     let b = mod(base, modulus);
     if (exponent < 0n) {
-      // Inverts the base rather than the result. Inversion is not constant time, and the base is public more often.
+      // Inverts the base rather than the result. Inversion is not constant time, and the base is public more
+      // often.
       const inverse = modInverse(b, modulus);
       invariant(inverse !== undefined, 'modPow: negative power of a non-unit');
       b = inverse;
@@ -148,20 +151,20 @@ function multipleOf3(base: bigint, m: bigint): bigint {
 const engine = new Engine();
 
 /**
- * base^exponent mod modulus in 0 … modulus − 1, for modulus > 0 and any base. For a negative exponent, check first that
- * the base is a unit; otherwise this throws `BUG`.
+ * base^exponent mod modulus in 0 … modulus − 1, for modulus > 0 and any base. For a negative exponent, check
+ * first that the base is a unit; otherwise this throws `BUG`.
  *
- * The time of the power depends only on the lengths of exponent and modulus, in words of 64 bits. This holds for units,
- * for moduli of at most 9,488 bits that are not multiples of 2 or 3, and where {@link engineName} is `openssl`. The
- * reductions and conversions before and after it use BigInt, which is not constant time.
+ * The time of the power depends only on the lengths of exponent and modulus, in words of 64 bits. This holds
+ * for units, for moduli of at most 9,488 bits that are not multiples of 2 or 3, and where {@link engineName}
+ * is `openssl`. The reductions and conversions before and after it use BigInt, which is not constant time.
  */
 export const modPow = (base: bigint, exponent: bigint, modulus: bigint): bigint =>
   engine.power(base, exponent, modulus);
 
 /**
- * A group for one public modulus m, kept for many powers. They take less time than with {@link modPow}, because the modulus
- * has no factor 3^323. But OpenSSL tests m for primality when the group is used first, which takes as long as one or two
- * powers.
+ * A group for one public modulus m, kept for many powers. They take less time than with {@link modPow},
+ * because the modulus has no factor 3^323. But OpenSSL tests m for primality when the group is used first,
+ * which takes as long as one or two powers.
  */
 class KeptGroup {
   #group: DiffieHellman | 'unusable' | undefined;
@@ -193,11 +196,11 @@ const fixedBaseGroup = (modulus: Uint8Array, generator: Uint8Array): DiffieHellm
   createDiffieHellman(modulus, generator);
 
 /**
- * Powers of one public unit modulo one public modulus, with secret exponents. As constant in time as {@link modPow}, but
- * faster after the first few.
+ * Powers of one public unit modulo one public modulus, with secret exponents. As constant in time as
+ * {@link modPow}, but faster after the first few.
  *
- * The base is the generator of a group, so the power is the public key that belongs to the exponent. OpenSSL returns every
- * public key. The group keeps no exponent.
+ * The base is the generator of a group, so the power is the public key that belongs to the exponent. OpenSSL
+ * returns every public key. The group keeps no exponent.
  */
 export class FixedBase {
   readonly #group: KeptGroup;
@@ -244,18 +247,19 @@ export class FixedBase {
 }
 
 /**
- * How many powers {@link FixedExponent} leaves to {@link modPow} before it makes a group. For m of 4096 and 6144 bits, the
- * primality test of m takes as long as the group saves in 8 to 15 powers.
+ * How many powers {@link FixedExponent} leaves to {@link modPow} before it makes a group. For m of 4096 and
+ * 6144 bits, the primality test of m takes as long as the group saves in 8 to 15 powers.
  */
 const POWERS_BEFORE_GROUP = 10;
 
 /**
- * Powers with one public exponent modulo one public modulus, of bases that may be secret. After the first ten, a power
- * takes 10 to 20 % less time than {@link modPow}.
+ * Powers with one public exponent modulo one public modulus, of bases that may be secret. After the first
+ * ten, a power takes 10 to 20 % less time than {@link modPow}.
  *
- * Time is as constant as with {@link modPow}, except for the results 0, 1 and modulus − 1. OpenSSL refuses to return them,
- * so they are computed a second time. This reveals nothing about the base that the power does not reveal. But it would
- * reveal something about a secret exponent, if a peer chose a base of small order. Use {@link modPow} for secret exponents.
+ * Time is as constant as with {@link modPow}, except for the results 0, 1 and modulus − 1. OpenSSL refuses to
+ * return them, so they are computed a second time. This reveals nothing about the base that the power does
+ * not reveal. But it would reveal something about a secret exponent, if a peer chose a base of small order.
+ * Use {@link modPow} for secret exponents.
  */
 export class FixedExponent {
   readonly #group: KeptGroup;
@@ -287,5 +291,7 @@ export class FixedExponent {
   }
 }
 
-/** What computes powers in this thread. `bigint` is slow and not constant time, so the user should be warned. */
+/**
+ * What computes powers in this thread. `bigint` is slow and not constant time, so the user should be warned.
+ */
 export const engineName = (): 'openssl' | 'bigint' => engine.name;

@@ -23,8 +23,8 @@ export function modInverse(a: bigint, n: bigint): bigint | undefined {
 }
 
 /**
- * Whether every x of `elements` is in Z*_N: 0 < x < N and gcd(x, N) = 1. One gcd is enough for all of them, because a
- * product is a unit if and only if all its factors are.
+ * Whether every x of `elements` is in Z*_N: 0 < x < N and gcd(x, N) = 1. One gcd is enough for all of them,
+ * because a product is a unit if and only if all its factors are.
  */
 export function areUnits(elements: readonly bigint[], N: bigint): boolean {
   let product = 1n;
@@ -35,7 +35,9 @@ export function areUnits(elements: readonly bigint[], N: bigint): boolean {
   return gcd(product, N) === 1n;
 }
 
-/** The Jacobi symbol (a/n) for odd n > 0 and any a; 0 if gcd(a, n) ≠ 1 (Cohen, algorithm 1.4.10, with n odd). */
+/**
+ * The Jacobi symbol (a/n) for odd n > 0 and any a; 0 if gcd(a, n) ≠ 1 (Cohen, algorithm 1.4.10, with n odd).
+ */
 export function jacobi(a: bigint, n: bigint): -1 | 0 | 1 {
   invariant(n > 0n && n % 2n === 1n, 'jacobi: the lower argument must be odd and positive');
   let top = mod(a, n);

@@ -1,4 +1,7 @@
-/** Security levels, and the parameters of the zero-knowledge proofs about Paillier keys (docs/security/protocol.md §0). */
+/**
+ * Security levels, and the parameters of the zero-knowledge proofs about Paillier keys
+ * (docs/security/protocol.md §0).
+ */
 
 /** Security of the Paillier modulus, in bits of a symmetric key (NIST SP 800-57 part 1, table 2). */
 export type SecurityBits = 112 | 128;
@@ -29,14 +32,15 @@ export const ROOTS = 8;
 export const ELL = 256;
 
 /**
- * ε: how many bits longer a mask is than the secret that it hides in a range proof. The response α + e·x, with
- * |e·x| < 2^(ℓ+128), must be within statistical distance 2^−s of the mask α, with s = 100, also when two such terms are
- * added. So ε ≥ 2 + s + 128.
+ * ε: how many bits longer a mask is than the secret that it hides in a range proof. The response α + e·x,
+ * with |e·x| < 2^(ℓ+128), must be within statistical distance 2^−s of the mask α, with s = 100, also when two
+ * such terms are added. So ε ≥ 2 + s + 128.
  */
 export const EPSILON = 230;
 
 /**
- * ℓ': the mask y of a multiplication is in ±2^ℓ'. It must hide the integer a·χ up to a distance of 2^−s, and a cheating
- * receiver can make that integer 2·256 + ε bits long. So ℓ' ≥ 512 + 230 + 100 = 842, here rounded up to whole bytes.
+ * ℓ': the mask y of a multiplication is in ±2^ℓ'. It must hide the integer a·χ up to a distance of 2^−s, and
+ * a cheating receiver can make that integer 2·256 + ε bits long. So ℓ' ≥ 512 + 230 + 100 = 842, here rounded
+ * up to whole bytes.
  */
 export const ELL_PRIME = 848;

@@ -1,8 +1,9 @@
 /**
- * Modular powers where base, exponent and modulus are public, for the verification of proofs. Use modpow.ts for secrets.
+ * Modular powers where base, exponent and modulus are public, for the verification of proofs. Use modpow.ts
+ * for secrets.
  *
- * A single power is an RSA encryption if possible (rsa-power.ts), otherwise `modPow`. Many powers of one base share
- * products.
+ * A single power is an RSA encryption if possible (rsa-power.ts), otherwise `modPow`. Many powers of one base
+ * share products.
  */
 import { bitLength } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
@@ -11,8 +12,9 @@ import { mod } from './modular.js';
 import { rsaPower } from './rsa-power.js';
 
 /**
- * base^exponent mod modulus in 0 … modulus − 1, for modulus > 0, exponent ≥ 0 and any base. The time depends on all three,
- * so none may be secret. Faster than `modPow` for odd moduli of 512 to 3072 bits and exponents below them.
+ * base^exponent mod modulus in 0 … modulus − 1, for modulus > 0, exponent ≥ 0 and any base. The time depends
+ * on all three, so none may be secret. Faster than `modPow` for odd moduli of 512 to 3072 bits and exponents
+ * below them.
  */
 export function publicPower(base: bigint, exponent: bigint, modulus: bigint): bigint {
   invariant(exponent >= 0n, 'publicPower: a negative exponent');
@@ -25,10 +27,11 @@ const GROUP = 8;
 /**
  * base^e mod modulus for each e of `exponents`. Like {@link publicPower}, but faster for many long exponents.
  *
- * This is Yao's method (SIAM J. Comput. 5, 1976) for eight exponents at a time. Bit k of the eight exponents forms a
- * number below 256, and the factor base^(2^k) is multiplied into the bucket with that number. The powers are then
- * products of buckets. 128 exponents of 2048 bits need 335 products each instead of 2400, and four out of five products
- * need no division. This outweighs that BigInt takes three to five times as long as OpenSSL for a product.
+ * This is Yao's method (SIAM J. Comput. 5, 1976) for eight exponents at a time. Bit k of the eight exponents
+ * forms a number below 256, and the factor base^(2^k) is multiplied into the bucket with that number. The
+ * powers are then products of buckets. 128 exponents of 2048 bits need 335 products each instead of 2400, and
+ * four out of five products need no division. This outweighs that BigInt takes three to five times as long as
+ * OpenSSL for a product.
  */
 export function publicPowers(base: bigint, exponents: readonly bigint[], modulus: bigint): bigint[] {
   invariant(modulus > 0n, 'publicPowers: the modulus must be positive');
@@ -68,16 +71,19 @@ function factorOf(f: bigint, modulus: bigint): Factor {
 }
 
 /**
- * A number ≡ value·f modulo the modulus, for value ≥ 0, without a division, which would take longer. Splits the value
- * into three parts of w bits and multiplies each by its own multiple of f. The result has little more than 3w bits, also
- * after many such products in a row.
+ * A number ≡ value·f modulo the modulus, for value ≥ 0, without a division, which would take longer. Splits
+ * the value into three parts of w bits and multiplies each by its own multiple of f. The result has little
+ * more than 3w bits, also after many such products in a row.
  */
 function times(value: bigint, { bits, width, low, middle, high }: Factor): bigint {
   const rest = value >> width;
   return BigInt.asUintN(bits, value) * low + BigInt.asUintN(bits, rest) * middle + (rest >> width) * high;
 }
 
-/** For each exponent, the product of the factors whose place has a 1 in it. Factors and places start at the lowest bit. */
+/**
+ * For each exponent, the product of the factors whose place has a 1 in it. Factors and places start at the
+ * lowest bit.
+ */
 function productsOf(factors: readonly Factor[], exponents: readonly bigint[], modulus: bigint): bigint[] {
   const rows = exponents.map((exponent) => exponent.toString(2).padStart(factors.length, '0'));
   const buckets = new Array<bigint>(2 ** exponents.length).fill(1n);

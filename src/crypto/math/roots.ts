@@ -1,10 +1,11 @@
 /**
  * Roots modulo N = p₁p₂, for the owner of the primes, both ≡ 3 mod 4.
  *
- * Squaring permutes the squares modulo such a prime. So exactly one of the 2^k-th roots of a square is a square itself.
- * RSA decryption without padding computes it: the public exponent is 2^k, and the private exponent is its inverse modulo
- * the order of the group of squares. OpenSSL does this in constant time, and accepts an even public exponent. With primes
- * of 1024 bits it takes a fifth of the time of two calls of `modPow`, with 1536 bits three fifths.
+ * Squaring permutes the squares modulo such a prime. So exactly one of the 2^k-th roots of a square is a
+ * square itself. RSA decryption without padding computes it: the public exponent is 2^k, and the private
+ * exponent is its inverse modulo the order of the group of squares. OpenSSL does this in constant time, and
+ * accepts an even public exponent. With primes of 1024 bits it takes a fifth of the time of two calls of
+ * `modPow`, with 1536 bits three fifths.
  */
 import { constants, createPrivateKey, type JsonWebKey, privateDecrypt } from 'node:crypto';
 import { bigintToBytes, bitLength, bytesToBigint } from '../../core/bytes.js';
@@ -37,7 +38,8 @@ function rootKey(p1: bigint, p2: bigint, d: bigint): JsonWebKey {
     q: base64url(p2),
     dp: base64url(d % (p1 - 1n)),
     dq: base64url(d % (p2 - 1n)),
-    // The inverse of p₂ by Fermat's little theorem, because `modInverse` takes time that depends on the primes.
+    // The inverse of p₂ by Fermat's little theorem, because `modInverse` takes time that depends on the
+    // primes.
     qi: base64url(modPow(p2, p1 - 2n, p1)),
   };
 }
@@ -46,7 +48,10 @@ function rootKey(p1: bigint, p2: bigint, d: bigint): JsonWebKey {
 const raised = (x: bigint, squarings: number, N: bigint): bigint =>
   squarings === 0 ? x : raised((x * x) % N, squarings - 1, N);
 
-/** Computes eighth roots. It holds the primes and cannot wipe OpenSSL's copy, so do not keep it longer than they are held. */
+/**
+ * Computes eighth roots. It holds the primes and cannot wipe OpenSSL's copy, so do not keep it longer than
+ * they are held.
+ */
 export class EighthRoots {
   readonly #N: bigint;
   /** The inverse of 16 modulo the order of the group of squares. */
@@ -69,16 +74,16 @@ export class EighthRoots {
   }
 
   /**
-   * The x with x^8 = y² mod N that is a square modulo both primes, for 0 ≤ y < N. `undefined` when OpenSSL does not
-   * compute it; then it is y to the power of {@link exponent}.
+   * The x with x^8 = y² mod N that is a square modulo both primes, for 0 ≤ y < N. `undefined` when OpenSSL
+   * does not compute it; then it is y to the power of {@link exponent}.
    */
   ofSquare(y: bigint): bigint | undefined {
     try {
       const square = raised(y, 1, this.#N);
       const root = this.#decrypt?.(bigintToBytes(square, Math.ceil(bitLength(this.#N) / 8)));
       if (root === undefined) return undefined;
-      // OpenSSL blinds with the sixteenth power of a random number and divides the root by that number. So the root may not
-      // be a square, but its own square is.
+      // OpenSSL blinds with the sixteenth power of a random number and divides the root by that number. So
+      // the root may not be a square, but its own square is.
       const x = raised(bytesToBigint(root), 1, this.#N);
       root.fill(0);
       return raised(x, 3, this.#N) === square ? x : undefined;

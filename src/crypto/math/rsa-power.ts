@@ -1,9 +1,9 @@
 /**
  * Modular powers by RSA encryption without padding, which computes base^exponent modulo any odd modulus.
  *
- * OpenSSL does this in at most half the time of `modPow`, but the time depends on the exponent. So it is only for public
- * numbers (public-power.ts) and for the first test of prime candidates (prime.ts says why). For moduli longer than 3072
- * bits, OpenSSL allows only exponents of at most 64 bits.
+ * OpenSSL does this in at most half the time of `modPow`, but the time depends on the exponent. So it is only
+ * for public numbers (public-power.ts) and for the first test of prime candidates (prime.ts says why). For
+ * moduli longer than 3072 bits, OpenSSL allows only exponents of at most 64 bits.
  */
 import { constants, publicEncrypt } from 'node:crypto';
 import { bigintToBytes, bitLength, bytesToBigint, concatBytes } from '../../core/bytes.js';
@@ -27,8 +27,8 @@ const integer = (value: bigint): Uint8Array =>
   element(0x02, bigintToBytes(value, Math.floor(bitLength(value) / 8) + 1));
 
 /**
- * base^exponent mod modulus for base < modulus and exponent < modulus. OpenSSL frees its copy of the key after the call,
- * but does not wipe it.
+ * base^exponent mod modulus for base < modulus and exponent < modulus. OpenSSL frees its copy of the key
+ * after the call, but does not wipe it.
  */
 function encrypt(base: bigint, exponent: bigint, modulus: bigint): bigint {
   const der = element(0x30, integer(modulus), integer(exponent)); // RSAPublicKey of RFC 8017 §A.1.1
@@ -74,8 +74,9 @@ export class RsaEngine {
 const engine = new RsaEngine();
 
 /**
- * base^exponent mod modulus in 0 … modulus − 1, for any base, in time that depends on all three. `undefined` unless the
- * modulus is odd and has 512 to 3072 bits, 0 < exponent < modulus, and OpenSSL computes such powers.
+ * base^exponent mod modulus in 0 … modulus − 1, for any base, in time that depends on all three. `undefined`
+ * unless the modulus is odd and has 512 to 3072 bits, 0 < exponent < modulus, and OpenSSL computes such
+ * powers.
  */
 export const rsaPower = (base: bigint, exponent: bigint, modulus: bigint): bigint | undefined =>
   engine.power(base, exponent, modulus);

@@ -3,7 +3,10 @@ import { bitLength, bytesToBigint, type Random } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import { gcd } from './modular.js';
 
-/** Each draw is rejected with probability below 1/2. So many rejections in a row mean that the generator is broken. */
+/**
+ * Each draw is rejected with probability below 1/2. So many rejections in a row mean that the generator is
+ * broken.
+ */
 const MAX_REJECTIONS = 256;
 
 /** Draws until `accept` returns true. Throws `BUG` when the random generator is broken. */

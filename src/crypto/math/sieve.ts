@@ -1,8 +1,14 @@
-/** A sieve for the search for safe primes (prime.ts): finds candidates without small factors near a given number. */
+/**
+ * A sieve for the search for safe primes (prime.ts): finds candidates without small factors near a given
+ * number.
+ */
 import { bitLength, Secret } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 
-/** Distance of candidates. Every safe prime p > 7 is ≡ 11 mod 12, because neither p nor (p − 1)/2 is a multiple of 2 or 3. */
+/**
+ * Distance of candidates. Every safe prime p > 7 is ≡ 11 mod 12, because neither p nor (p − 1)/2 is a
+ * multiple of 2 or 3.
+ */
 export const STEP = 12;
 
 /** The primes below `bound` > 2, by the sieve of Eratosthenes. */
@@ -38,14 +44,16 @@ function sievePrimes(bound: number): Uint32Array {
 /**
  * x mod prime, for an integer x ≥ 0 with x + prime ≤ 2^53, in less than half the time of `%`.
  *
- * This is exact, because rounding never raises the quotient x/prime to the next integer n: the quotient is at most
- * n − 1/prime, and neighbouring doubles below n are at most n/2^52 apart, which is less than 2/prime for an odd prime.
+ * This is exact, because rounding never raises the quotient x/prime to the next integer n: the quotient is at
+ * most n − 1/prime, and neighbouring doubles below n are at most n/2^52 apart, which is less than 2/prime for
+ * an odd prime.
  */
 const remainder = (x: number, prime: number): number => x - Math.floor(x / prime) * prime;
 
 /**
- * The residues of `value` ≥ 0 modulo `primes`, each below 2^23. Processes one limb for all primes before the next limb, so
- * that the processor can divide in parallel. Calls `pause` before each limb, which is every one or two milliseconds.
+ * The residues of `value` ≥ 0 modulo `primes`, each below 2^23. Processes one limb for all primes before the
+ * next limb, so that the processor can divide in parallel. Calls `pause` before each limb, which is every one
+ * or two milliseconds.
  */
 export function residues(value: bigint, primes: Uint32Array, pause: () => void): Float64Array {
   const result = new Float64Array(primes.length);
@@ -74,15 +82,16 @@ export class Sieve implements Disposable {
   }
 
   /**
-   * All i in 0 … length − 1 for which neither p = centre + 12·(first − i) nor (p − 1)/2 is a multiple of a prime in the
-   * sieve; for 0 ≤ first ≤ 2^52.
+   * All i in 0 … length − 1 for which neither p = centre + 12·(first − i) nor (p − 1)/2 is a multiple of a
+   * prime in the sieve; for 0 ≤ first ≤ 2^52.
    */
   survivors(first: number, length: number): number[] {
     const struck = new Uint8Array(length);
     const centre = new Float64Array(this.#residues.bytes.buffer);
     for (let k = 0; k < centre.length; k += 1) {
       const prime = this.#primes[k]!;
-      // 1/12 mod prime is (1 + prime·j)/12 with prime·j ≡ −1 mod 12, so j ≡ −prime: units mod 12 are their own inverses.
+      // 1/12 mod prime is (1 + prime·j)/12 with prime·j ≡ −1 mod 12, so j ≡ −prime: units mod 12 are their
+      // own inverses.
       const twelfth = (1 + prime * (STEP - (prime % STEP))) / STEP;
       const i = remainder(first + centre[k]! * twelfth, prime);
       strike(struck, i, prime); // p ≡ 0

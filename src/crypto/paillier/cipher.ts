@@ -1,8 +1,9 @@
 /**
- * Paillier encryption of signed integers (docs/security/protocol.md §2; Paillier, EUROCRYPT 1999, with generator 1 + N).
+ * Paillier encryption of signed integers (docs/security/protocol.md §2; Paillier, EUROCRYPT 1999, with
+ * generator 1 + N).
  *
- * Plaintexts are −(N−1)/2 … (N−1)/2. Sums and multiples outside this range wrap around modulo N, so protocols limit
- * plaintexts by range proofs.
+ * Plaintexts are −(N−1)/2 … (N−1)/2. Sums and multiples outside this range wrap around modulo N, so protocols
+ * limit plaintexts by range proofs.
  */
 import { invariant } from '../../core/errors.js';
 import { gcd, mod } from '../math/modular.js';
@@ -31,5 +32,7 @@ export function decrypt(key: PrivateKey, c: bigint): bigint {
 /** A ciphertext for the sum of the plaintexts of c and d. */
 export const add = (key: PaillierKey, c: bigint, d: bigint): bigint => mod(c * d, key.NN);
 
-/** A ciphertext for k times the plaintext of c, for any integer k. Not randomised: it hides neither c nor k. */
+/**
+ * A ciphertext for k times the plaintext of c, for any integer k. Not randomised: it hides neither c nor k.
+ */
 export const scale = (key: PaillierKey, c: bigint, k: bigint): bigint => key.powSquare(c, k);

@@ -1,8 +1,9 @@
 /**
  * Paillier keys, with arithmetic modulo N and N² (docs/security/protocol.md §2).
  *
- * Public and private keys have the same interface, {@link PaillierKey}. The private key is faster: it knows the prime
- * factors, so it computes modulo each of them (Chinese remainder theorem) and reduces exponents by the group order.
+ * Public and private keys have the same interface, {@link PaillierKey}. The private key is faster: it knows
+ * the prime factors, so it computes modulo each of them (Chinese remainder theorem) and reduces exponents by
+ * the group order.
  */
 import { bitLength } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
@@ -24,7 +25,10 @@ export interface PaillierKey {
   nthPower(rho: bigint): bigint;
 }
 
-/** base^−1 mod N² for a unit. Faster than a direct inversion: inverts modulo N, then lifts by one step of Newton's method. */
+/**
+ * base^−1 mod N² for a unit. Faster than a direct inversion: inverts modulo N, then lifts by one step of
+ * Newton's method.
+ */
 function inverseSquare({ N, NN }: PaillierKey, base: bigint): bigint {
   const inverse = modInverse(base, N);
   invariant(inverse !== undefined, 'powSquare: negative power of a non-unit');
@@ -43,8 +47,8 @@ export class PublicKey implements PaillierKey {
   }
 
   /**
-   * The key with modulus N, or `undefined` unless N has exactly the level's length and no prime factor below 2^16. Π^mod
-   * and Π^fac must show that N has exactly two prime factors and that both are large.
+   * The key with modulus N, or `undefined` unless N has exactly the level's length and no prime factor below
+   * 2^16. Π^mod and Π^fac must show that N has exactly two prime factors and that both are large.
    */
   static parse(N: bigint, level: SecurityLevel): PublicKey | undefined {
     if (N <= 0n || bitLength(N) !== level.modulusBits || hasSmallFactor(N)) return undefined;
@@ -71,8 +75,9 @@ export interface VerifiedPublicKey extends PaillierKey {
 }
 
 /**
- * Marks `key` as verified. Before that, the caller must check its owner's Π^mod (N is a Paillier–Blum modulus) and Π^fac
- * (both factors exceed 2^ℓ) in the session in which the key arrived, or load a key that was stored after these checks.
+ * Marks `key` as verified. Before that, the caller must check its owner's Π^mod (N is a Paillier–Blum
+ * modulus) and Π^fac (both factors exceed 2^ℓ) in the session in which the key arrived, or load a key that
+ * was stored after these checks.
  */
 export const verifiedPublicKey = (key: PublicKey): VerifiedPublicKey =>
   Object.assign(key, { verified: true } as const);
@@ -103,7 +108,10 @@ class Factor {
     return modPow(base, base % this.p === 0n ? exponent : mod(exponent, order), this.pp);
   }
 
-  /** ρ^N mod p². Computes ρ^other modulo p first, because a p-th power modulo p² depends only on its base modulo p. */
+  /**
+   * ρ^N mod p². Computes ρ^other modulo p first, because a p-th power modulo p² depends only on its base
+   * modulo p.
+   */
   nthPower(rho: bigint): bigint {
     return modPow(this.pow(rho, this.other), this.p, this.pp);
   }
@@ -143,8 +151,8 @@ export class PrivateKey implements VerifiedPublicKey {
   }
 
   /**
-   * The key with these safe primes. Their primality is not checked here. Throws `BUG` unless they are distinct, ≡ 3 mod 4,
-   * of the same length, and N is twice as long.
+   * The key with these safe primes. Their primality is not checked here. Throws `BUG` unless they are
+   * distinct, ≡ 3 mod 4, of the same length, and N is twice as long.
    */
   static fromPrimes(p1: bigint, p2: bigint): PrivateKey {
     const bits = bitLength(p1);

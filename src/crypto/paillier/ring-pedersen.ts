@@ -1,8 +1,9 @@
 /**
- * Ring-Pedersen parameters (N, s, t) and commitments s^a·t^b mod N (docs/security/protocol.md §2; CGGMP24, §3.3).
+ * Ring-Pedersen parameters (N, s, t) and commitments s^a·t^b mod N (docs/security/protocol.md §2; CGGMP24,
+ * §3.3).
  *
- * As with Paillier keys, a peer's parameters and the party's own have the same interface. The owner knows κ with s = t^κ
- * and the factors of N, so a commitment takes only one exponentiation.
+ * As with Paillier keys, a peer's parameters and the party's own have the same interface. The owner knows κ
+ * with s = t^κ and the factors of N, so a commitment takes only one exponentiation.
  */
 import { bigintToBytes, bitLength, bytesToBigint, concatBytes, type Random } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
@@ -41,8 +42,8 @@ export class RingPedersenPublic implements RingPedersen {
   }
 
   /**
-   * The parameters with the modulus of `key`, the same party's Paillier key. `undefined` when s or t is not a unit, is 1 or
-   * N − 1, or has Jacobi symbol −1.
+   * The parameters with the modulus of `key`, the same party's Paillier key. `undefined` when s or t is not a
+   * unit, is 1 or N − 1, or has Jacobi symbol −1.
    */
   static parse(key: PaillierKey, s: bigint, t: bigint): RingPedersenPublic | undefined {
     return isParameter(s, key.N) && isParameter(t, key.N) ? new RingPedersenPublic(key, s, t) : undefined;
@@ -59,8 +60,9 @@ export interface VerifiedRingPedersen extends RingPedersen {
 }
 
 /**
- * Marks `parameters` as verified. Before that, the caller must check their owner's Π^prm (s ∈ ⟨t⟩), and Π^mod and Π^fac of
- * the modulus, in the session in which they arrived, or load parameters that were stored after these checks.
+ * Marks `parameters` as verified. Before that, the caller must check their owner's Π^prm (s ∈ ⟨t⟩), and Π^mod
+ * and Π^fac of the modulus, in the session in which they arrived, or load parameters that were stored after
+ * these checks.
  */
 export const verifiedRingPedersen = (parameters: RingPedersenPublic): VerifiedRingPedersen =>
   Object.assign(parameters, { verified: true } as const);
@@ -91,7 +93,8 @@ export class RingPedersenOwner implements VerifiedRingPedersen {
   }
 
   /**
-   * p₁ ‖ p₂ ‖ s ‖ t ‖ κ. Each prime is half as long as N, the others are as long as N. The caller must wipe this secret.
+   * p₁ ‖ p₂ ‖ s ‖ t ‖ κ. Each prime is half as long as N, the others are as long as N. The caller must wipe
+   * this secret.
    */
   toBytes(): Uint8Array {
     const length = Math.ceil(bitLength(this.key.p1) / 8);
@@ -105,8 +108,8 @@ export class RingPedersenOwner implements VerifiedRingPedersen {
   }
 
   /**
-   * The parameters and their key from {@link toBytes}. The caller must still wipe `bytes`. Throws `BUG` when a number is out
-   * of range. Does not check again that s and t are squares and s = t^κ.
+   * The parameters and their key from {@link toBytes}. The caller must still wipe `bytes`. Throws `BUG` when
+   * a number is out of range. Does not check again that s and t are squares and s = t^κ.
    */
   static fromBytes(bytes: Uint8Array): RingPedersenOwner {
     const length = bytes.length / 8;

@@ -1,4 +1,7 @@
-/** The arithmetic of FROST (RFC 9591 §4, §5), with the symbols of docs/security/protocol.md §8, Schnorr signatures. */
+/**
+ * The arithmetic of FROST (RFC 9591 §4, §5), with the symbols of docs/security/protocol.md §8, Schnorr
+ * signatures.
+ */
 import { concatBytes, type Secret } from '../../core/bytes.js';
 import type { Curve, Point } from '../curve/curve.js';
 import { short, suiteOf } from './suites.js';
@@ -54,8 +57,8 @@ export interface Factors {
 }
 
 /**
- * z_i (§5.2), with the two summands of x_i. The nonces hide the first summand before the second joins it: the plain sum of
- * the two products is a multiple of x_i again, and the time to reduce that would tell its size.
+ * z_i (§5.2), with the two summands of x_i. The nonces hide the first summand before the second joins it: the
+ * plain sum of the two products is a multiple of x_i again, and the time to reduce that would tell its size.
  */
 export function frostPartial(
   R: Point,

@@ -12,7 +12,9 @@ export function scalarOfSeed(seed: Uint8Array): Secret {
   return reducedScalar(bytes.subarray(0, SCALAR_BYTES));
 }
 
-/** A little-endian scalar mod q, big-endian. Other programs keep it as the seed gives it, which is above q. */
+/**
+ * A little-endian scalar mod q, big-endian. Other programs keep it as the seed gives it, which is above q.
+ */
 export function reducedScalar(littleEndian: Uint8Array): Secret {
   using turned = Secret.own(Uint8Array.from(littleEndian).reverse());
   return Secret.fromBigint(curveByName('Ed25519').mod(turned.toBigint()), SCALAR_BYTES);

@@ -1,4 +1,7 @@
-/** What distinguishes the two sorts of Schnorr signatures: Ed25519 (RFC 8032) and BIP-340. See docs/security/protocol.md §8, Schnorr signatures. */
+/**
+ * What distinguishes the two sorts of Schnorr signatures: Ed25519 (RFC 8032) and BIP-340. See
+ * docs/security/protocol.md §8, Schnorr signatures.
+ */
 import { createHash, verify } from 'node:crypto';
 import { schnorr, secp256k1_hasher } from '@noble/curves/secp256k1.js';
 import { bytesToBigint } from '../../core/bytes.js';

@@ -1,4 +1,7 @@
-/** The key under which a Schnorr signature verifies (docs/security/protocol.md §8, Schnorr signatures; BIP-340, BIP-341). */
+/**
+ * The key under which a Schnorr signature verifies (docs/security/protocol.md §8, Schnorr signatures;
+ * BIP-340, BIP-341).
+ */
 import { schnorr } from '@noble/curves/secp256k1.js';
 import { bytesToBigint } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
@@ -19,7 +22,9 @@ const oriented = ({ K, g, t }: Target): Target =>
 /** The target of the derived key X + e·G itself. */
 export const plainTarget = (derived: Point, e: bigint): Target => oriented({ K: derived, g: 1n, t: e });
 
-/** The output key of Taproot without scripts (BIP-86). Throws `USAGE` for the one key in 2^127 that has none. */
+/**
+ * The output key of Taproot without scripts (BIP-86). Throws `USAGE` for the one key in 2^127 that has none.
+ */
 export function taprootTarget({ K, g, t }: Target): Target {
   const { curve } = K;
   const tweak = bytesToBigint(schnorr.utils.taggedHash('TapTweak', short(K)));

@@ -5,8 +5,8 @@ import { z } from 'zod';
 export const MAX_ITEMS = 64;
 
 /**
- * `r` and `s` are hex of 32 bytes. A signature of ECDSA has `recovery`, 0 to 3, and `der`. A Schnorr signature has `signature` in
- * their place: its 64 bytes, which are `r` and then `s`.
+ * `r` and `s` are hex of 32 bytes. A signature of ECDSA has `recovery`, 0 to 3, and `der`. A Schnorr
+ * signature has `signature` in their place: its 64 bytes, which are `r` and then `s`.
  */
 export const signatureField = z.strictObject({
   r: z.string(),

@@ -1,12 +1,12 @@
 /**
  * Π^aff — D = C^x · encrypt(y; ρ) under the verifier's key, with x ∈ ±2^ℓ and y ∈ ±2^{ℓ'}.
  *
- * CGGMP24, "Paillier affine operation", without the group element and without the encryption of y under the prover's key:
- * the checks of docs/security/protocol.md §8.3 bind x to its point. A cheating prover is bound to x ∈ ±2^{ℓ+ε+1} and
- * y ∈ ±2^{ℓ'+ε+1}.
+ * CGGMP24, "Paillier affine operation", without the group element and without the encryption of y under the
+ * prover's key: the checks of docs/security/protocol.md §8.3 bind x to its point. A cheating prover is bound
+ * to x ∈ ±2^{ℓ+ε+1} and y ∈ ±2^{ℓ'+ε+1}.
  *
- * The verifier's key and parameters (N̂, s, t) have the same modulus N̂, and must have passed Π^prm, Π^mod and Π^fac. C must
- * have passed Π^enc, which shows that its plaintext is small. Otherwise D may reveal x.
+ * The verifier's key and parameters (N̂, s, t) have the same modulus N̂, and must have passed Π^prm, Π^mod
+ * and Π^fac. C must have passed Π^enc, which shows that its plaintext is small. Otherwise D may reveal x.
  */
 import type { Random } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
@@ -46,7 +46,10 @@ function challengeOf(ctx: ProofContext, statement: Statement, { A, E, S, F, T }:
   return challenge('proof aff', [...contextFields(ctx), key.N, N, s, t, C, D, A, E, S, F, T]);
 }
 
-/** The masks of a proof, and what can be computed from them without C and x. Secret. Two proofs with the same masks reveal x. */
+/**
+ * The masks of a proof, and what can be computed from them without C and x. Secret. Two proofs with the same
+ * masks reveal x.
+ */
 export interface Prepared extends Pick<FirstMessage, 'E' | 'F' | 'T'> {
   readonly alpha: bigint;
   readonly beta: bigint;
@@ -94,7 +97,8 @@ export function prepare(
 }
 
 /**
- * Proves that D = C^x · encrypt(y; ρ). Throws `BUG` unless |x| ≤ 2^ℓ and |y| ≤ 2^{ℓ'}: the masks do not hide larger ones.
+ * Proves that D = C^x · encrypt(y; ρ). Throws `BUG` unless |x| ≤ 2^ℓ and |y| ≤ 2^{ℓ'}: the masks do not hide
+ * larger ones.
  */
 export const prove = (ctx: ProofContext, statement: Statement, witness: Witness, random: Random): Proof =>
   complete(ctx, statement, witness, prepare(statement, witness.y, random));

@@ -1,6 +1,6 @@
 /**
- * The context that every proof is bound to (`ctx` in docs/security/protocol.md §0). A proof is valid only in one session and step,
- * on one curve, and for one prover and verifier, so it cannot be replayed elsewhere.
+ * The context that every proof is bound to (`ctx` in docs/security/protocol.md §0). A proof is valid only in
+ * one session and step, on one curve, and for one prover and verifier, so it cannot be replayed elsewhere.
  */
 import type { PartyName } from '../../core/errors.js';
 import type { HashField } from '../../core/transcript.js';

@@ -1,8 +1,8 @@
 /**
  * Π^dlog — the prover knows x with X = x·G.
  *
- * Schnorr's proof, non-interactive; docs/security/protocol.md §3. The context names the curve. Nothing must be verified before,
- * because every decoded point is in the group, whose order q is prime.
+ * Schnorr's proof, non-interactive; docs/security/protocol.md §3. The context names the curve. Nothing must
+ * be verified before, because every decoded point is in the group, whose order q is prime.
  */
 import { z } from 'zod';
 import type { Random } from '../../core/bytes.js';

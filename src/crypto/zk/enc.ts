@@ -1,9 +1,9 @@
 /**
  * Π^enc — the ciphertext K under the prover's key encrypts some k ∈ ±2^ℓ.
  *
- * CGGMP24, "Paillier encryption in range"; docs/security/protocol.md §3. A cheating prover is bound to k ∈ ±2^{ℓ+ε+1}. The
- * prover's N must have passed Π^mod and Π^fac, so that a difference of two challenges is invertible mod N. The verifier's
- * (N̂, s, t) must have passed Π^prm, Π^mod and Π^fac.
+ * CGGMP24, "Paillier encryption in range"; docs/security/protocol.md §3. A cheating prover is bound to k ∈
+ * ±2^{ℓ+ε+1}. The prover's N must have passed Π^mod and Π^fac, so that a difference of two challenges is
+ * invertible mod N. The verifier's (N̂, s, t) must have passed Π^prm, Π^mod and Π^fac.
  */
 import type { Random } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';

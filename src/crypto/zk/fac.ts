@@ -1,9 +1,10 @@
 /**
  * Π^fac — both factors of the prover's modulus N_P are larger than 2^ℓ.
  *
- * CGGMP24, "no small factor"; docs/security/protocol.md §3. N_P must also pass Π^mod, so that it has two prime factors. This proof
- * shows that each is at most about 2^{ℓ+ε}√N_P, hence neither is smaller than about √N_P / 2^{ℓ+ε}. The prover must have
- * checked Π^prm for the verifier's (N̂, s, t), because that keeps its primes hidden. It needs to know nothing else of N̂.
+ * CGGMP24, "no small factor"; docs/security/protocol.md §3. N_P must also pass Π^mod, so that it has two
+ * prime factors. This proof shows that each is at most about 2^{ℓ+ε}√N_P, hence neither is smaller than about
+ * √N_P / 2^{ℓ+ε}. The prover must have checked Π^prm for the verifier's (N̂, s, t), because that keeps its
+ * primes hidden. It needs to know nothing else of N̂.
  */
 import type { Random } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
@@ -20,7 +21,9 @@ import type { FacProof } from './schemas.js';
 export interface Statement {
   /** The prover's key, of modulus N_P. */
   readonly key: PaillierKey;
-  /** The verifier's parameters (N̂, s, t). The verifier passes its {@link RingPedersenOwner}, which is faster. */
+  /**
+   * The verifier's parameters (N̂, s, t). The verifier passes its {@link RingPedersenOwner}, which is faster.
+   */
   readonly pedersen: RingPedersen;
 }
 

@@ -1,18 +1,20 @@
 /**
  * Π^mod — N is a Paillier–Blum modulus: N = p₁p₂ with primes p₁ ≡ p₂ ≡ 3 mod 4 and gcd(N, φ(N)) = 1.
  *
- * CGGMP24, "Paillier–Blum modulus", with only eight N-th roots as in GRSB19; docs/security/protocol.md §3. Nothing must be
- * verified about N before.
+ * CGGMP24, "Paillier–Blum modulus", with only eight N-th roots as in GRSB19; docs/security/protocol.md §3.
+ * Nothing must be verified about N before.
  *
  * Why it is sound, for an odd N without prime factors below 2^16:
- * - Suppose that a prime p divides N and φ(N). Then at most one in p > 2^16 units has an N-th root, and eight random units
- *   all have one with probability below 2^−128. So gcd(N, φ(N)) = 1, and N is square-free.
- * - The group of fourth powers in Z*_N has an index that is the product of 2 for each prime factor ≡ 3 mod 4 and 4 for each
- *   other one. If the index is 8 or more, at most half of all units y have a fourth power among ±y, ±wy. With 128 random
- *   units, only the index 4 remains: two prime factors, both ≡ 3 mod 4. (A single prime fails the primality test.)
+ * - Suppose that a prime p divides N and φ(N). Then at most one in p > 2^16 units has an N-th root, and eight
+ *   random units all have one with probability below 2^−128. So gcd(N, φ(N)) = 1, and N is square-free.
+ * - The group of fourth powers in Z*_N has an index that is the product of 2 for each prime factor ≡ 3 mod 4
+ *   and 4 for each other one. If the index is 8 or more, at most half of all units y have a fourth power
+ *   among ±y, ±wy. With 128 random units, only the index 4 remains: two prime factors, both ≡ 3 mod 4. (A
+ *   single prime fails the primality test.)
  *
- * A y_i that is not a unit is refused together with its x_i, because it can have more roots than a unit. The Jacobi symbol
- * of w is checked as in the paper, although it follows from the rest except with probability 2^−128.
+ * A y_i that is not a unit is refused together with its x_i, because it can have more roots than a unit. The
+ * Jacobi symbol of w is checked as in the paper, although it follows from the rest except with probability
+ * 2^−128.
  */
 import { bitLength, bytesToBigint, type Random } from '../../core/bytes.js';
 import { hashStream } from '../../core/transcript.js';
@@ -83,8 +85,9 @@ export function prove(ctx: ProofContext, statement: Statement, witness: Witness,
   const b: Bit[] = [];
   const x: bigint[] = [];
   for (const yi of y) {
-    // The fourth power of `root` is y times one of the four square roots of 1. If that is ±1, `root` serves for ±y. If
-    // not, the same holds for w, and the two square roots multiply to ±1. So the product of both roots serves for ±wy.
+    // The fourth power of `root` is y times one of the four square roots of 1. If that is ±1, `root` serves
+    // for ±y. If not, the same holds for w, and the two square roots multiply to ±1. So the product of both
+    // roots serves for ±wy.
     const root = rootOf(yi);
     const power = fourthPower(root, N);
     const bi: Bit = power === yi || power === N - yi ? 0 : 1;

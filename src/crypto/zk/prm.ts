@@ -1,9 +1,9 @@
 /**
  * Π^prm — s ∈ ⟨t⟩ mod N, so that commitments under the ring-Pedersen parameters (N, s, t) hide their content.
  *
- * CGGMP24, "ring-Pedersen parameters"; docs/security/protocol.md §3. Nothing must be verified about N before. The parser has
- * checked that s and t are units other than ±1 with Jacobi symbol 1. Each repetition has a challenge of one bit: with a
- * longer one, s could differ from a power of t by an element of small order.
+ * CGGMP24, "ring-Pedersen parameters"; docs/security/protocol.md §3. Nothing must be verified about N before.
+ * The parser has checked that s and t are units other than ±1 with Jacobi symbol 1. Each repetition has a
+ * challenge of one bit: with a longer one, s could differ from a power of t by an element of small order.
  */
 import type { Random } from '../../core/bytes.js';
 import { challenge } from '../../core/transcript.js';

@@ -1,6 +1,6 @@
 /**
- * The proofs about Paillier keys and ciphertexts as messages (docs/security/protocol.md §3). Apart from the files that make and verify
- * them, so that worker threads need not load zod.
+ * The proofs about Paillier keys and ciphertexts as messages (docs/security/protocol.md §3). Apart from the
+ * files that make and verify them, so that worker threads need not load zod.
  */
 import { z } from 'zod';
 import { integerField, listField, naturalField } from '../../core/codec.js';
@@ -51,7 +51,9 @@ export const facProof = ({ modulusBits, primeBits }: SecurityLevel) =>
     A: naturalField(modulusBits),
     B: naturalField(modulusBits),
     T: naturalField(modulusBits),
-    /** σ belongs to the first message. It hides σ − νp₁, the exponent of t in Q^{p₁} t^{σ−νp₁} = s^{N_P} t^σ. */
+    /**
+     * σ belongs to the first message. It hides σ − νp₁, the exponent of t in Q^{p₁} t^{σ−νp₁} = s^{N_P} t^σ.
+     */
     sigma: integerField(ELL + 2 * modulusBits),
     /** α + e·p₁, β + e·p₂, x + e·μ, y + e·ν, r + e(σ − ν·p₁). */
     z1: integerField(ELL + EPSILON + primeBits),

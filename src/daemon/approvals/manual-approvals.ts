@@ -100,7 +100,10 @@ export class ManualApprovals {
     announce?.();
   }
 
-  /** Ends the wait with {@link APPROVAL_MODE_CHANGED}, so that the request is decided under the new approval mode. */
+  /**
+   * Ends the wait with {@link APPROVAL_MODE_CHANGED}, so that the request is decided under the new approval
+   * mode.
+   */
   handOver(id: string): void {
     this.#waiting.get(id)?.end(APPROVAL_MODE_CHANGED);
   }

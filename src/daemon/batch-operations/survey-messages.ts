@@ -1,4 +1,7 @@
-/** The control messages with which an initiator surveys its peers before a batch operation (docs/security/protocol.md §12). */
+/**
+ * The control messages with which an initiator surveys its peers before a batch operation
+ * (docs/security/protocol.md §12).
+ */
 import { z } from 'zod';
 import { bytesField } from '../../core/codec.js';
 import { MAX_BATCH_OPERATION_KEYS } from '../../party/batch-operations/entry.js';

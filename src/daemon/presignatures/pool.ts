@@ -105,8 +105,8 @@ export class PresignaturePool implements Disposable {
   }
 
   /**
-   * Shrinks the pools to match the demand, and wipes the oldest surplus presignatures. `onDiscarded` is called with
-   * their names, so that the peers can be notified.
+   * Shrinks the pools to match the demand, and wipes the oldest surplus presignatures. `onDiscarded` is
+   * called with their names, so that the peers can be notified.
    */
   shrink(onDiscarded: (quorum: readonly PartyName[], names: Uint8Array[]) => void): void {
     const now = this.#clock.millis();
@@ -149,9 +149,9 @@ export class PresignaturePool implements Disposable {
   }
 
   /**
-   * Returns the semaphore that lets at most `maxSessions` sessions create presignatures of this kind at a time.
-   * Waiting requests then share a session, which halves the cost of each presignature. Enter the semaphore
-   * immediately, because an unused one may be discarded.
+   * Returns the semaphore that lets at most `maxSessions` sessions create presignatures of this kind at a
+   * time. Waiting requests then share a session, which halves the cost of each presignature. Enter the
+   * semaphore immediately, because an unused one may be discarded.
    */
   turnOf(kind: PresignatureTarget, maxSessions = 1): Semaphore {
     const name = kindName(kind);

@@ -146,7 +146,10 @@ export class Initiator {
     return isOutdated(this.#context, request) ? await this.validate(content) : request;
   }
 
-  /** Records the request, and asks the participants for approval. The caller must pass the result to {@link run}. */
+  /**
+   * Records the request, and asks the participants for approval. The caller must pass the result to
+   * {@link run}.
+   */
   open(request: ValidRequest, caller: RequestCaller): OwnRequest {
     const { self, audit, settings, pool, clock, statements } = this.#context;
     if (this.#stopping) throw this.#stopping;

@@ -65,8 +65,8 @@ export const fail = (status: 400 | 404 | 405 | 413, message: string): never => {
 const MARKS = new Set([0x5b, 0x7b, 0x3a, 0x2c]);
 
 /**
- * Reads a request body of at most `max` bytes, and counts its size against the quota slot `quotaSlot`. Throws an
- * `HTTPException` if the body is too long or incomplete, and `UNREACHABLE` if the quota is exceeded.
+ * Reads a request body of at most `max` bytes, and counts its size against the quota slot `quotaSlot`. Throws
+ * an `HTTPException` if the body is too long or incomplete, and `UNREACHABLE` if the quota is exceeded.
  */
 export async function bodyOf(
   incoming: IncomingMessage,

@@ -76,8 +76,8 @@ const REPEATABLE: readonly string[] = [
 export interface ApiLimits {
   /**
    * The maximum number of connections that are new, or whose last request was not authenticated. Beyond it,
-   * new connections evict older ones: see `network/unauthenticated.ts`. Idle connections of authenticated clients
-   * have a separate pool of the same size, so unauthenticated connections cannot evict them.
+   * new connections evict older ones: see `network/unauthenticated.ts`. Idle connections of authenticated
+   * clients have a separate pool of the same size, so unauthenticated connections cannot evict them.
    */
   readonly unauthenticated: number;
   /** How long a new connection may stay open before its first request is answered or authenticated. */

@@ -133,8 +133,8 @@ export class Pkcs11Token {
   }
 
   /**
-   * Returns the key for a public key handle. Throws {@link Pkcs11Error} if the handle is not that of a key that
-   * the token currently offers.
+   * Returns the key for a public key handle. Throws {@link Pkcs11Error} if the handle is not that of a key
+   * that the token currently offers.
    */
   publicKey(handle: number): StoredKey {
     const target = this.#targets[handle - 1];

@@ -4,8 +4,8 @@
  * so a receiver may get a result twice, but a restart never makes it miss one. Each client has its own queue
  * (a lane), so that a slow receiver does not delay other clients.
  *
- * This folder implements that delivery. `start-webhooks.ts` connects it to the daemon's requests, `backlog.ts`
- * schedules retries, and `post.ts` sends one signed message.
+ * This folder implements that delivery. `start-webhooks.ts` connects it to the daemon's requests,
+ * `backlog.ts` schedules retries, and `post.ts` sends one signed message.
  */
 import { z } from 'zod';
 import { anyOf, type CombinedSignal, whenAborted } from '../../core/abort-signal.js';

@@ -51,7 +51,10 @@ const MAX_FOLDER_BYTES = 8 * 2 ** 20;
 const folderFields = {
   /** The time at which the state folder was found empty, in milliseconds since 1970. */
   at: z.int(),
-  /** Whether daily limits count as used up while too few peers have answered. False only in a file of version 1. */
+  /**
+   * Whether daily limits count as used up while too few peers have answered. False only in a file of version
+   * 1.
+   */
   isHeld: z.boolean(),
   /** The peers that have answered, with their spend totals. */
   sums: z.record(z.string(), z.array(entrySchema)),

@@ -94,8 +94,8 @@ export function confirmedOf(key: StoredKey): Sharing {
 }
 
 /**
- * Stores the share `x`, which was decrypted from the backup that `subject` describes. If `needsAttributes` is set,
- * a daemon never signs with the key under its default attributes. `lastKey` is the fingerprint of the
+ * Stores the share `x`, which was decrypted from the backup that `subject` describes. If `needsAttributes` is
+ * set, a daemon never signs with the key under its default attributes. `lastKey` is the fingerprint of the
  * recovery key of the share's newest backup (see replaced-key.ts).
  *
  * Throws `BACKUP` if the backup belongs to another party, or if its share is already stored or superseded.

@@ -27,7 +27,10 @@ import { CONTENT_MAX_BYTES } from '../../storage/keystore/sealed.js';
  */
 export const FREEZE_LIMITS = { onKey: 4, ofPerson: 256, inAll: 2_048 } as const;
 
-/** A resharing may bring the number of stored lifted freezes up to this. The rest of the file is reserved for new freezes. */
+/**
+ * A resharing may bring the number of stored lifted freezes up to this. The rest of the file is reserved for
+ * new freezes.
+ */
 export const MAX_INHERITED_LIFTED = 20_000;
 
 /**

@@ -41,7 +41,10 @@ const request = z.strictObject({
   operation: z.literal('refresh'),
   ...commonRequestFields,
   key: keyIdField,
-  /** The epoch of the newest sharing at the initiator. The request is done as soon as all parties hold a newer one. */
+  /**
+   * The epoch of the newest sharing at the initiator. The request is done as soon as all parties hold a newer
+   * one.
+   */
   epoch: z.int().min(0),
 });
 type RefreshRequest = z.output<typeof request>;

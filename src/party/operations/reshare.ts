@@ -299,7 +299,10 @@ export const knownOf = ({ sharings, successors }: StoredKey): readonly KnownShar
   ...successors.map((record) => ({ sharing: sharingOfRecord(record), confirmed: false })),
 ];
 
-/** The parties of all stored and noted sharings of a key. A confirmation can put any of these sharings in force. */
+/**
+ * The parties of all stored and noted sharings of a key. A confirmation can put any of these sharings in
+ * force.
+ */
 export const possibleHolders = ({ sharings, successors }: ListedKey): readonly PartyName[] => [
   ...new Set(
     [...sharings.map(({ sharing }) => sharing), ...successors.map(sharingOfRecord)].flatMap(
@@ -334,9 +337,9 @@ export function sharingsToReport(
 }
 
 /**
- * Returns this party's own record of the sharing `reported`, which a peer has reported, if the party may erase
- * its earlier shares for it without a further approval. That is the case if the party holds a share of that
- * sharing, or has approved and noted it as a resharing to other holders.
+ * Returns this party's own record of the sharing `reported`, which a peer has reported, if the party may
+ * erase its earlier shares for it without a further approval. That is the case if the party holds a share of
+ * that sharing, or has approved and noted it as a resharing to other holders.
  */
 export const ownRecordOf = (
   { sharings, successors }: StoredKey,

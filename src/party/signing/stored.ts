@@ -1,4 +1,7 @@
-/** The session that finishes a signing with stored partial signatures (docs/security/protocol.md §8, Stored partial signatures). */
+/**
+ * The session that finishes a signing with stored partial signatures (docs/security/protocol.md §8, Stored
+ * partial signatures).
+ */
 import { toHex } from '../../core/bytes.js';
 import { refused } from '../operations/fields.js';
 import type { KeyContext, SignInputs, StoredSigning } from '../operations/operation.js';

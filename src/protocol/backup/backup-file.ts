@@ -1,9 +1,11 @@
 /**
- * The backup file (docs/security/protocol.md §10): the encrypted share, the proof that it can be opened, and the public facts
- * that the proof is about. Canonical CBOR; on disk as hex, which is read however it was saved.
+ * The backup file (docs/security/protocol.md §10): the encrypted share, the proof that it can be opened, and
+ * the public facts that the proof is about. Canonical CBOR; on disk as hex, which is read however it was
+ * saved.
  *
- * Every version of the format is a CBOR map of at most 1 MiB with the fields `format` and `version`. So a program can
- * tell a file of a later version from a damaged one. A new version keeps the readers of all earlier ones.
+ * Every version of the format is a CBOR map of at most 1 MiB with the fields `format` and `version`. So a
+ * program can tell a file of a later version from a damaged one. A new version keeps the readers of all
+ * earlier ones.
  */
 
 import { createPublicKey } from 'node:crypto';
@@ -39,7 +41,10 @@ import { fingerprint, type Recipient, SCHEMES, TRUSTEE_SCHEMES } from './recipie
 import { isTrustees } from './trustees.js';
 import { recipientFromBytes } from './trustees-file.js';
 
-/** The share that a backup holds: the sharing that it belongs to, its owner, and the label that the maker chose. */
+/**
+ * The share that a backup holds: the sharing that it belongs to, its owner, and the label that the maker
+ * chose.
+ */
 export interface BackupSubject extends Sharing {
   /** Whose share it is. */
   readonly party: PartyName;
@@ -64,7 +69,10 @@ export const isLabel = (label: string): boolean => /^[ -~]{1,128}$/.test(label);
 
 const FORMAT = 'ecdsa-mpc backup';
 export const FORMAT_VERSION = 3;
-/** Only the key of a test network needs version 3. So a recovery machine with version 0.2 opens all other backups. */
+/**
+ * Only the key of a test network needs version 3. So a recovery machine with version 0.2 opens all other
+ * backups.
+ */
 const versionFor = (history: SharingHistory | null | undefined): 2 | 3 =>
   history?.network === undefined ? 2 : 3;
 /** Of any version. */
@@ -200,8 +208,8 @@ export const backupToText = (bytes: Uint8Array): string => `${toHex(bytes)}\n`;
 // Reading
 
 /**
- * A backup in its binary form, or in its text form.
- * Throws `BACKUP` for anything that is not the one encoding of a well-formed backup, or is of a later version.
+ * A backup in its binary form, or in its text form. Throws `BACKUP` for anything that is not the one encoding
+ * of a well-formed backup, or is of a later version.
  */
 export function parseBackup(file: Uint8Array | string): Backup {
   try {

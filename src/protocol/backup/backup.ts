@@ -70,8 +70,8 @@ export type VerifiedAgainst = 'itself' | 'public key' | 'public share';
 const DISTRUST_HINT = 'do not rely on this backup: get an intact copy, or have the party make a new one';
 
 /**
- * Verifies, without any secret, that the recipient can open `backup` to the share that it claims.
- * Throws `BACKUP` and says what is wrong. Compares the claims with `expected` first, because the proof takes longer.
+ * Verifies, without any secret, that the recipient can open `backup` to the share that it claims. Throws
+ * `BACKUP` and says what is wrong. Compares the claims with `expected` first, because the proof takes longer.
  */
 export async function verifyBackup(
   compute: Compute,

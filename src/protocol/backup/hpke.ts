@@ -1,8 +1,10 @@
 /**
- * HPKE (RFC 9180) in base mode with one suite: DHKEM(P-256, HKDF-SHA256), HKDF-SHA256, AES-256-GCM, one message per
- * key. Written over node:crypto, because the ephemeral key is given here, and libraries allow that only in tests.
+ * HPKE (RFC 9180) in base mode with one suite: DHKEM(P-256, HKDF-SHA256), HKDF-SHA256, AES-256-GCM, one
+ * message per key. Written over node:crypto, because the ephemeral key is given here, and libraries allow
+ * that only in tests.
  *
- * Names are those of the RFC. No expansion here is longer than 32 bytes, so one block of HKDF-Expand is enough.
+ * Names are those of the RFC. No expansion here is longer than 32 bytes, so one block of HKDF-Expand is
+ * enough.
  */
 import { createCipheriv, createDecipheriv, createECDH, createHmac, type ECDH } from 'node:crypto';
 import { concatBytes, fromHex, Secret } from '../../core/bytes.js';
@@ -84,8 +86,9 @@ export function ephemeralKey(ikmE: Uint8Array): ECDH {
 }
 
 /**
- * SealBase of §6.1 with the ephemeral key given: enc ‖ ciphertext ‖ tag. Deterministic. `pkR` is a valid uncompressed
- * point, `context` the {@link keyScheduleContext}. An ephemeral key may serve several recipients, but each only once.
+ * SealBase of §6.1 with the ephemeral key given: enc ‖ ciphertext ‖ tag. Deterministic. `pkR` is a valid
+ * uncompressed point, `context` the {@link keyScheduleContext}. An ephemeral key may serve several
+ * recipients, but each only once.
  */
 export function seal(
   pkR: Uint8Array,
@@ -106,8 +109,8 @@ export function seal(
 
 /**
  * OpenBase of §6.1: the plaintext, or `undefined` when `sealed` was not made for this key, context and `aad`.
- * `agree` computes the recipient's Diffie–Hellman value with `enc`, and throws when that is not a point. An `MpcError` that it
- * throws is thrown on: then it could not compute anything.
+ * `agree` computes the recipient's Diffie–Hellman value with `enc`, and throws when that is not a point. An
+ * `MpcError` that it throws is thrown on: then it could not compute anything.
  */
 export function open(
   agree: (enc: Uint8Array) => Uint8Array,

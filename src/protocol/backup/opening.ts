@@ -1,6 +1,6 @@
 /**
- * How trustees open a backup (docs/security/protocol.md §10, "Trustees"). The machine that recovers the share makes a one-time
- * P-256 key. Each trustee decrypts a part of one row, and returns it encrypted to that key.
+ * How trustees open a backup (docs/security/protocol.md §10, "Trustees"). The machine that recovers the share
+ * makes a one-time P-256 key. Each trustee decrypts a part of one row, and returns it encrypted to that key.
  */
 import { concatBytes, type Random, Secret, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -67,8 +67,8 @@ export function trusteeOf({ recipient }: TrusteeBackup, key: RecoveryKeyRecipien
 }
 
 /**
- * The answer of the trustee who has `key`, as text: one decryption with that key. Throws `BACKUP` when the part of this
- * row does not open.
+ * The answer of the trustee who has `key`, as text: one decryption with that key. Throws `BACKUP` when the
+ * part of this row does not open.
  */
 export function answerRequest(
   backup: TrusteeBackup,
@@ -154,8 +154,8 @@ export class Opening implements Disposable {
   }
 
   /**
-   * The share, 32 bytes, from any quorum of the answers; `undefined` when none gives it. Then an answer or the row is
-   * wrong. Nobody can tell which, so nobody is named.
+   * The share, 32 bytes, from any quorum of the answers; `undefined` when none gives it. Then an answer or
+   * the row is wrong. Nobody can tell which, so nobody is named.
    */
   open(): Secret | undefined {
     const { subject, recipient, ciphertext } = this.#backup;

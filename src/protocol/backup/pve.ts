@@ -1,12 +1,13 @@
 /**
- * Publicly verifiable encryption (PVE) of a discrete logarithm x of Q = x·G (docs/security/protocol.md §10). Anybody can check
- * that the recipient's private key opens the ciphertext to x, and learns nothing about x.
+ * Publicly verifiable encryption (PVE) of a discrete logarithm x of Q = x·G (docs/security/protocol.md §10).
+ * Anybody can check that the recipient's private key opens the ciphertext to x, and learns nothing about x.
  *
- * Cut and choose in the asymmetric form (Camenisch–Damgård, ASIACRYPT 2000), with the seed tree and parameters of
- * Takahashi–Zaverucha (ePrint 2021/1704). The maker encrypts M = 256 masks r_j. A random 30 of them stay closed, and
- * x + r_j is published for each; the others are opened by their seeds. A cheat passes only if its bad instances are
- * exactly the closed ones: probability 1/C(256, 30) < 2^-129 for each hash that it tries. The longer the ciphertexts, the
- * fewer are closed of the more: for trustees 19 of 1024, and 16 of 2048 if some have RSA keys.
+ * Cut and choose in the asymmetric form (Camenisch–Damgård, ASIACRYPT 2000), with the seed tree and
+ * parameters of Takahashi–Zaverucha (ePrint 2021/1704). The maker encrypts M = 256 masks r_j. A random 30 of
+ * them stay closed, and x + r_j is published for each; the others are opened by their seeds. A cheat passes
+ * only if its bad instances are exactly the closed ones: probability 1/C(256, 30) < 2^-129 for each hash that
+ * it tries. The longer the ciphertexts, the fewer are closed of the more: for trustees 19 of 1024, and 16 of
+ * 2048 if some have RSA keys.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { bytesToBigint, concatBytes, type Random, Secret } from '../../core/bytes.js';
@@ -85,7 +86,10 @@ export interface FirstMessage {
   readonly c: Uint8Array;
 }
 
-/** T, ascending: the first distinct positions in the challenge stream. One takes a byte, or for M > 256 two, modulo M. */
+/**
+ * T, ascending: the first distinct positions in the challenge stream. One takes a byte, or for M > 256 two,
+ * modulo M.
+ */
 export function challenge(info: Uint8Array, { R, c }: FirstMessage, cut = CUTS['hpke-p256']): number[] {
   const stream = Buffer.from(hash('pve challenge', [info, R, c], 256));
   const size = cut.instances > 256 ? 2 : 1;
@@ -98,7 +102,8 @@ export function challenge(info: Uint8Array, { R, c }: FirstMessage, cut = CUTS['
   return closed.sort((a, b) => a - b);
 }
 
-// The seed tree, numbered as a heap: the root is 1, the children of v are 2v and 2v + 1, instance j is node M + j.
+// The seed tree, numbered as a heap: the root is 1, the children of v are 2v and 2v + 1, instance j is node M
+// + j.
 
 export const SEED_BYTES = 16;
 const ROOT = 1;
@@ -106,7 +111,9 @@ const ROOT = 1;
 export const seedAt = (seeds: Uint8Array, k: number): Uint8Array =>
   seeds.subarray(k * SEED_BYTES, (k + 1) * SEED_BYTES);
 
-/** All seeds below the nodes `given`, each at its own node; the rest is zero. No given node is below another. */
+/**
+ * All seeds below the nodes `given`, each at its own node; the rest is zero. No given node is below another.
+ */
 function growTree(info: Uint8Array, given: ReadonlyMap<number, Uint8Array>, { instances }: Cut): Secret {
   const tree = Secret.own(new Uint8Array(2 * instances * SEED_BYTES));
   const known = new Set(given.keys());
@@ -202,7 +209,10 @@ export function verify(statement: Statement, ciphertext: Ciphertext): boolean {
   return message !== undefined && isDeepStrictEqual(challenge(info, message, cut), ciphertext.closed);
 }
 
-/** The first message of all open instances, made from their seeds; the closed ones stay zero. Most of the work. */
+/**
+ * The first message of all open instances, made from their seeds; the closed ones stay zero. Most of the
+ * work.
+ */
 export function reopen(
   statement: Statement,
   info: Uint8Array,
@@ -234,8 +244,8 @@ export function complete(
 }
 
 /**
- * x, 32 bytes, or `undefined` when no row opens to it. No need to verify first, because x·G is compared with Q: a
- * damaged ciphertext still gives x if the salt and one row are intact.
+ * x, 32 bytes, or `undefined` when no row opens to it. No need to verify first, because x·G is compared with
+ * Q: a damaged ciphertext still gives x if the salt and one row are intact.
  */
 export function decrypt(
   statement: Statement,
@@ -257,8 +267,8 @@ export function unmask({ curve, Q }: Statement, z: bigint, r: bigint): Secret | 
   return curve.multiplyBase(x).equals(Q) ? Secret.fromBigint(x, SCALAR_BYTES) : undefined;
 }
 
-// Jobs for worker threads. This module must not load the file format: its libraries take longer to load in a new thread
-// than a job takes to run.
+// Jobs for worker threads. This module must not load the file format: its libraries take longer to load in a
+// new thread than a job takes to run.
 
 /** A {@link Statement} as plain data. */
 export const statementToPlain = ({ curve, label, Q, recipient, subject }: Statement) => ({

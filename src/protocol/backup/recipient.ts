@@ -1,10 +1,12 @@
 /**
- * Recovery keys, and the encryption to them: `Encrypt(ek, info, plaintext; coins)` of docs/security/protocol.md §10. It is
- * deterministic, and standard on the decrypting side, so that the private key can stay in an HSM or a cloud KMS.
+ * Recovery keys, and the encryption to them: `Encrypt(ek, info, plaintext; coins)` of
+ * docs/security/protocol.md §10. It is deterministic, and standard on the decrypting side, so that the
+ * private key can stay in an HSM or a cloud KMS.
  *
- * - `rsa-oaep`: RSA-OAEP-SHA256 (RFC 8017 §7.1, MGF1-SHA256, empty label) of plaintext ‖ H("pve bind"; info), with
- *   the coins as seed.
- * - `hpke-p256`: HPKE base mode (RFC 9180), with the ephemeral key DeriveKeyPair(coins) and `info` as its info.
+ * - `rsa-oaep`: RSA-OAEP-SHA256 (RFC 8017 §7.1, MGF1-SHA256, empty label) of plaintext ‖ H("pve bind"; info),
+ *   with the coins as seed.
+ * - `hpke-p256`: HPKE base mode (RFC 9180), with the ephemeral key DeriveKeyPair(coins) and `info` as its
+ *   info.
  */
 import {
   constants,
@@ -32,7 +34,10 @@ import { ephemeralKey, keyScheduleContext, NENC, NT, open, seal } from './hpke.j
 export const SCHEMES = ['rsa-oaep', 'hpke-p256'] as const;
 export type Scheme = (typeof SCHEMES)[number];
 
-/** How they are encrypted to several keys: to P-256 keys only, or also to RSA keys, whose ciphertexts are long. */
+/**
+ * How they are encrypted to several keys: to P-256 keys only, or also to RSA keys, whose ciphertexts are
+ * long.
+ */
 export const TRUSTEE_SCHEMES = ['trustees', 'trustees-rsa'] as const;
 export type TrusteeScheme = (typeof TRUSTEE_SCHEMES)[number];
 
@@ -77,9 +82,9 @@ export interface RecipientPrivateKey {
 }
 
 /**
- * All that needs the private key itself, which may stay in a hardware module. For RSA it decrypts a ciphertext by OAEP with
- * SHA-256 and an empty label. For P-256 it computes the Diffie–Hellman value, 32 bytes, with a SubjectPublicKeyInfo, DER. Throws
- * for an unfit input, and `MpcError` when it cannot be done.
+ * All that needs the private key itself, which may stay in a hardware module. For RSA it decrypts a
+ * ciphertext by OAEP with SHA-256 and an empty label. For P-256 it computes the Diffie–Hellman value, 32
+ * bytes, with a SubjectPublicKeyInfo, DER. Throws for an unfit input, and `MpcError` when it cannot be done.
  */
 export type PrivateOperation = (input: Uint8Array) => Uint8Array;
 
@@ -179,7 +184,9 @@ export const pointOf = (spki: Uint8Array): Uint8Array => spki.subarray(-NENC);
 
 const COMPRESSED_BYTES = 33;
 
-/** A key among those of trustees: as a compressed point if it is on P-256, otherwise as SubjectPublicKeyInfo. */
+/**
+ * A key among those of trustees: as a compressed point if it is on P-256, otherwise as SubjectPublicKeyInfo.
+ */
 export const shortForm = ({ scheme, encoded }: RecoveryKeyRecipient): Uint8Array =>
   scheme === 'hpke-p256' ? converted(pointOf(encoded), 'compressed') : encoded;
 
@@ -232,7 +239,9 @@ function isRsa(key: KeyObject): boolean {
   return bytesToBigint(modulus) % 2n === 1n;
 }
 
-/** Whether it is a P-256 key with an uncompressed point. OpenSSL has checked that the point is on the curve. */
+/**
+ * Whether it is a P-256 key with an uncompressed point. OpenSSL has checked that the point is on the curve.
+ */
 const isP256 = (spki: Uint8Array): boolean =>
   equalBytes(spki.subarray(0, -NENC), P256_SPKI_PREFIX) && spki[P256_SPKI_PREFIX.length] === 4;
 
@@ -243,8 +252,8 @@ function recipientFromKey(key: KeyObject): RecoveryKeyRecipient | undefined {
 }
 
 /**
- * The recipient of exactly this SubjectPublicKeyInfo: RSA of 3072 bits with e = 65537, or an uncompressed point of
- * P-256, in its one DER encoding. `undefined` for anything else.
+ * The recipient of exactly this SubjectPublicKeyInfo: RSA of 3072 bits with e = 65537, or an uncompressed
+ * point of P-256, in its one DER encoding. `undefined` for anything else.
  */
 export function recipientFromSpki(spki: Uint8Array): RecoveryKeyRecipient | undefined {
   try {
@@ -271,10 +280,13 @@ function recipientOfKey(key: KeyObject): RecoveryKeyRecipient {
   });
 }
 
-/** The recipient of a public key in PEM (`BEGIN PUBLIC KEY`). Throws `FILE` when it cannot receive backups. */
+/**
+ * The recipient of a public key in PEM (`BEGIN PUBLIC KEY`). Throws `FILE` when it cannot receive backups.
+ */
 export function recipientFromPem(text: string): RecoveryKeyRecipient {
   const pem = savedPem(text);
-  // createPublicKey accepts a private key, too. Refuse it: a private key must not be handed out as a public one.
+  // createPublicKey accepts a private key, too. Refuse it: a private key must not be handed out as a public
+  // one.
   if (!pem.includes('-----BEGIN PUBLIC KEY-----')) {
     throw new MpcError('FILE', 'not a public key in PEM', {
       hint: 'give the file that begins with -----BEGIN PUBLIC KEY-----',

@@ -1,4 +1,6 @@
-/** Trustees as users write them, in JSON, and in their binary form, which every hash and backup file holds. */
+/**
+ * Trustees as users write them, in JSON, and in their binary form, which every hash and backup file holds.
+ */
 
 import { z } from 'zod';
 import { equalBytes } from '../../core/bytes.js';
@@ -34,11 +36,17 @@ export const trusteesFileSchema = z.strictObject({
   keys: z.record(z.string(), z.string()),
 });
 
-/** Whether a text that names a recipient is that of trustees, not the PEM of a recovery key. A comment may stand first. */
+/**
+ * Whether a text that names a recipient is that of trustees, not the PEM of a recovery key. A comment may
+ * stand first.
+ */
 export const isTrusteesText = (text: string): boolean =>
   text.trimStart().startsWith('{') || /"(?:policy|keys)"\s*:/.test(text);
 
-/** The form of trustees.json, `keys` being file names or the PEM itself. Throws `FILE`. `source` names the file. */
+/**
+ * The form of trustees.json, `keys` being file names or the PEM itself. Throws `FILE`. `source` names the
+ * file.
+ */
 export function parseTrusteesFile(
   text: string,
   source = 'the list of trustees',
@@ -55,7 +63,10 @@ export function parseTrusteesFile(
   }
 }
 
-/** The recipient in `text`: the PEM of a public recovery key, or trustees with the PEM of their keys. Throws `FILE`. */
+/**
+ * The recipient in `text`: the PEM of a public recovery key, or trustees with the PEM of their keys. Throws
+ * `FILE`.
+ */
 export const recipientFromText = (text: string): Recipient =>
   isTrusteesText(text) ? trusteesFromText(text) : recipientFromPem(text);
 

@@ -1,9 +1,9 @@
 /**
- * Trustees: several recovery keys and a policy, such as 3 of 5 (docs/security/protocol.md §10, "Trustees"). What is encrypted to
- * them is shared along the policy, and each share is encrypted to its trustee.
+ * Trustees: several recovery keys and a policy, such as 3 of 5 (docs/security/protocol.md §10, "Trustees").
+ * What is encrypted to them is shared along the policy, and each share is encrypted to its trustee.
  *
- * All P-256 keys share one ephemeral key (Bellare–Boldyreva–Staddon, PKC 2003). Each trustee's part, with `enc`, is
- * standard HPKE or RSA-OAEP.
+ * All P-256 keys share one ephemeral key (Bellare–Boldyreva–Staddon, PKC 2003). Each trustee's part, with
+ * `enc`, is standard HPKE or RSA-OAEP.
  */
 import { bytesToBigint, concatBytes, Secret } from '../../core/bytes.js';
 import { invariant, type PartyName } from '../../core/errors.js';
@@ -66,7 +66,10 @@ export function makeTrustees(
 export const hasRepeatedKey = (keys: readonly Recipient[]): boolean =>
   new Set(keys.map(({ encoded }) => Buffer.from(encoded).toString('hex'))).size < keys.length;
 
-/** The trustees of one scheme, in the order of the policy: parts of `hpke-p256` stand before those of `rsa-oaep`. */
+/**
+ * The trustees of one scheme, in the order of the policy: parts of `hpke-p256` stand before those of
+ * `rsa-oaep`.
+ */
 const ofScheme = (
   keys: Trustees['keys'],
   scheme: RecoveryKeyRecipient['scheme'],

@@ -1,4 +1,6 @@
-/** The whole key from the backups of a quorum (docs/security/protocol.md §4): whether they give it, and how. */
+/**
+ * The whole key from the backups of a quorum (docs/security/protocol.md §4): whether they give it, and how.
+ */
 import { equalBytes, Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, isSatisfied, leaves, type Policy, reduceQuorum } from '../../crypto/access/policy.js';
@@ -10,8 +12,9 @@ import { isSameSharing } from '../stored-sharing.js';
 import type { Backup, BackupSubject } from './backup-file.js';
 
 /**
- * The parties whose backups together give the key, no more than are needed. Throws `BACKUP`, and says what is missing,
- * unless the backups are of one sharing and their parties satisfy its policy. Each backup must have been verified.
+ * The parties whose backups together give the key, no more than are needed. Throws `BACKUP`, and says what is
+ * missing, unless the backups are of one sharing and their parties satisfy its policy. Each backup must have
+ * been verified.
  */
 export function quorumOf(backups: readonly Backup[]): PartyName[] {
   const subjects = backups.map(({ subject }) => subject);
@@ -54,8 +57,8 @@ function checkOneSharing(subjects: readonly BackupSubject[]): void {
 }
 
 /**
- * The private key x, 32 bytes: x·G = X. `shares` are what the backups of the {@link quorumOf} opened to, one for each of
- * its parties. Throws `BACKUP` when they do not give the key.
+ * The private key x, 32 bytes: x·G = X. `shares` are what the backups of the {@link quorumOf} opened to, one
+ * for each of its parties. Throws `BACKUP` when they do not give the key.
  */
 export function rebuildKey(
   { curve, policy, publicKey }: BackupSubject,

@@ -1,4 +1,6 @@
-/** Runs jobs in the calling thread, for tests. Input and output are copied as they would be between threads. */
+/**
+ * Runs jobs in the calling thread, for tests. Input and output are copied as they would be between threads.
+ */
 import type { Random } from '../../core/bytes.js';
 import { asMpcError, throwIfAborted } from '../../core/errors.js';
 import type { Compute } from '../session/run.js';

@@ -1,6 +1,6 @@
 /**
- * Registers jobs by name. A module defines its jobs when it is imported; a worker thread imports the module to run
- * one.
+ * Registers jobs by name. A module defines its jobs when it is imported; a worker thread imports the module
+ * to run one.
  */
 import { invariant } from '../../core/errors.js';
 import type { Job, JobContext } from '../session/run.js';

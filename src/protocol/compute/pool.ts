@@ -41,7 +41,8 @@ export class WorkerPool {
   };
 
   /**
-   * Ends all threads at once. Running jobs reject with `INTERRUPTED`. The memory of the threads is freed, not wiped.
+   * Ends all threads at once. Running jobs reject with `INTERRUPTED`. The memory of the threads is freed, not
+   * wiped.
    */
   async close(): Promise<void> {
     this.#closing.abort(new MpcError('INTERRUPTED', 'the worker threads are closing'));
@@ -82,8 +83,8 @@ async function startPiscina(maxThreads: number): Promise<Piscina> {
     maxThreads,
     idleTimeout: Number.POSITIVE_INFINITY,
     recordTiming: false,
-    // Otherwise idle threads block in `Atomics.wait`. On Node.js 24 such a thread may not notice that it is to end, and the
-    // process would wait for it for ever.
+    // Otherwise idle threads block in `Atomics.wait`. On Node.js 24 such a thread may not notice that it is
+    // to end, and the process would wait for it for ever.
     atomics: 'disabled',
   });
   // If a thread dies during a job, that job rejects. An idle thread that dies affects nothing.

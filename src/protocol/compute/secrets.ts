@@ -1,9 +1,10 @@
 /**
- * Copies and wipes the secrets in the input and output of a job: byte arrays under a key `secret`, at any depth. They are never
- * cloned between threads, which would leave copies that nobody can wipe.
+ * Copies and wipes the secrets in the input and output of a job: byte arrays under a key `secret`, at any
+ * depth. They are never cloned between threads, which would leave copies that nobody can wipe.
  *
- * Secrets go both ways in shared memory, which the receiver wipes. No buffer is moved to another thread: once a thread has moved one
- * away, V8 checks for that at every access to an array, and the arithmetic takes up to a third longer.
+ * Secrets go both ways in shared memory, which the receiver wipes. No buffer is moved to another thread: once
+ * a thread has moved one away, V8 checks for that at every access to an array, and the arithmetic takes up to
+ * a third longer.
  */
 
 /** All byte arrays under a key `secret` in plain data. */
@@ -12,7 +13,10 @@ export function secretsIn(value: unknown, secret = false): Uint8Array[] {
   return entriesOf(value).flatMap(([key, item]) => secretsIn(item, secret || key === 'secret'));
 }
 
-/** Copies every secret in `value` into shared memory, for {@link takeSecrets} in another thread. Nothing else is copied. */
+/**
+ * Copies every secret in `value` into shared memory, for {@link takeSecrets} in another thread. Nothing else
+ * is copied.
+ */
 export const withSharedSecrets = <T>(value: T): T =>
   mapSecrets(value, (bytes) => copyTo(SharedArrayBuffer, bytes));
 

@@ -1,4 +1,7 @@
-/** Runs in a worker thread: finds a job by module and name, runs it, and returns its output or error as plain data. */
+/**
+ * Runs in a worker thread: finds a job by module and name, runs it, and returns its output or error as plain
+ * data.
+ */
 import { randomBytes } from '../../core/bytes.js';
 import { asMpcError, describeError, type ErrorDescription, invariant, MpcError } from '../../core/errors.js';
 import { findJob, runJob } from './job.js';

@@ -1,9 +1,9 @@
 /**
- * Two-party multiplication (docs/security/protocol.md §7). The receiver has a random χ, the sender two inputs a_0 and a_1. They
- * end with additive shares c_l + d_l = a_l·χ mod q.
+ * Two-party multiplication (docs/security/protocol.md §7). The receiver has a random χ, the sender two inputs
+ * a_0 and a_1. They end with additive shares c_l + d_l = a_l·χ mod q.
  *
- * There are two implementations, paillier.ts and ot.ts. Nothing outside this folder may depend on which of them runs.
- * Keys for Schnorr signatures have none.ts.
+ * There are two implementations, paillier.ts and ot.ts. Nothing outside this folder may depend on which of
+ * them runs. Keys for Schnorr signatures have none.ts.
  */
 import type { z } from 'zod';
 import { whenAborted } from '../../core/abort-signal.js';
@@ -22,7 +22,10 @@ export function sessionSecret({ signal }: Pick<Run, 'signal'>, bytes: Uint8Array
   return secret;
 }
 
-/** Scalars as 32 big-endian bytes each: the form in which jobs take and return them. The caller wipes the result. */
+/**
+ * Scalars as 32 big-endian bytes each: the form in which jobs take and return them. The caller wipes the
+ * result.
+ */
 export function scalarBytes(scalars: readonly bigint[]): Uint8Array {
   const bytes = new Uint8Array(scalars.length * SCALAR_BYTES);
   for (const [k, scalar] of scalars.entries()) {
@@ -40,8 +43,8 @@ export const scalarsIn = (bytes: Uint8Array): bigint[] =>
   );
 
 /**
- * The scalars of {@link scalarBytes}, two for each χ; wipes `secret`. Call it late, because numbers cannot be wiped.
- * Throws `BUG` the second time, and after the session has failed.
+ * The scalars of {@link scalarBytes}, two for each χ; wipes `secret`. Call it late, because numbers cannot be
+ * wiped. Throws `BUG` the second time, and after the session has failed.
  */
 export function takePairs(secret: Secret): readonly ScalarPair[] {
   using taken = secret;
@@ -88,8 +91,8 @@ export interface MultiplicationSetup extends Disposable {
   /** As receiver: draws the χ and makes message 1 for `use.peer`. */
   open(use: Use): Promise<Opened>;
   /**
-   * As sender: checks the peer's message 1 and answers it, with the inputs a_0, a_1 mod q for each χ. `undefined`: the
-   * check has failed, and the peer is at fault.
+   * As sender: checks the peer's message 1 and answers it, with the inputs a_0, a_1 mod q for each χ.
+   * `undefined`: the check has failed, and the peer is at fault.
    */
   respond(
     use: Use,
@@ -97,31 +100,35 @@ export interface MultiplicationSetup extends Disposable {
     inputs: readonly ScalarPair[],
   ): Promise<{ readonly message2: unknown; readonly c: TakeScalars } | undefined>;
   /**
-   * As receiver: checks the peer's message 2 and computes d_0, d_1 for each χ. The function that it returns gives the
-   * result, once; `undefined`: the check has failed, and the peer is at fault. A failure has consequences
-   * ({@link voided}), so call the function only after all checks that come earlier in docs/security/protocol.md §8 have passed for
-   * every peer.
+   * As receiver: checks the peer's message 2 and computes d_0, d_1 for each χ. The function that it returns
+   * gives the result, once; `undefined`: the check has failed, and the peer is at fault. A failure has
+   * consequences ({@link voided}), so call the function only after all checks that come earlier in
+   * docs/security/protocol.md §8 have passed for every peer.
    */
   finish(use: Use, opened: Opened, message2: unknown): Promise<() => readonly ScalarPair[] | undefined>;
   /**
-   * Computes in advance what `count` uses with `peer` need and what does not depend on its messages. Kept in memory, up
-   * to a limit. Absent unless {@link Multiplication.worksAhead}.
+   * Computes in advance what `count` uses with `peer` need and what does not depend on its messages. Kept in
+   * memory, up to a limit. Absent unless {@link Multiplication.worksAhead}.
    */
   prepare?(work: IdleWork, peer: PartyName, count: number): Promise<void>;
   /** The stored form, for {@link Multiplication.restore}. The caller disposes it. */
   save(): Secret;
   /**
-   * Aborted when a failed check has made this set-up void; the reason names the peer. Every session that uses the set-up
-   * must then end. Happens only where a failed check reveals something about the secrets: with `ot`, not with `paillier`.
+   * Aborted when a failed check has made this set-up void; the reason names the peer. Every session that uses
+   * the set-up must then end. Happens only where a failed check reveals something about the secrets: with
+   * `ot`, not with `paillier`.
    */
   readonly voided: AbortSignal;
-  /** Called with the peer at fault, before `voided` is aborted. It must see to it that a stored set-up is never read again. */
+  /**
+   * Called with the peer at fault, before `voided` is aborted. It must see to it that a stored set-up is
+   * never read again.
+   */
   beforeVoid: ((peer: PartyName) => void) | undefined;
 }
 
 /**
- * Names the form in which the set-ups of a multiplication are stored. A form that changes gets a new name: then a stored
- * set-up of the old form is not used any more, and the next use of the key makes a new one.
+ * Names the form in which the set-ups of a multiplication are stored. A form that changes gets a new name:
+ * then a stored set-up of the old form is not used any more, and the next use of the key makes a new one.
  */
 export const SETUP_FORMS = { paillier: 'paillier', ot: 'ot 2', none: 'none' } as const;
 
@@ -137,6 +144,8 @@ export interface Multiplication {
   messages(count: number): Messages;
   /** Set-up with every peer of `run`. The caller disposes it. */
   setup(run: Run): Promise<MultiplicationSetup>;
-  /** The set-up that {@link MultiplicationSetup.save} has saved. Throws `FILE` when `saved` is something else. */
+  /**
+   * The set-up that {@link MultiplicationSetup.save} has saved. Throws `FILE` when `saved` is something else.
+   */
   restore(saved: Secret): MultiplicationSetup;
 }

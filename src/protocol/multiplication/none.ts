@@ -1,4 +1,7 @@
-/** The multiplication of keys that make Schnorr signatures: none. With an empty set-up, their other steps are those of all keys. */
+/**
+ * The multiplication of keys that make Schnorr signatures: none. With an empty set-up, their other steps are
+ * those of all keys.
+ */
 import { Secret } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import type { Curve } from '../../crypto/curve/curve.js';

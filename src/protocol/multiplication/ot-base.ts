@@ -1,12 +1,15 @@
 /**
- * Base transfers: 128 oblivious transfers of random 16-byte keys (docs/security/protocol.md §7, `ot`). Endemic oblivious
- * transfer of Masny and Rindal (ePrint 2019/706) from Diffie–Hellman, with RFC 9380 as the random oracle to the curve.
+ * Base transfers: 128 oblivious transfers of random 16-byte keys (docs/security/protocol.md §7, `ot`).
+ * Endemic oblivious transfer of Masny and Rindal (ePrint 2019/706) from Diffie–Hellman, with RFC 9380 as the
+ * random oracle to the curve.
  *
- * The roles are reversed: the multiplication's sender S chooses, by the bits Δ_i, and its receiver R gets both keys
- * k_{i,0}, k_{i,1} of each transfer. R learns nothing about Δ, because p_{i,0} and p_{i,1} are both uniform. S learns
- * nothing about k_{i,1−Δ_i}, because it would need the logarithm of p_{i,1−Δ_i} + Hc(1−Δ_i; i, p_{i,Δ_i}).
+ * The roles are reversed: the multiplication's sender S chooses, by the bits Δ_i, and its receiver R gets
+ * both keys k_{i,0}, k_{i,1} of each transfer. R learns nothing about Δ, because p_{i,0} and p_{i,1} are both
+ * uniform. S learns nothing about k_{i,1−Δ_i}, because it would need the logarithm of p_{i,1−Δ_i} + Hc(1−Δ_i;
+ * i, p_{i,Δ_i}).
  *
- * Points and keys are stored one after another in byte strings. Every choice by Δ is made with masks, in constant time.
+ * Points and keys are stored one after another in byte strings. Every choice by Δ is made with masks, in
+ * constant time.
  */
 import { concatBytes } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
@@ -35,7 +38,9 @@ export interface OtContext {
 
 const text = new TextEncoder();
 
-/** The first fields of every hash. Texts are encoded here, once, because they are hashed hundreds of times. */
+/**
+ * The first fields of every hash. Texts are encoded here, once, because they are hashed hundreds of times.
+ */
 export const otFields = ({ sid, step, curve, receiver, sender }: OtContext): readonly HashField[] => [
   sid,
   ...[step, curve, receiver, sender].map((field) => text.encode(field)),
@@ -78,8 +83,8 @@ export const item = (bytes: Uint8Array, i: number, length: number): Uint8Array =
   bytes.subarray(i * length, (i + 1) * length);
 
 /**
- * Returns the function that makes the input of Hc(x; i, p). x may be secret, so it is added to the domain separation tag by
- * arithmetic: a table of two tags would be read at a place that depends on it.
+ * Returns the function that makes the input of Hc(x; i, p). x may be secret, so it is added to the domain
+ * separation tag by arithmetic: a table of two tags would be read at a place that depends on it.
  */
 function maskInputs(ctx: OtContext, curve: Curve) {
   const before = text.encode('ecdsa-mpc/v1/base ot ');
@@ -91,8 +96,8 @@ function maskInputs(ctx: OtContext, curve: Curve) {
 }
 
 /**
- * Returns the function that writes k_{i,x} = H("base ot"; i, x, p_{i,0}, p_{i,1}, A_i, shared) to `keys`. `shared` is the
- * Diffie–Hellman point of transfer i and choice x.
+ * Returns the function that writes k_{i,x} = H("base ot"; i, x, p_{i,0}, p_{i,1}, A_i, shared) to `keys`.
+ * `shared` is the Diffie–Hellman point of transfer i and choice x.
  */
 function keyWriter(ctx: OtContext, points: Uint8Array, A: Uint8Array, keys: Uint8Array) {
   return (place: number, i: number, x: number, shared: Point): void => {
@@ -106,7 +111,10 @@ function keyWriter(ctx: OtContext, points: Uint8Array, A: Uint8Array, keys: Uint
   };
 }
 
-/** T = H("ot base transcript"; all p_{i,0}, p_{i,1}, all A_i). Both parties keep it, and every use is bound to it. */
+/**
+ * T = H("ot base transcript"; all p_{i,0}, p_{i,1}, all A_i). Both parties keep it, and every use is bound to
+ * it.
+ */
 const transcriptOf = (ctx: OtContext, points: Uint8Array, A: Uint8Array): Uint8Array =>
   hash('ot base transcript', [...otFields(ctx), points, A]);
 
@@ -145,8 +153,8 @@ export function choose({ context }: { readonly context: OtContext }, { random }:
 }
 
 /**
- * R: makes the A_i, and what it keeps. `undefined`: S has sent something that is not a point, or that leads to the identity.
- * S would know a key that comes from the identity without any b_i.
+ * R: makes the A_i, and what it keeps. `undefined`: S has sent something that is not a point, or that leads
+ * to the identity. S would know a key that comes from the identity without any b_i.
  */
 export function transfer(
   { context, points }: { readonly context: OtContext; readonly points: Uint8Array },
@@ -174,7 +182,10 @@ function pointsIn(curve: Curve, bytes: Uint8Array): Point[] | undefined {
   return points.every((point) => point !== undefined) ? points : undefined;
 }
 
-/** All p_{i,x} + Hc(x; i, p_{i,1−x}), for x = 0 and x = 1. `undefined`: something is not a point, or a sum is the identity. */
+/**
+ * All p_{i,x} + Hc(x; i, p_{i,1−x}), for x = 0 and x = 1. `undefined`: something is not a point, or a sum is
+ * the identity.
+ */
 function basesOf(ctx: OtContext, curve: Curve, points: Uint8Array): [Point[], Point[]] | undefined {
   const decoded = pointsIn(curve, points);
   if (decoded === undefined) return undefined;

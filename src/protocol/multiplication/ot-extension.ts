@@ -1,17 +1,20 @@
 /**
- * Oblivious-transfer extension (docs/security/protocol.md §7, `ot`): makes the correlated transfers of one or more multiplications
- * from 128 base transfers, with symmetric cryptography only: Keller–Orsini–Scholl (ePrint 2015/546, revision of 2022).
+ * Oblivious-transfer extension (docs/security/protocol.md §7, `ot`): makes the correlated transfers of one or
+ * more multiplications from 128 base transfers, with symmetric cryptography only: Keller–Orsini–Scholl
+ * (ePrint 2015/546, revision of 2022).
  *
- * R has both keys of each base transfer, S the ones that Δ chose. R draws choice bits x. Its matrix has the columns
- * t_i = PRG(k_{i,0}); that of S has the columns q_i = t_i ⊕ Δ_i·x. So the rows are q_j = t_j ⊕ x_j·Δ.
+ * R has both keys of each base transfer, S the ones that Δ chose. R draws choice bits x. Its matrix has the
+ * columns t_i = PRG(k_{i,0}); that of S has the columns q_i = t_i ⊕ Δ_i·x. So the rows are q_j = t_j ⊕ x_j·Δ.
  *
- * If R uses another x in column i, it learns Δ_i from whether S goes on. The check fails for such an R unless it has guessed
- * Δ_i, and after a failure the set-up is void (ot.ts). It compares a sum ĉ = Σ w_b·c_b + c_m for each column c, in GF(2^128):
- * c_b are the column's blocks of 128 bits, w_b public weights, and c_m is the last block, which serves no multiplication and
- * hides the sum. Bit k of the sums of all columns is a sum of rows, and rows are what both sides have. So the blocks
- * are multiplied as polynomials whose coefficients are rows, and only their sum is reduced.
+ * If R uses another x in column i, it learns Δ_i from whether S goes on. The check fails for such an R unless
+ * it has guessed Δ_i, and after a failure the set-up is void (ot.ts). It compares a sum ĉ = Σ w_b·c_b + c_m
+ * for each column c, in GF(2^128): c_b are the column's blocks of 128 bits, w_b public weights, and c_m is
+ * the last block, which serves no multiplication and hides the sum. Bit k of the sums of all columns is a sum
+ * of rows, and rows are what both sides have. So the blocks are multiplied as polynomials whose coefficients
+ * are rows, and only their sum is reduced.
  *
- * The rows of all multiplications stand in their order, 456 for each. The least significant bit of a byte comes first.
+ * The rows of all multiplications stand in their order, 456 for each. The least significant bit of a byte
+ * comes first.
  */
 import { equalBytes, type Random, Secret } from '../../core/bytes.js';
 import { hash, hashStream } from '../../core/transcript.js';
@@ -27,8 +30,9 @@ import {
 } from './ot-base.js';
 
 /**
- * Correlated transfers of one multiplication. 454 are needed for 80 bits of statistical security, because the gadget is
- * known beforehand (Doerner–Roy, ePrint 2026/654; docs/security/protocol.md §7); 456 are whole bytes.
+ * Correlated transfers of one multiplication. 454 are needed for 80 bits of statistical security, because the
+ * gadget is known beforehand (Doerner–Roy, ePrint 2026/654; docs/security/protocol.md §7); 456 are whole
+ * bytes.
  */
 export const TRANSFERS = 456;
 /** Bits of a sum in the check. A wrong column passes it with probability 2^−128. */
@@ -57,13 +61,15 @@ export interface Extension {
   readonly t: Uint8Array;
 }
 
-/** m = H("ot messages"; T, all u_i, x̂, all t̂_i): everything that the pair has exchanged before message 2. */
+/**
+ * m = H("ot messages"; T, all u_i, x̂, all t̂_i): everything that the pair has exchanged before message 2.
+ */
 const exchangedBefore = (ctx: OtContext, transcript: Uint8Array, { u, x, t }: Extension): Uint8Array =>
   hash('ot messages', [...otFields(ctx), transcript, u, x, t]);
 
 /**
- * R: draws x. Returns message 1, m, and the choice bits x_j and rows t_j of `count` multiplications. `kept` is from the base
- * transfers.
+ * R: draws x. Returns message 1, m, and the choice bits x_j and rows t_j of `count` multiplications. `kept`
+ * is from the base transfers.
  */
 export function extend(ctx: OtContext, kept: Uint8Array, count: number, random: Random) {
   const { transcript, keys0, keys1 } = receiverParts(kept);
@@ -80,7 +86,10 @@ export function extend(ctx: OtContext, kept: Uint8Array, count: number, random: 
   return { extension, exchanged, choice: withoutEnd(x, SUMS / 8), rows: withoutEnd(rows, SUMS_BYTES) };
 }
 
-/** S: checks message 1. Returns m and the rows q_j. `undefined`: the check has failed. `kept` is from the base transfers. */
+/**
+ * S: checks message 1. Returns m and the rows q_j. `undefined`: the check has failed. `kept` is from the base
+ * transfers.
+ */
 export function extendChosen(ctx: OtContext, kept: Uint8Array, extension: Extension) {
   const { transcript, delta, keys } = senderParts(kept);
   const { u, x, t } = extension;
@@ -133,8 +142,9 @@ function expandKeys(ctx: OtContext, keys: Uint8Array, length: number): Uint8Arra
 }
 
 /**
- * For each block b and each k < 131 the bits k, k − 1, k − 2 and k − 3 of its weight, the least significant first. They say which of
- * the rows p … p + 3 of the block count for X^(p + k). All w_b = H("ot check"; all u_i).
+ * For each block b and each k < 131 the bits k, k − 1, k − 2 and k − 3 of its weight, the least significant
+ * first. They say which of the rows p … p + 3 of the block count for X^(p + k). All w_b = H("ot check"; all
+ * u_i).
  */
 function selectionOf(ctx: OtContext, u: Uint8Array): Uint8Array {
   const blocks = Math.ceil((8 * u.length) / BASE_TRANSFERS / SUMS) - 1;
@@ -169,8 +179,9 @@ function bitSums(selection: Uint8Array, x: Uint8Array): Uint8Array {
 }
 
 /**
- * The sums of the rows: bit k of all t̂_i for each k. For each four rows it computes the 16 sums that are possible, and adds the
- * one that the selection names. The selection is public, so the time does not depend on a secret. A row is four words.
+ * The sums of the rows: bit k of all t̂_i for each k. For each four rows it computes the 16 sums that are
+ * possible, and adds the one that the selection names. The selection is public, so the time does not depend
+ * on a secret. A row is four words.
  */
 function rowSums(selection: Uint8Array, rows: Uint8Array): Uint8Array {
   const words = new Int32Array(rows.buffer, rows.byteOffset, rows.length / 4);
@@ -222,7 +233,10 @@ function addSelected(possible: Int32Array, count: number, selection: Uint8Array,
   }
 }
 
-/** Reduces a polynomial modulo X^128 + X^7 + X^2 + X + 1, into its first 128 coefficients. Each of them is `width` words. */
+/**
+ * Reduces a polynomial modulo X^128 + X^7 + X^2 + X + 1, into its first 128 coefficients. Each of them is
+ * `width` words.
+ */
 function reduce(product: Int32Array, width: number): void {
   for (let at = product.length - 1; at >= SUMS * width; at -= 1)
     for (const power of [7, 2, 1, 0]) {
@@ -242,8 +256,8 @@ function rowsOf(columns: Uint8Array): Uint8Array {
 }
 
 /**
- * Transposes 8 × 8 bits: Warren, Hacker's Delight, 2nd edition, §7-3. Reads a byte every `step` bytes from `at` on, and
- * writes one every `toStep` bytes from `toAt` on.
+ * Transposes 8 × 8 bits: Warren, Hacker's Delight, 2nd edition, §7-3. Reads a byte every `step` bytes from
+ * `at` on, and writes one every `toStep` bytes from `toAt` on.
  */
 function transpose8(
   from: Uint8Array,

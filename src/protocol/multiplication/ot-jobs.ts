@@ -35,7 +35,10 @@ export const open = defineJob(
   },
 );
 
-/** Sender: checks message 1 and answers it for the inputs a, two for each χ. `undefined`: the check has failed. */
+/**
+ * Sender: checks message 1 and answers it for the inputs a, two for each χ. `undefined`: the check has
+ * failed.
+ */
 export const respond = defineJob(
   import.meta.url,
   'ot respond',

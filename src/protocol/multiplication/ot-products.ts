@@ -1,17 +1,20 @@
 /**
- * Products from correlated oblivious transfers (docs/security/protocol.md §7, `ot`): Doerner–Kondi–Lee–shelat, "Threshold ECDSA
- * in Three Rounds" (ePrint 2023/765), §5, vectorised random multiplication, with two inputs and one check.
+ * Products from correlated oblivious transfers (docs/security/protocol.md §7, `ot`):
+ * Doerner–Kondi–Lee–shelat, "Threshold ECDSA in Three Rounds" (ePrint 2023/765), §5, vectorised random
+ * multiplication, with two inputs and one check.
  *
- * S has rows q_j and R has rows t_j, with q_j = t_j ⊕ β_j·Δ. Hashing gives S the pads α⁰_j and α¹_j, and R the one that
- * β_j chose. S sends ã_j = α⁰_j − α¹_j + (a_0, a_1, â). With it, R turns its pad into ḋ_j = α⁰_j + β_j·(a_0, a_1, â). Sums
- * weighted by the gadget g are then shares of a_l·χ, for χ = Σ g_j·β_j. The third input â is random. It masks what the
- * check reveals.
+ * S has rows q_j and R has rows t_j, with q_j = t_j ⊕ β_j·Δ. Hashing gives S the pads α⁰_j and α¹_j, and R
+ * the one that β_j chose. S sends ã_j = α⁰_j − α¹_j + (a_0, a_1, â). With it, R turns its pad into ḋ_j = α⁰_j
+ * + β_j·(a_0, a_1, â). Sums weighted by the gadget g are then shares of a_l·χ, for χ = Σ g_j·β_j. The third
+ * input â is random. It masks what the check reveals.
  *
- * If S uses different inputs in different ã_j, the check of μ fails unless S has guessed the β_j concerned. Because it may
- * guess some, there are more transfers than χ has bits. θ and μ are bound to all that was exchanged before. Otherwise S
- * could choose its pads after θ, so that the check cancels (Asharov, ePrint 2026/976, §4.5).
+ * If S uses different inputs in different ã_j, the check of μ fails unless S has guessed the β_j concerned.
+ * Because it may guess some, there are more transfers than χ has bits. θ and μ are bound to all that was
+ * exchanged before. Otherwise S could choose its pads after θ, so that the check cancels (Asharov, ePrint
+ * 2026/976, §4.5).
  *
- * The pads are words of 24 bits, which linear forms turn into scalars in the same time for all values. β_j selects by masks.
+ * The pads are words of 24 bits, which linear forms turn into scalars in the same time for all values. β_j
+ * selects by masks.
  */
 import { type Cipher, createCipheriv } from 'node:crypto';
 import { bigintToBytes, bytesToBigint, equalBytes, type Random, Secret, viewOf } from '../../core/bytes.js';
@@ -36,8 +39,8 @@ const BLOCK_BYTES = 16;
 const BLOCKS_PER_ROW = (INPUTS * WIDE_BYTES) / BLOCK_BYTES;
 
 /**
- * Memory for the pads of one multiplication at a time, which wipes it. New memory for each would cost a twentieth of the time, in
- * garbage.
+ * Memory for the pads of one multiplication at a time, which wipes it. New memory for each would cost a
+ * twentieth of the time, in garbage.
  */
 const memory = {
   blocks: new Uint8Array(TRANSFERS * BLOCKS_PER_ROW * BLOCK_BYTES),
@@ -109,7 +112,9 @@ export function sendProducts(
   };
 }
 
-/** R: checks message 2 and returns the shares d_0, d_1. `undefined`: the check has failed. `exchanged` is m. */
+/**
+ * R: checks message 2 and returns the shares d_0, d_1. `undefined`: the check has failed. `exchanged` is m.
+ */
 export function receiveProducts(
   ctx: OtContext,
   exchanged: Uint8Array,
@@ -143,8 +148,8 @@ function correct(alpha1: Int32Array, alpha0: Int32Array, inputs: Int32Array): vo
 }
 
 /**
- * Adds β_j·(ã_j − (0, 0, η)) to the pads of row j, for all j. Only the check uses the third scalar. No word gets larger than 2^24,
- * as the gadget needs it.
+ * Adds β_j·(ã_j − (0, 0, η)) to the pads of row j, for all j. Only the check uses the third scalar. No word
+ * gets larger than 2^24, as the gadget needs it.
  */
 function addChosen(pads: Int32Array, choice: Uint8Array, a: DataView, eta: Int32Array): void {
   const { correction } = memory;
@@ -190,9 +195,9 @@ const permutationOf = (ctx: OtContext): Cipher =>
   createCipheriv('aes-128-ecb', hash('ot key', otFields(ctx)).subarray(0, BLOCK_BYTES), null);
 
 /**
- * Writes the words of E(j, row_j) of all rows: nine blocks π(π(row) ⊕ (9j + b)) ⊕ π(row), b = 0 … 8, the number as a little-endian
- * block. A tweakable hash of Guo, Katz, Wang and Yu (ePrint 2019/074). Its outputs look random even for rows with a common
- * secret difference.
+ * Writes the words of E(j, row_j) of all rows: nine blocks π(π(row) ⊕ (9j + b)) ⊕ π(row), b = 0 … 8, the
+ * number as a little-endian block. A tweakable hash of Guo, Katz, Wang and Yu (ePrint 2019/074). Its outputs
+ * look random even for rows with a common secret difference.
  */
 function writePads(permutation: Cipher, rows: Uint8Array, pads: Int32Array): void {
   const { blocks } = memory;

@@ -1,24 +1,28 @@
 /**
- * Two-party multiplication from oblivious transfer (docs/security/protocol.md §7, `ot`). The arithmetic is in ot-base.ts,
- * ot-extension.ts and ot-products.ts, and runs on worker threads.
+ * Two-party multiplication from oblivious transfer (docs/security/protocol.md §7, `ot`). The arithmetic is in
+ * ot-base.ts, ot-extension.ts and ot-products.ts, and runs on worker threads.
  *
- * Set-up: 128 base transfers for each ordered pair, in which the multiplication's sender chooses by its secret Δ.
+ * Set-up: 128 base transfers for each ordered pair, in which the multiplication's sender chooses by its
+ * secret Δ.
  *
- * Use, for a batch of presignatures: the receiver extends them to the correlated transfers that it needs (message 1). Both
- * parties derive pads from them. The sender sends the differences of its pads, corrected by its inputs (message 2).
- * Weighted sums of the pads are the shares c and d.
+ * Use, for a batch of presignatures: the receiver extends them to the correlated transfers that it needs
+ * (message 1). Both parties derive pads from them. The sender sends the differences of its pads, corrected by
+ * its inputs (message 2). Weighted sums of the pads are the shares c and d.
  *
- * Whether a check fails depends on secrets of the party that checks: for message 1 on Δ, which lasts as long as the
- * set-up, for message 2 on the β_j of this use. So a failed check makes the whole set-up void:
+ * Whether a check fails depends on secrets of the party that checks: for message 1 on Δ, which lasts as long
+ * as the set-up, for message 2 on the β_j of this use. So a failed check makes the whole set-up void:
  *
- * - Nobody gets a second try. `#judge` decides in one step whether this check has passed and none has failed before.
+ * - Nobody gets a second try. `#judge` decides in one step whether this check has passed and none has failed
+ *   before.
  * - The set-up is erased before anybody learns about the failure.
- * - The check of message 1 counts as soon as it is done, even if other messages are missing or the session has ended.
- *   Otherwise a peer could end its sessions in time and try again, and learn bits of Δ from how long this party computes.
- * - The check of message 2 counts when the caller asks for the result: the β_j are gone when the session ends.
+ * - The check of message 1 counts as soon as it is done, even if other messages are missing or the session
+ *   has ended. Otherwise a peer could end its sessions in time and try again, and learn bits of Δ from how
+ *   long this party computes.
+ * - The check of message 2 counts when the caller asks for the result: the β_j are gone when the session
+ *   ends.
  *
- * A pair uses its keys once in a step of a session. Two uses would have the same t_i and pads, and their masks would
- * cancel. The sid of a session is new, because this party's own nonce is in it.
+ * A pair uses its keys once in a step of a session. Two uses would have the same t_i and pads, and their
+ * masks would cancel. The sid of a session is new, because this party's own nonce is in it.
  */
 import { z } from 'zod';
 import { whenAborted } from '../../core/abort-signal.js';
@@ -152,8 +156,8 @@ export class OtSetup implements MultiplicationSetup {
   }
 
   /**
-   * Passes on the result of a check of `peer`'s message, `undefined` when it has failed. A failure makes the set-up void.
-   * After the first failure this throws for every result, in whatever order the threads finish.
+   * Passes on the result of a check of `peer`'s message, `undefined` when it has failed. A failure makes the
+   * set-up void. After the first failure this throws for every result, in whatever order the threads finish.
    */
   #judge(peer: PartyName, result: Secret | undefined): Secret | undefined {
     if (this.voided.aborted) result?.dispose();
@@ -198,9 +202,9 @@ export class OtSetup implements MultiplicationSetup {
 }
 
 /**
- * The error that ends all sessions of a set-up after the check of a message from `peer` has failed. `failure`: why the
- * stored set-up could not be erased. It is in the hint only, which is not sent to peers: a cheat must not learn that it
- * could try again.
+ * The error that ends all sessions of a set-up after the check of a message from `peer` has failed.
+ * `failure`: why the stored set-up could not be erased. It is in the hint only, which is not sent to peers: a
+ * cheat must not learn that it could try again.
  */
 const voidError = (peer: PartyName, failure: MpcError | undefined): MpcError =>
   new MpcError(
@@ -232,7 +236,10 @@ function restore(curve: Curve, { bytes }: Secret): OtSetup {
   }
 }
 
-/** The multiplication by oblivious transfer for a curve. It has no security levels: it is as secure as the curve. */
+/**
+ * The multiplication by oblivious transfer for a curve. It has no security levels: it is as secure as the
+ * curve.
+ */
 export const otMultiplication = memoized(
   (curve: Curve): Multiplication => ({
     name: 'ot',

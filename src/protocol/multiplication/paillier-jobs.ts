@@ -1,6 +1,6 @@
 /**
- * The arithmetic of the Paillier multiplication, as jobs for worker threads. Inputs are plain numbers and bytes; the jobs
- * make key objects of them.
+ * The arithmetic of the Paillier multiplication, as jobs for worker threads. Inputs are plain numbers and
+ * bytes; the jobs make key objects of them.
  */
 import { bigintToBytes, bytesToBigint, type Random } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
@@ -76,7 +76,10 @@ interface VerifiedPeer {
   readonly pedersen: VerifiedRingPedersen;
 }
 
-/** Keys of peers, by their parameters. All of it is public. Making them again would take a tenth of a job's time. */
+/**
+ * Keys of peers, by their parameters. All of it is public. Making them again would take a tenth of a job's
+ * time.
+ */
 const verifiedPeers = new Map<string, VerifiedPeer>();
 const MAX_VERIFIED_PEERS = 64;
 
@@ -213,10 +216,14 @@ function makeAnswer({ key, pedersen }: VerifiedPeer, random: Random): PreparedAn
   return { ...aff.prepare({ key, pedersen }, y, random), y, rho, Y: encrypt(key, y, rho) };
 }
 
-/** Bytes of a packed integer: a sign, and a magnitude as long as the largest, which is an element modulo N². */
+/**
+ * Bytes of a packed integer: a sign, and a magnitude as long as the largest, which is an element modulo N².
+ */
 const widthOf = (level: SecurityLevel): number => 1 + (2 * level.modulusBits) / 8;
 
-/** Records of integers as bytes, which can be wiped: for each record the values of `names`, in their order. */
+/**
+ * Records of integers as bytes, which can be wiped: for each record the values of `names`, in their order.
+ */
 function pack<K extends string>(
   names: readonly K[],
   records: readonly Readonly<Record<K, bigint>>[],
@@ -279,7 +286,10 @@ const inputContext = (context: ProofContext, l: number): ProofContext => ({
   extra: Uint8Array.of(l),
 });
 
-/** Receiver: C = encrypt(χ; ρ) under its own key, with Π^enc towards the sender. `prepared` must be for the same χ. */
+/**
+ * Receiver: C = encrypt(χ; ρ) under its own key, with Π^enc towards the sender. `prepared` must be for the
+ * same χ.
+ */
 export const open = defineJob(
   import.meta.url,
   'paillier open',
@@ -306,7 +316,9 @@ export const open = defineJob(
   },
 );
 
-/** Sender: checks Π^enc, then D_l = C^{a_l}·encrypt(y_l; ρ_l) with Π^aff; c_l = −y_l. `undefined`: refused. */
+/**
+ * Sender: checks Π^enc, then D_l = C^{a_l}·encrypt(y_l; ρ_l) with Π^aff; c_l = −y_l. `undefined`: refused.
+ */
 export const respond = defineJob(
   import.meta.url,
   'paillier respond',

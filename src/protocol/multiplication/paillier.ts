@@ -1,12 +1,14 @@
 /**
- * Two-party multiplication from Paillier encryption (docs/security/protocol.md §7, `paillier`). The arithmetic is in
- * paillier-jobs.ts, which runs on worker threads.
+ * Two-party multiplication from Paillier encryption (docs/security/protocol.md §7, `paillier`). The
+ * arithmetic is in paillier-jobs.ts, which runs on worker threads.
  *
- * Set-up: CGGMP24 (ePrint 2021/060), auxiliary information. Each party makes a Paillier modulus N_i and ring-Pedersen
- * parameters (s_i, t_i) of the same modulus. It proves Π^prm and Π^mod to all, and Π^fac to each peer.
+ * Set-up: CGGMP24 (ePrint 2021/060), auxiliary information. Each party makes a Paillier modulus N_i and
+ * ring-Pedersen parameters (s_i, t_i) of the same modulus. It proves Π^prm and Π^mod to all, and Π^fac to
+ * each peer.
  *
- * Use: the receiver sends C = encrypt(χ) with Π^enc. The sender answers with D_l = C^{a_l}·encrypt(y_l) and Π^aff, and
- * keeps c_l = −y_l. The receiver decrypts D_l to d_l. Nothing wraps around, because |a_l·χ + y_l| < N/2.
+ * Use: the receiver sends C = encrypt(χ) with Π^enc. The sender answers with D_l = C^{a_l}·encrypt(y_l) and
+ * Π^aff, and keeps c_l = −y_l. The receiver decrypts D_l to d_l. Nothing wraps around, because |a_l·χ + y_l|
+ * < N/2.
  */
 import { z } from 'zod';
 import { concatBytes, disposeOnFailure, equalBytes, Secret } from '../../core/bytes.js';
@@ -90,14 +92,20 @@ const commitment = (run: Run, party: PartyName, { N, s, t, prm, coin, blind }: O
 const isRepeated = (moduli: PeerMap<bigint>, party: PartyName): boolean =>
   [...moduli].some(([name, N]) => name !== party && N === moduli.get(party));
 
-/** Runs `act` for each presignature of a use, at the same time. Waits for all even if one fails: no job outlives its use. */
+/**
+ * Runs `act` for each presignature of a use, at the same time. Waits for all even if one fails: no job
+ * outlives its use.
+ */
 async function allOf<T>({ sids }: Use, act: (sid: Uint8Array, b: number) => Promise<T>): Promise<T[]> {
   const results = sids.map(act);
   await Promise.allSettled(results);
   return Promise.all(results);
 }
 
-/** Takes the scalars of a whole batch. `undefined` when one of its checks has failed; then it wipes the others. */
+/**
+ * Takes the scalars of a whole batch. `undefined` when one of its checks has failed; then it wipes the
+ * others.
+ */
 function allOrNone(results: readonly (Secret | undefined)[]): TakeScalars | undefined {
   const valid = results.filter((scalars) => scalars !== undefined);
   if (valid.length === results.length) return () => valid.flatMap(takePairs);

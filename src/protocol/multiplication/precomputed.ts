@@ -1,6 +1,6 @@
 /**
- * Secrets that are computed before they are needed, in memory only. Each is used once: a mask that is used twice reveals
- * the difference of the values that it hides.
+ * Secrets that are computed before they are needed, in memory only. Each is used once: a mask that is used
+ * twice reveals the difference of the values that it hides.
  */
 import type { Secret } from '../../core/bytes.js';
 

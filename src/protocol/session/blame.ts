@@ -9,7 +9,8 @@ export const brokeProtocol = (culprits: readonly PartyName[], what: string): Mpc
   new MpcError('PROTOCOL', `${culprits.join(', ')} broke the protocol: ${what}`, { culprits });
 
 /**
- * Parties hold different values for `what`, which must be equal. Any of them may have caused it, so nobody is named.
+ * Parties hold different values for `what`, which must be equal. Any of them may have caused it, so nobody is
+ * named.
  */
 export const viewsDiffer = (self: PartyName, peers: readonly PartyName[], what: string): MpcError =>
   new MpcError(
@@ -26,8 +27,8 @@ export const peerLeft = (peer: PartyName, place: string, loss: MpcError): MpcErr
   });
 
 /**
- * Adds to the time-out `reason` which peers did not answer. `pending` are the peers that this party waits for,
- * `place` is the current round, and `notes` are the peers' latest messages about whom they wait for.
+ * Adds to the time-out `reason` which peers did not answer. `pending` are the peers that this party waits
+ * for, `place` is the current round, and `notes` are the peers' latest messages about whom they wait for.
  */
 export function notHeardFrom(
   reason: MpcError,
@@ -62,8 +63,9 @@ const LEAVING = new Set<string>(['INTERRUPTED', 'TIMEOUT', 'UNREACHABLE', 'PEER_
 export const isLeaving = (frame: AbortFrame): boolean => LEAVING.has(frame.code);
 
 /**
- * The error of a party that receives an abort: `sender` has left or aborted. The reason that the sender gives cannot
- * be verified and is quoted as its claim; only names in `parties` are repeated. This party waits for `waitedFor`.
+ * The error of a party that receives an abort: `sender` has left or aborted. The reason that the sender gives
+ * cannot be verified and is quoted as its claim; only names in `parties` are repeated. This party waits for
+ * `waitedFor`.
  */
 export function abortReceived(
   sender: PartyName,
@@ -79,13 +81,17 @@ export function abortReceived(
   // A peer that both parties wait for is the one that fell silent, not the one that gave up first.
   const missed = waitedFor.filter((peer) => peer !== sender && named.includes(peer));
   const also = missed.length === 0 ? '' : `; this party waits for ${missed.join(', ')} as well`;
-  // A sender that left because of others is not named: it did answer. Its claim about the others is not proof.
+  // A sender that left because of others is not named: it did answer. Its claim about the others is not
+  // proof.
   const fallback = named.some((name) => name !== sender) ? [] : [sender];
   const culprits = missed.length === 0 ? fallback : missed;
   return new MpcError('PEER_LEFT', `${sender} left; ${hearsay}${also}`, { culprits });
 }
 
-/** Errors whose message the peers may see. Other messages may reveal details of this machine: peers get their code. */
+/**
+ * Errors whose message the peers may see. Other messages may reveal details of this machine: peers get their
+ * code.
+ */
 const SHARED = new Set<ErrorCode>([
   'DISAGREEMENT',
   'PROTOCOL',

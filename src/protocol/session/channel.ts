@@ -1,6 +1,6 @@
 /**
- * Exchanges the frames of one operation with its other participants: hellos, messages of the rounds, notes about whom
- * a party waits for, aborts. The first failure ends the operation (docs/security/protocol.md §1).
+ * Exchanges the frames of one operation with its other participants: hellos, messages of the rounds, notes
+ * about whom a party waits for, aborts. The first failure ends the operation (docs/security/protocol.md §1).
  */
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, invariant, type MpcError, type PartyName } from '../../core/errors.js';
@@ -120,7 +120,9 @@ export class Channel {
 
   // --- Sending
 
-  /** Sends `frame` to `peers`. If one is lost, that is an error only where something of it is still needed. */
+  /**
+   * Sends `frame` to `peers`. If one is lost, that is an error only where something of it is still needed.
+   */
   send(peers: readonly PartyName[], frame: SentFrame): void {
     this.throwIfFailed();
     this.#post(peers, encodeFrame(frame));
@@ -173,7 +175,10 @@ export class Channel {
     this.#slots.enter(round);
   }
 
-  /** Waits for the messages of `from` in `round`. Calls `read` for each as it arrives, and returns the results. */
+  /**
+   * Waits for the messages of `from` in `round`. Calls `read` for each as it arrives, and returns the
+   * results.
+   */
   async messages<T>(
     round: AnyRound,
     from: readonly PartyName[],
@@ -217,7 +222,9 @@ export class Channel {
     });
   }
 
-  /** Runs `event`, then updates everything that may depend on it. If any of that throws, the channel fails. */
+  /**
+   * Runs `event`, then updates everything that may depend on it. If any of that throws, the channel fails.
+   */
   #attend(event: () => void): void {
     if (this.#failure) return;
     try {
@@ -312,7 +319,9 @@ export class Channel {
     if (this.#failure) throw this.#failure;
   }
 
-  /** Fails because the caller cancelled the operation. A time-out error names the peers that did not answer. */
+  /**
+   * Fails because the caller cancelled the operation. A time-out error names the peers that did not answer.
+   */
   giveUp(reason: MpcError): void {
     const [aborted] = this.#aborts;
     if (reason.code !== 'TIMEOUT') this.fail(reason);
@@ -326,9 +335,9 @@ export class Channel {
   }
 
   /**
-   * An abort ends the operation. One exception: after an abort for a disagreement, this party waits for further
-   * hellos, which may show it the same disagreement. A sender that aborts without a hello of its own has compared
-   * none: it refuses the operation, and that is final.
+   * An abort ends the operation. One exception: after an abort for a disagreement, this party waits for
+   * further hellos, which may show it the same disagreement. A sender that aborts without a hello of its own
+   * has compared none: it refuses the operation, and that is final.
    */
   #judgeAborts(): void {
     for (const [sender, abort] of this.#aborts) {
@@ -352,8 +361,8 @@ export class Channel {
   }
 
   /**
-   * The loss of a peer is an error only if this party still needs something from it: the peer may have finished. No
-   * peer finishes before this party has all hellos.
+   * The loss of a peer is an error only if this party still needs something from it: the peer may have
+   * finished. No peer finishes before this party has all hellos.
    */
   #judgeLosses(): void {
     const pending = this.#waits.pending;

@@ -5,8 +5,8 @@
  *     control message = header length (4 bytes, big-endian) ‖ header ‖ body
  *     other frames    = header length (4 bytes, big-endian) ‖ header
  *
- * The header is canonical CBOR and always small. The receiver therefore checks the size limit of a round before it
- * decodes the message.
+ * The header is canonical CBOR and always small. The receiver therefore checks the size limit of a round
+ * before it decodes the message.
  */
 import { z } from 'zod';
 import { concatBytes } from '../../core/bytes.js';
@@ -14,7 +14,9 @@ import { bytesField, compiled, decodeAs, encodePlain, UndecodableError } from '.
 import { invariant } from '../../core/errors.js';
 import { DIGEST_BYTES } from './run.js';
 
-/** The version of docs/security/protocol.md that this program speaks. Parties refuse peers of other versions. */
+/**
+ * The version of docs/security/protocol.md that this program speaks. Parties refuse peers of other versions.
+ */
 export const PROTOCOL_VERSION = 5;
 
 export const NONCE_BYTES = 32;
@@ -26,8 +28,8 @@ export const MAX_SHARINGS = 64;
 export const MAX_PARTIES = 64;
 
 /**
- * Maximum length of a name in a frame: operation, step, round, party, place or descriptor field. The name of an operation has the
- * id of a request, the number of an attempt with up to 16 digits, and some words.
+ * Maximum length of a name in a frame: operation, step, round, party, place or descriptor field. The name of
+ * an operation has the id of a request, the number of an attempt with up to 16 digits, and some words.
  */
 export const MAX_LABEL = 128;
 
@@ -47,7 +49,9 @@ const label = z
 const names = z.array(label).max(MAX_PARTIES);
 const partLength = z.int().min(0).nullable();
 
-/** The longest honest text in a descriptor has the derivation paths of 64 messages: about 7,000 characters. */
+/**
+ * The longest honest text in a descriptor has the derivation paths of 64 messages: about 7,000 characters.
+ */
 const MAX_DESCRIPTOR_TEXT = 16 * 1024;
 /** Each of 64 signatures has up to four fields. */
 const MAX_DESCRIPTOR_FIELDS = 512;
@@ -87,8 +91,8 @@ const roundHeader = z.strictObject({
 });
 
 /**
- * The sender has ended the operation. The receiver cannot verify the culprits and the reason. The code may come from
- * a later version.
+ * The sender has ended the operation. The receiver cannot verify the culprits and the reason. The code may
+ * come from a later version.
  */
 const abort = z.strictObject({
   kind: z.literal('abort'),
@@ -161,7 +165,10 @@ export type SentFrame = HelloFrame | HelloEchoFrame | RoundFrame | AbortFrame | 
 export type OperationFrame = SentFrame | ForeignHelloFrame;
 export type Frame = OperationFrame | ControlFrame;
 
-/** Encodes `frame`. Throws `BUG` when the header or a control message's body is too long, or a field is invalid. */
+/**
+ * Encodes `frame`. Throws `BUG` when the header or a control message's body is too long, or a field is
+ * invalid.
+ */
 export function encodeFrame(frame: SentFrame | ControlFrame): Uint8Array {
   if (frame.kind === 'control') {
     const { kind, subject, body } = frame;

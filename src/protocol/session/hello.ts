@@ -1,4 +1,7 @@
-/** Evaluates the hellos of all participants: do they agree, which sharing do they use, what is the session's sid. */
+/**
+ * Evaluates the hellos of all participants: do they agree, which sharing do they use, what is the session's
+ * sid.
+ */
 import { equalBytes, toHex } from '../../core/bytes.js';
 import { encode } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -10,7 +13,9 @@ import { type HeldSharing, ofPeer, type PeerMap, peerMap } from './run.js';
 const SHOWN_DIFFERENCES = 5;
 const HINT = 'start every party with the same version, configuration, key and message';
 
-/** The error for a peer whose program speaks another version of the protocol, or of the transport below it. */
+/**
+ * The error for a peer whose program speaks another version of the protocol, or of the transport below it.
+ */
 export const versionsDiffer = (
   peer: PartyName,
   theirs: number,
@@ -21,7 +26,9 @@ export const versionsDiffer = (
     hint: `upgrade ecdsa-mpc ${theirs < own ? `at ${peer}` : 'here'}`,
   });
 
-/** Throws `DISAGREEMENT` when the descriptor of `peer` differs. The message shows each field with both values. */
+/**
+ * Throws `DISAGREEMENT` when the descriptor of `peer` differs. The message shows each field with both values.
+ */
 export function checkAgreement(own: HelloFrame, peer: PartyName, theirs: HelloFrame): void {
   const ours = new Map(Object.entries(own.descriptor));
   const others = new Map(Object.entries(theirs.descriptor));
@@ -41,10 +48,11 @@ function difference(field: string, peer: PartyName, theirs: Value, own: Value): 
 }
 
 /**
- * Chooses the sharing with the highest epoch among those that every participant lists; `undefined` when nobody lists
- * any. Two interrupted refreshes can leave two sharings of one epoch: then the order of the first participant's list
- * decides. Throws `DISAGREEMENT`, with all lists, when the participants have no sharing in common. The error names
- * the parties whose shares are all older than those that another party has kept.
+ * Chooses the sharing with the highest epoch among those that every participant lists; `undefined` when
+ * nobody lists any. Two interrupted refreshes can leave two sharings of one epoch: then the order of the
+ * first participant's list decides. Throws `DISAGREEMENT`, with all lists, when the participants have no
+ * sharing in common. The error names the parties whose shares are all older than those that another party has
+ * kept.
  */
 export function chooseSharing(hellos: PeerMap<HelloFrame>): HeldSharing | undefined {
   const lists = [...hellos.values()].map((hello) => hello.sharings);
@@ -66,8 +74,9 @@ export const highestEpochs = (hellos: PeerMap<HelloFrame>): PeerMap<number> =>
   peerMap(hellos.keys(), (party) => Math.max(0, ...ofPeer(hellos, party).sharings.map(({ epoch }) => epoch)));
 
 /**
- * Explains why the participants have no sharing in common. Usually some have missed a refresh that others completed.
- * The hint names the parties that claim so: a lying peer must not persuade a user to delete a share.
+ * Explains why the participants have no sharing in common. Usually some have missed a refresh that others
+ * completed. The hint names the parties that claim so: a lying peer must not persuade a user to delete a
+ * share.
  */
 function explainLists(hellos: PeerMap<HelloFrame>): {
   readonly culprits: readonly PartyName[];
@@ -88,7 +97,8 @@ function explainLists(hellos: PeerMap<HelloFrame>): {
 }
 
 /**
- * Compares both fields: shid is a hash over the epoch, so a peer that lists another epoch does not hold the sharing.
+ * Compares both fields: shid is a hash over the epoch, so a peer that lists another epoch does not hold the
+ * sharing.
  */
 const same = (a: HeldSharing, b: HeldSharing): boolean => a.epoch === b.epoch && equalBytes(a.shid, b.shid);
 
@@ -102,7 +112,9 @@ function describeList(sharings: readonly HeldSharing[]): string {
   return more > 0 ? `${shown.join(', ')} and ${more} more` : shown.join(', ');
 }
 
-/** sid = H("sid"; descriptor, shid of the chosen sharing, names and nonces of all parties in canonical order). */
+/**
+ * sid = H("sid"; descriptor, shid of the chosen sharing, names and nonces of all parties in canonical order).
+ */
 export const sessionId = (hellos: PeerMap<HelloFrame>, own: HelloFrame, sharing?: HeldSharing): Uint8Array =>
   hash('sid', [
     encode(own.descriptor),

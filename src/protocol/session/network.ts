@@ -7,8 +7,8 @@ export interface Network {
   /** All parties of the cluster, this one included. Further ones may join them at any time. */
   readonly parties: readonly PartyName[];
   /**
-   * Queues `bytes`, which the caller must not change afterwards. The network limits what waits for a peer: one that takes
-   * too little is lost. Rejects with `PEER_LEFT` while the peer is lost.
+   * Queues `bytes`, which the caller must not change afterwards. The network limits what waits for a peer:
+   * one that takes too little is lost. Rejects with `PEER_LEFT` while the peer is lost.
    */
   send(to: PartyName, bytes: Uint8Array): Promise<void>;
   /** Passes all later messages and losses to `handler`, until the returned function is called. */

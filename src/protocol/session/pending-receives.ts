@@ -1,6 +1,6 @@
 /**
- * Keeps track of what this party waits for. Each wait has a set of peers and a function that looks for a peer's
- * value.
+ * Keeps track of what this party waits for. Each wait has a set of peers and a function that looks for a
+ * peer's value.
  */
 import type { MpcError, PartyName } from '../../core/errors.js';
 import { type PeerMap, peerMap } from './run.js';
@@ -16,8 +16,8 @@ export class PendingReceives {
   readonly #waits = new Set<Wait>();
 
   /**
-   * Resolves when `ready` has returned a value for each of `peers`. Calls `ready` at each {@link poll}, until it has
-   * returned one. `place` names the wait in error messages.
+   * Resolves when `ready` has returned a value for each of `peers`. Calls `ready` at each {@link poll}, until
+   * it has returned one. `place` names the wait in error messages.
    */
   until<T>(
     place: string,

@@ -1,6 +1,6 @@
 /**
- * Stores the messages of a session: one for each peer and declared round. A message that the protocol does not allow
- * is refused, and the error names its sender.
+ * Stores the messages of a session: one for each peer and declared round. A message that the protocol does
+ * not allow is refused, and the error names its sender.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { bytesField } from '../../core/codec.js';
@@ -49,7 +49,9 @@ export class RoundMessages {
       invariant(placeOf(round).length <= MAX_LABEL, `the name of ${placeOf(round)} is too long`);
   }
 
-  /** Makes `round` the current one. Rounds must not be skipped: peers would see this party as too far ahead. */
+  /**
+   * Makes `round` the current one. Rounds must not be skipped: peers would see this party as too far ahead.
+   */
   enter(round: AnyRound): void {
     const position = this.#position(round);
     invariant(position === this.#current + 1, `${placeOf(round)} is entered out of order`);
@@ -68,9 +70,9 @@ export class RoundMessages {
   }
 
   /**
-   * Stores the message of `peer`; ignores a repetition of the same bytes. Throws `PROTOCOL` naming `peer` when the
-   * round does not exist or is more than one ahead of the current one, when the message is too large or lacks a part,
-   * and when `peer` has already sent a different message for this round.
+   * Stores the message of `peer`; ignores a repetition of the same bytes. Throws `PROTOCOL` naming `peer`
+   * when the round does not exist or is more than one ahead of the current one, when the message is too large
+   * or lacks a part, and when `peer` has already sent a different message for this round.
    */
   put(peer: PartyName, frame: RoundFrame, bytes: Uint8Array): void {
     const position = this.#positions.get(keyOf(frame.step, frame.round));

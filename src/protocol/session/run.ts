@@ -1,6 +1,6 @@
 /**
- * The interface between a protocol and its session: rounds of messages, reliable broadcast, checks that name the
- * culprits, jobs on worker threads, and progress (docs/security/protocol.md §1 and §11).
+ * The interface between a protocol and its session: rounds of messages, reliable broadcast, checks that name
+ * the culprits, jobs on worker threads, and progress (docs/security/protocol.md §1 and §11).
  */
 import type { z } from 'zod';
 import type { Random } from '../../core/bytes.js';
@@ -29,18 +29,24 @@ export async function peerMapAsync<T>(
 /**
  * How the participants compare a round's broadcast parts (docs/security/protocol.md §1, reliable broadcast):
  * - `own`: by an exchange of hashes that follows the round at once.
- * - `rides`: by a hash in the protocol's next message, from {@link Run.echo}, checked with {@link Run.checkEcho}.
+ * - `rides`: by a hash in the protocol's next message, from {@link Run.echo}, checked with
+ *   {@link Run.checkEcho}.
  * - `none`: the round has no broadcast part.
  */
 export type Echo = 'own' | 'rides' | 'none';
 
-/** One round: its names, the schemas of its broadcast part `B` and its direct part `D`, and its size limit. */
+/**
+ * One round: its names, the schemas of its broadcast part `B` and its direct part `D`, and its size limit.
+ */
 export interface Round<B, D> {
   readonly step: string;
   readonly name: string;
   readonly broadcast?: z.ZodType<B>;
   readonly direct?: z.ZodType<D>;
-  /** Maximum size of both encoded parts together, in bytes. Longer messages are refused before they are decoded. */
+  /**
+   * Maximum size of both encoded parts together, in bytes. Longer messages are refused before they are
+   * decoded.
+   */
   readonly maxBytes: number;
   readonly echo: Echo;
 }
@@ -106,9 +112,10 @@ export interface JobContext {
 }
 
 /**
- * A function that can run on a worker thread; made by `defineJob` in protocol/compute/job.ts. Input and output are
- * plain data that structured cloning supports. Secrets are byte arrays under a key `secret`, at any depth: one array,
- * or an array or object of them. They are copied for the job, never cloned between threads, and wiped when the job ends.
+ * A function that can run on a worker thread; made by `defineJob` in protocol/compute/job.ts. Input and
+ * output are plain data that structured cloning supports. Secrets are byte arrays under a key `secret`, at
+ * any depth: one array, or an array or object of them. They are copied for the job, never cloned between
+ * threads, and wiped when the job ends.
  */
 export interface Job<I, O> {
   readonly name: string;
@@ -125,9 +132,9 @@ export type Compute = <I, O>(
 ) => Promise<O>;
 
 /**
- * An open session, as one party's protocol code uses it. The protocol runs all rounds in the order in which the
- * session declares them. After the session's first failure every method throws that failure. A promise that nobody
- * awaits does not become an unhandled rejection.
+ * An open session, as one party's protocol code uses it. The protocol runs all rounds in the order in which
+ * the session declares them. After the session's first failure every method throws that failure. A promise
+ * that nobody awaits does not become an unhandled rejection.
  */
 export interface Run {
   readonly self: PartyName;
@@ -144,7 +151,9 @@ export interface Run {
   readonly signal: AbortSignal;
   readonly random: Random;
 
-  /** Sends `message` to all and returns every peer's. Compares the echoes too if the round's echo is `own`. */
+  /**
+   * Sends `message` to all and returns every peer's. Compares the echoes too if the round's echo is `own`.
+   */
   broadcast<B>(round: Round<B, never>, message: B): Promise<PeerMap<B>>;
 
   /**
@@ -161,10 +170,11 @@ export interface Run {
   ): Promise<PeerMap<{ readonly broadcast: B; readonly direct: D }>>;
 
   /**
-   * Starts `work` on each peer's message of a later `round` as soon as the message has arrived and is decoded, while
-   * others are missing. Call the returned function when the round is complete, to get the result for a peer: then the
-   * order of arrival has no effect. Several callbacks for one round start in the order in which they were registered,
-   * and may use the results of earlier ones. A failed session waits for all work that has started.
+   * Starts `work` on each peer's message of a later `round` as soon as the message has arrived and is
+   * decoded, while others are missing. Call the returned function when the round is complete, to get the
+   * result for a peer: then the order of arrival has no effect. Several callbacks for one round start in the
+   * order in which they were registered, and may use the results of earlier ones. A failed session waits for
+   * all work that has started.
    */
   onArrival<R extends AnyRound, T>(
     round: R,
@@ -174,7 +184,10 @@ export interface Run {
   /** H("echo"; sid, step, round, all broadcast parts) of a completed round. */
   echo(round: Round<unknown, unknown>): Uint8Array;
 
-  /** Compares the peers' echoes of a round whose echo `rides`. Throws `EQUIVOCATION`, naming nobody, if one differs. */
+  /**
+   * Compares the peers' echoes of a round whose echo `rides`. Throws `EQUIVOCATION`, naming nobody, if one
+   * differs.
+   */
   checkEcho(round: Round<unknown, unknown>, echoOf: (peer: PartyName) => Uint8Array): void;
 
   /** Throws `EQUIVOCATION`, naming nobody, if a peer's value for `what` is not `own`. */
@@ -190,14 +203,14 @@ export interface Run {
   fail(reason: string): never;
 
   /**
-   * Runs `job` and returns its output. Rejects at once when the session fails, unless `toTheEnd` is set: then a job
-   * that has started still returns its output, for callers whose conclusions outlive the session.
+   * Runs `job` and returns its output. Rejects at once when the session fails, unless `toTheEnd` is set: then
+   * a job that has started still returns its output, for callers whose conclusions outlive the session.
    */
   compute<I, O>(job: Job<I, O>, input: I, options?: { readonly toTheEnd?: boolean }): Promise<O>;
 
   /**
-   * From now on, if the session fails, its caller gets the error that `describe` returns. Peers are told the failure
-   * itself.
+   * From now on, if the session fails, its caller gets the error that `describe` returns. Peers are told the
+   * failure itself.
    */
   onFailure(describe: (failure: MpcError) => MpcError): void;
 

@@ -1,7 +1,7 @@
 /**
- * Routes frames from the network to the open operations of this party. Frames for an operation that is not open yet
- * are kept, within limits for each peer; frames for an ended operation are dropped. Control messages belong to no
- * operation and go to a handler.
+ * Routes frames from the network to the open operations of this party. Frames for an operation that is not
+ * open yet are kept, within limits for each peer; frames for an ended operation are dropped. Control messages
+ * belong to no operation and go to a handler.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, invariant, MpcError, type PartyName } from '../../core/errors.js';
@@ -16,16 +16,17 @@ const EARLY_OPERATIONS = 64;
 const EARLY_BYTES = 8 * 1024 * 1024;
 
 /**
- * Limit for each peer on the control messages that are being handled, in bytes. Each counts with `HANDLING_BYTES` more
- * than it has: so there are at most 1,023, since each may wait for something, and Node.js looks through all that wait for one
- * signal. The requests that a daemon keeps of a peer need a third of it.
+ * Limit for each peer on the control messages that are being handled, in bytes. Each counts with
+ * `HANDLING_BYTES` more than it has: so there are at most 1,023, since each may wait for something, and
+ * Node.js looks through all that wait for one signal. The requests that a daemon keeps of a peer need a third
+ * of it.
  */
 const HANDLED_BYTES = 64 * 1024 * 1024;
 const HANDLING_BYTES = 64 * 1024;
 
 /**
- * Hello, hello echo, first round and abort. A fifth frame breaks the protocol; it is kept so that its sender is
- * named.
+ * Hello, hello echo, first round and abort. A fifth frame breaks the protocol; it is kept so that its sender
+ * is named.
  */
 const EARLY_FRAMES = 5;
 
@@ -44,15 +45,16 @@ export interface SessionRouterOptions {
   /** Called when a peer has aborted an operation that is not open here. Opening it shows the reason. */
   readonly abortedEarly?: (operation: string) => void;
   /**
-   * Receives the control messages of peers. Errors that it throws are logged. Resolves when nothing holds the message any
-   * more: a peer with too many that are not yet handled gets further ones dropped.
+   * Receives the control messages of peers. Errors that it throws are logged. Resolves when nothing holds the
+   * message any more: a peer with too many that are not yet handled gets further ones dropped.
    */
   readonly control?: (from: PartyName, subject: string, body: Uint8Array) => unknown;
   /** Called when a peer is lost, after the open operations have been told. */
   readonly lost?: (peer: PartyName, error: MpcError) => void;
   /**
-   * Called for a peer's hello in an operation that has been neither opened nor ended here. If it returns an error,
-   * this party aborts the operation with it at once; otherwise the hello is kept until the operation is opened.
+   * Called for a peer's hello in an operation that has been neither opened nor ended here. If it returns an
+   * error, this party aborts the operation with it at once; otherwise the hello is kept until the operation
+   * is opened.
    */
   readonly refuse?: (operation: string, from: PartyName) => MpcError | undefined;
 }
@@ -97,7 +99,9 @@ export class SessionRouter {
     }
   }
 
-  /** Ends an operation, of which only its name and hello are kept. Everything that still waits in it fails. */
+  /**
+   * Ends an operation, of which only its name and hello are kept. Everything that still waits in it fails.
+   */
   end(channel: Channel): void {
     const { operation, hello } = channel;
     channel.fail(new MpcError('BUG', `${operation} was used after its end`));
@@ -108,9 +112,9 @@ export class SessionRouter {
   }
 
   /**
-   * Sends a control message with a body of at most `MAX_CONTROL` bytes. Resolves when the network has accepted it,
-   * which keeps it until the peer is there. Nothing confirms that the peer has handled it. Rejects with `PEER_LEFT`
-   * when the peer is lost.
+   * Sends a control message with a body of at most `MAX_CONTROL` bytes. Resolves when the network has
+   * accepted it, which keeps it until the peer is there. Nothing confirms that the peer has handled it.
+   * Rejects with `PEER_LEFT` when the peer is lost.
    */
   async sendControlMessage(to: PartyName, subject: string, body: Uint8Array): Promise<void> {
     await this.network.send(to, encodeFrame({ kind: 'control', subject, body }));
@@ -193,7 +197,10 @@ export class SessionRouter {
     else this.#notice(from, `a message for ${quoted(frame.operation)}, in which it takes no part`);
   }
 
-  /** Keeps a frame until its operation is opened. Drops the frames of the oldest operations when there are too many. */
+  /**
+   * Keeps a frame until its operation is opened. Drops the frames of the oldest operations when there are too
+   * many.
+   */
   #keep(from: PartyName, frame: OperationFrame, bytes: Uint8Array): void {
     if (frame.kind === 'waiting') return;
     const operations = this.#early.get(from) ?? new Map<string, Uint8Array[]>();
@@ -219,8 +226,8 @@ export class SessionRouter {
   }
 
   /**
-   * Whether this party refuses the operation of `frame`. The peer is told once, and all its later frames for the
-   * operation are dropped.
+   * Whether this party refuses the operation of `frame`. The peer is told once, and all its later frames for
+   * the operation are dropped.
    */
   #refuses(from: PartyName, frame: OperationFrame): boolean {
     const { operation } = frame;
@@ -238,8 +245,9 @@ export class SessionRouter {
   }
 
   /**
-   * Answers the hello of a party that does not take part or comes too late, so that it does not have to wait for its
-   * time-out. Sends this party's hello, which shows any disagreement, and an abort; once for each party.
+   * Answers the hello of a party that does not take part or comes too late, so that it does not have to wait
+   * for its time-out. Sends this party's hello, which shows any disagreement, and an abort; once for each
+   * party.
    */
   #answer(from: PartyName, { operation, hello, answered }: Answering): void {
     if (answered.has(from)) return;

@@ -211,8 +211,8 @@ export class SessionRun implements Run {
   }
 
   /**
-   * Resolves when all callbacks of {@link onArrival} have finished. A failed session waits for them: jobs that run to
-   * the end may still have consequences, such as a void set-up.
+   * Resolves when all callbacks of {@link onArrival} have finished. A failed session waits for them: jobs
+   * that run to the end may still have consequences, such as a void set-up.
    */
   async idle(): Promise<void> {
     await Promise.allSettled(this.#begun);
@@ -270,8 +270,8 @@ export class SessionRun implements Run {
 }
 
 /**
- * Runs `work` such that its failure never becomes an unhandled rejection. Callers that do not await the promise learn
- * of the failure at their next use of the session.
+ * Runs `work` such that its failure never becomes an unhandled rejection. Callers that do not await the
+ * promise learn of the failure at their next use of the session.
  */
 function kept<T>(work: () => Promise<T>): Promise<T> {
   const promise = (async () => work())();

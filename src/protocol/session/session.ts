@@ -1,4 +1,7 @@
-/** Opens a session: the participants exchange hellos, check that they agree, and derive the session's identifier. */
+/**
+ * Opens a session: the participants exchange hellos, check that they agree, and derive the session's
+ * identifier.
+ */
 
 import { whenAborted } from '../../core/abort-signal.js';
 import type { Random } from '../../core/bytes.js';
@@ -15,7 +18,10 @@ export type DescriptorValue = string | number;
 export type Descriptor = Readonly<Record<string, DescriptorValue>>;
 
 export interface SessionOptions {
-  /** Tells concurrent operations apart. Unique in the life of a process; printable ASCII, at most 128 characters. */
+  /**
+   * Tells concurrent operations apart. Unique in the life of a process; printable ASCII, at most 128
+   * characters.
+   */
   readonly operation: string;
   /** Participants, this party included. The session takes them in the order of their names. */
   readonly parties: readonly PartyName[];
@@ -34,11 +40,11 @@ export interface SessionOptions {
 /**
  * Opens a session, runs `body` in it, and returns what `body` returns.
  *
- * The first failure, here or at a peer, ends the session: everything that `body` waits for is rejected with it, the
- * peers are told, and it is thrown. Errors: `DISAGREEMENT` when descriptors differ, `EQUIVOCATION` when the
- * participants received different hellos, `PEER_LEFT`, `PEER_ABORTED`, `PROTOCOL` and `TIMEOUT` as in
- * docs/security/protocol.md §11, and what `body` threw. A failure after `body` has received its last message does not affect
- * the result.
+ * The first failure, here or at a peer, ends the session: everything that `body` waits for is rejected with
+ * it, the peers are told, and it is thrown. Errors: `DISAGREEMENT` when descriptors differ, `EQUIVOCATION`
+ * when the participants received different hellos, `PEER_LEFT`, `PEER_ABORTED`, `PROTOCOL` and `TIMEOUT` as
+ * in docs/security/protocol.md §11, and what `body` threw. A failure after `body` has received its last
+ * message does not affect the result.
  */
 export async function withSession<T>(
   router: SessionRouter,
@@ -84,8 +90,8 @@ function helloOf(options: SessionOptions, parties: readonly PartyName[]): HelloF
 }
 
 /**
- * The sharings that the hello lists: the newest ones and always the oldest, which all parties have confirmed. After
- * many interrupted refreshes it may be the only one that all hold.
+ * The sharings that the hello lists: the newest ones and always the oldest, which all parties have confirmed.
+ * After many interrupted refreshes it may be the only one that all hold.
  */
 const listed = (held: readonly HeldSharing[]): readonly HeldSharing[] =>
   held.length <= MAX_SHARINGS ? held : [...held.slice(0, MAX_SHARINGS - 1), ...held.slice(-1)];

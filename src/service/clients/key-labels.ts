@@ -1,4 +1,7 @@
-/** The descriptions and tags that KMS clients give to keys. They stay in this daemon's journal, and no rule reads them. */
+/**
+ * The descriptions and tags that KMS clients give to keys. They stay in this daemon's journal, and no rule
+ * reads them.
+ */
 import { z } from 'zod';
 import { toHex } from '../../core/bytes.js';
 import type { JournalTable } from '../../storage/journal/journal.js';

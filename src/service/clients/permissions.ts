@@ -113,8 +113,8 @@ export const isForClients = (name: string): boolean =>
   );
 
 /**
- * Returns `permission`, the entry for `name` in one of the permission tables. Throws `FORBIDDEN` unless the client
- * has the permission that the entry requires.
+ * Returns `permission`, the entry for `name` in one of the permission tables. Throws `FORBIDDEN` unless the
+ * client has the permission that the entry requires.
  */
 function granted<R extends PermissionRule>(permission: R | typeof NEVER, client: Client, name: string): R {
   if (permission === NEVER)

@@ -65,7 +65,10 @@ export function callFingerprint(params: object, rules?: unknown): CallFingerprin
 /** A request that is still open, or that has ended and whose outcome is still in memory. */
 class RecentRequest<N extends OperationName = OperationName> implements ClientRequest<N> {
   readonly id: string;
-  /** While the request is open, the promise of its result. Afterwards, its {@link ClientRequestOutcome} as JSON. */
+  /**
+   * While the request is open, the promise of its result. Afterwards, its {@link ClientRequestOutcome} as
+   * JSON.
+   */
   #state: Promise<OperationResult<N>> | string;
   /** While the request is open, its handle in the daemon. Afterwards, only its final state. */
   #open: OpenCall | RequestState | undefined;

@@ -2,8 +2,8 @@
  * Fits the decoded fields of a request into an audit record. A record holds at most 4 KiB of them. If there
  * are more, it also holds the number of omitted values and a hash of all values.
  *
- * Each message has an entry in `facts` (its decoded fields) and one in `decodings` (everything else that rules
- * evaluate).
+ * Each message has an entry in `facts` (its decoded fields) and one in `decodings` (everything else that
+ * rules evaluate).
  */
 import { asciiJson } from '../../core/untrusted.js';
 import type { AuditEventOf } from './record.js';

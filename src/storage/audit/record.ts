@@ -2,7 +2,7 @@
  * The format of an audit log. Each line is one record in JSON, with its fields in the order of the schema. It
  * ends with the hash of the previous record and its own hash.
  *
- *     {"n":2,"time":"2026-11-22T10:02:03.456Z","event":"requested", …,"previous":"<64 hex>","hash":"<64 hex>"}
+ *     {"n":2,"time":"2026-11-22T10:02:03.456Z","event":"requested", …,"previous":"<hex>","hash":"<hex>"}
  *
  * `hash` is H("audit"; previous, the text without `hash`). In the first record, `previous` is H("audit
  * start"; 1, party). Each hash therefore commits to the party that owns the log and to all earlier records,

@@ -216,7 +216,8 @@ export class RequestTracker {
 
   /**
    * Returns the reason why `event` must not be written next, if there is one. This is stricter than
-   * {@link problemOf}, which accepts signing after a rejection because logs of early versions may contain that.
+   * {@link problemOf}, which accepts signing after a rejection because logs of early versions may contain
+   * that.
    */
   problemOfWriting(event: AuditEvent): string | undefined {
     const decisions = event.event === 'signing' ? this.#unfinished.get(event.id)?.approvals : undefined;

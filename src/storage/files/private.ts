@@ -173,7 +173,10 @@ export function checkSharedFolder(path: string): void {
   });
 }
 
-/** Lets the members of a group use the socket at `path`. `group` is its name in /etc/group, or its number. Throws `FILE`. */
+/**
+ * Lets the members of a group use the socket at `path`. `group` is its name in /etc/group, or its number.
+ * Throws `FILE`.
+ */
 export function shareWithGroup(path: string, group: string): void {
   const groups = readText('/etc/group').split('\n');
   const [, , id = group] = groups.find((line) => line.startsWith(`${group}:`))?.split(':') ?? [];
@@ -204,7 +207,10 @@ export function socketAt(path: string, hint: string): SocketFile | undefined {
   throw new MpcError('FILE', `${displayPath(path)} is not a socket`, { hint });
 }
 
-/** Removes the socket at `path`. Throws `FILE` when another process has taken the name, or it cannot be removed. */
+/**
+ * Removes the socket at `path`. Throws `FILE` when another process has taken the name, or it cannot be
+ * removed.
+ */
 export function removeSocket(path: string, socket: SocketFile, hint: string): void {
   const now = socketAt(path, hint);
   if (now === undefined) return;
@@ -240,9 +246,9 @@ export function readPrivate(path: string, maxBytes: number, hint: string): Uint8
 /**
  * Overwrites the file at `path`, if there is one, and removes it. Throws `FILE` when it cannot.
  *
- * This destroys the old bytes only where a file system writes in place on a magnetic disk. They survive for an unknown
- * time on flash (SSDs, cards), on file systems that copy on write (btrfs, ZFS, APFS), in data journals, and in snapshots
- * and backups of the disk. There only the encryption of the file protects them.
+ * This destroys the old bytes only where a file system writes in place on a magnetic disk. They survive for
+ * an unknown time on flash (SSDs, cards), on file systems that copy on write (btrfs, ZFS, APFS), in data
+ * journals, and in snapshots and backups of the disk. There only the encryption of the file protects them.
  */
 export const eraseFile = (path: string): void =>
   withFile(path, 'see that this user may write and delete there', () => {

@@ -42,8 +42,8 @@ export const payeesOf = ({ to }: RecordedDecodedFields = {}): string[] =>
   Array.isArray(to) ? to.map(String) : [];
 
 /**
- * Returns the first {@link MAX_LISTED_PARTS} elements of `all`, after moving those that the user searched for to the
- * front.
+ * Returns the first {@link MAX_LISTED_PARTS} elements of `all`, after moving those that the user searched for
+ * to the front.
  */
 export const firstOf = <T>(all: readonly T[], isWanted: (each: T) => boolean): T[] =>
   all.toSorted((one, other) => Number(isWanted(other)) - Number(isWanted(one))).slice(0, MAX_LISTED_PARTS);

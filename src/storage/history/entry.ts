@@ -4,8 +4,8 @@
  * about one ended request.
  *
  * line-builder.ts and from-logs.ts derive lines from audit records, and months.ts handles the monthly files.
- * filter.ts and search.ts find entries, merged-history.ts merges the logs of several parties, and csv.ts exports
- * entries.
+ * filter.ts and search.ts find entries, merged-history.ts merges the logs of several parties, and csv.ts
+ * exports entries.
  */
 
 import { z } from 'zod';

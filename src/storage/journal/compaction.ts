@@ -23,7 +23,9 @@ interface LiveValue {
   readonly sealed: Uint8Array;
 }
 
-/** Compacts all files once. Rejects with `FILE` when a file cannot be read or written; no value is lost then. */
+/**
+ * Compacts all files once. Rejects with `FILE` when a file cannot be read or written; no value is lost then.
+ */
 export async function compact(files: JournalFiles, now: number, pause: () => Promise<void>): Promise<void> {
   let work = 0;
   /** Runs all `steps`, with pauses in between. Returns false if the journal was closed during a pause. */

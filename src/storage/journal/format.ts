@@ -3,9 +3,11 @@
  * ciphertext, and the tag.
  *
  *     file   = "ecdsa-mpc journal 3\n", frame…
- *     frame  = mark (4), length of the frame (4), its complement (4), length of the list (4), sealed list, sealed value…
+ *     frame  = mark (4), length of the frame (4), its complement (4), length of the list (4),
+ *              sealed list, sealed value…
  *     list   = length of the previous file (6), next serial number (6), change…
- *     change = serial number (6), order (6), expiry time (8), length of the sealed value (4; 0 deletes), table, key
+ *     change = serial number (6), order (6), expiry time (8), length of the sealed value (4; 0 deletes),
+ *              table, key
  *
  * A list is sealed under a key that is specific to its file, and is bound to its offset in that file. A frame
  * therefore cannot be dropped, repeated or moved unnoticed. A value is bound to its serial number, table and

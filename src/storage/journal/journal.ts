@@ -93,7 +93,10 @@ export class Journal implements Disposable {
     if (files.segments.length > 0) this.#scheduleCompaction(FIRST_COMPACTION_MILLIS);
   }
 
-  /** Opens the journal in a state folder whose lock the caller holds. Throws `FILE` when a file is damaged, missing or newer. */
+  /**
+   * Opens the journal in a state folder whose lock the caller holds. Throws `FILE` when a file is damaged,
+   * missing or newer.
+   */
   static open(options: JournalOptions): Journal {
     const seals = new JournalCipher(options.deriveKey);
     try {

@@ -7,7 +7,8 @@
  *     keystore.json             how to derive the file encryption key from the passphrase: header.ts
  *     KEY.key                   the manifest, which lists what is stored for a key: manifest.ts
  *     KEY.SHARING.share         this party's share x_i
- *     KEY.SHARING.SETUP.setup   a pairwise setup: each peer's zero seed in party order, then the multiplication state
+ *     KEY.SHARING.SETUP.setup   a pairwise setup: each peer's zero seed in party order, then the
+ *                               multiplication state
  *     clients                   the API clients that may use the daemon: service/clients
  *     freezes                   the frozen keys: party/freezes
  *     losses                    what the party still lacks after a recovery: party/backups

@@ -107,8 +107,9 @@ for (const name of ['P-256', 'secp256k1'] as const) {
 }
 
 /**
- * A sharing of `secret` in which every party present has the share 0, which exists whenever they do not satisfy
- * `node`: at each gate a polynomial through (0, value) that is 0 at the satisfied children, fewer than k.
+ * A sharing of `secret` in which every party present has the share 0, which exists whenever they do not
+ * satisfy `node`: at each gate a polynomial through (0, value) that is 0 at the satisfied children, fewer
+ * than k.
  */
 function sharingBlindTo(
   node: PolicyNode,

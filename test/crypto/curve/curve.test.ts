@@ -11,7 +11,10 @@ import { pointField, scalarField } from '#src/crypto/curve/fields.js';
 
 const REFERENCE = { 'P-256': p256.Point, secp256k1: secp256k1.Point };
 
-/** G and 2G, compressed: SEC 2 §2.4, and the NIST point-multiplication samples of P-256 / Bitcoin's of secp256k1. */
+/**
+ * G and 2G, compressed: SEC 2 §2.4, and the NIST point-multiplication samples of P-256 / Bitcoin's of
+ * secp256k1.
+ */
 const MULTIPLES = {
   'P-256': [
     '036b17d1f2e12c4247f8bce6e563a440f277037d812deb33a0f4a13945d898c296',
@@ -270,7 +273,8 @@ for (const curve of (['P-256', 'secp256k1'] as const).map(curveByName))
       assert.equal(curve[way](Ps, ks, [cancelling, ...others], ds, known), false);
     });
 
-// k·(P + S) and Q + (k·s + d)·G have the same x if they are opposite. Only a party that knows S = s·G can aim at that.
+// k·(P + S) and Q + (k·s + d)·G have the same x if they are opposite. Only a party that knows S = s·G can aim
+// at that.
 test('areMultiples on P-256 is deceived only by somebody who guesses S, which is drawn for each call', () => {
   const curve = curveByName('P-256');
   const [p, k, d] = [1, 2, 3].map(() => curve.randomScalar(randomBytes)) as [bigint, bigint, bigint];

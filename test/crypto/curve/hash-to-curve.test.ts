@@ -1,4 +1,5 @@
-// RFC 9380: appendices J.1.1 (P256_XMD:SHA-256_SSWU_RO_) and J.8.1 (secp256k1_XMD:SHA-256_SSWU_RO_), and noble.
+// RFC 9380: appendices J.1.1 (P256_XMD:SHA-256_SSWU_RO_) and J.8.1 (secp256k1_XMD:SHA-256_SSWU_RO_), and
+// noble.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { p256, p256_hasher } from '@noble/curves/nist.js';

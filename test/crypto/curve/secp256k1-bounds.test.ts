@@ -1,9 +1,10 @@
 /**
  * A proof by computation that the floating-point arithmetic of secp256k1 is exact for all inputs.
  *
- * The compiled field and the compiled formulas run here on bounds in the place of words. Words meet only in sums and products, so the
- * same sums and products of their bounds bound the results, and every partial sum. Three things are replaced: `lowOf` and `carryOf` return
- * their largest results, and the factors n lose their signs. Every sum of products ends in one of the two functions, which check it.
+ * The compiled field and the compiled formulas run here on bounds in the place of words. Words meet only in
+ * sums and products, so the same sums and products of their bounds bound the results, and every partial sum.
+ * Three things are replaced: `lowOf` and `carryOf` return their largest results, and the factors n lose their
+ * signs. Every sum of products ends in one of the two functions, which check it.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

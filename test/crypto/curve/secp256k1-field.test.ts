@@ -29,7 +29,10 @@ const numRuns = either(2_000, 200_000);
 const numberOf = (a: Element): bigint =>
   Fp.create(a.reduce((sum, word, k) => sum + BigInt(word) * 2n ** BigInt(24 * k), 0n));
 
-/** Elements whose words are anywhere, at the bounds with any signs, or all near one bound. Odd words need every bit of a product. */
+/**
+ * Elements whose words are anywhere, at the bounds with any signs, or all near one bound. Odd words need
+ * every bit of a product.
+ */
 function ofSize(size: number): fc.Arbitrary<Element> {
   const bound = size * SIZE_1;
   const words = [

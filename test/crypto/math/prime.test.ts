@@ -24,7 +24,8 @@ test('small primes and small safe primes (OEIS A005385)', () => {
 });
 
 test('composites that pass weaker tests are recognised', () => {
-  // A Carmichael number, and the least strong pseudoprimes to the first four and the first nine primes (OEIS A014233).
+  // A Carmichael number, and the least strong pseudoprimes to the first four and the first nine primes (OEIS
+  // A014233).
   for (const n of [561n, 3_215_031_751n, 3_825_123_056_546_413_051n, -7n, 0n, 1n]) assert(!isPrime(n));
   const [p, q] = [testSafePrimes[1024][0]!, testSafePrimes[1024][1]!];
   assert(!isPrime(p * q) && !isPrime(p ** 2n));
@@ -103,7 +104,9 @@ test('the sieve removes no safe prime: the search finds the same prime as a test
 });
 
 test('the search calls `aborted` in the sieve and between candidates, and throws INTERRUPTED', () => {
-  /** The number of calls of `aborted` and of the generator when `aborted` returns true from the given call on. */
+  /**
+   * The number of calls of `aborted` and of the generator when `aborted` returns true from the given call on.
+   */
   const abortedAfter = (readings: number) => {
     const seen = { readings: 0, draws: 0 };
     const random = seeded('aborted');

@@ -1,4 +1,5 @@
-// ethers, viem and cast pay on anvil with random timeouts and retries, while the approver is slow and the daemon is killed.
+// ethers, viem and cast pay on anvil with random timeouts and retries, while the approver is slow and the
+// daemon is killed.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -78,7 +79,10 @@ async function plan(): Promise<Job[][]> {
   return accounts;
 }
 
-/** Bob approves each request after a random time, until `signal` is aborted. Returns how often alice was killed. */
+/**
+ * Bob approves each request after a random time, until `signal` is aborted. Returns how often alice was
+ * killed.
+ */
 async function approveSlowly(signal: AbortSignal): Promise<number> {
   const due = new Map<string, number>();
   let [approved, kills] = [0, 0];

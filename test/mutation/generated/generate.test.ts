@@ -1,4 +1,5 @@
-// The generator, the survey and the judge of `make mutate-sample`, and whether its explanations fit today's sources.
+// The generator, the survey and the judge of `make mutate-sample`, and whether its explanations fit today's
+// sources.
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -29,7 +29,10 @@ function blank(value: unknown): unknown {
   return Object.create(value, Object.fromEntries(fields));
 }
 
-/** Expressions are still evaluated, so that no mutant is killed for a missing side effect, such as a draw of randomness. */
+/**
+ * Expressions are still evaluated, so that no mutant is killed for a missing side effect, such as a draw of
+ * randomness.
+ */
 const CHANGES = {
   'hash without': (code: string): string => `...(${code}, [])`,
   'hash without all of': (code: string): string => `(${code}, [])`,
@@ -46,7 +49,10 @@ export const mutate = (text: string, { change, start, end }: Generated): string 
 
 /** The functions of core/transcript.ts, which take a tag and a list of fields. */
 const TRANSCRIPT = /^(hash|hashToScalar|hashStream)$/;
-/** Functions that hash their arguments. Those of the file itself that call a hash and return its result are found without this list. */
+/**
+ * Functions that hash their arguments. Those of the file itself that call a hash and return its result are
+ * found without this list.
+ */
 const HASHING =
   /^(bindingFactors|nonceOf|challengeOf|chainCodeOf|keyIdOf|proofContext|sessionId|helloDigest|infoHash|challenge|hmac|sha256|labeledExpand|extractAndExpand|keyScheduleContext|update|setAAD)$/;
 /** Arguments of those functions that are blank already, or are not hashed. */
@@ -187,7 +193,9 @@ class Generator {
     }
   }
 
-  /** Moves a condition towards `value`, one operand at a time. `onlyOperands`: no mutant forces all of `node`. */
+  /**
+   * Moves a condition towards `value`, one operand at a time. `onlyOperands`: no mutant forces all of `node`.
+   */
   #force(node: AnyNode, value: boolean, onlyOperands = false): void {
     if (node.type === 'Literal') return;
     if (node.type === 'UnaryExpression' && node.operator === '!') {

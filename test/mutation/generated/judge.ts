@@ -1,4 +1,7 @@
-/** The judge of generated mutants. It runs the tests that trigger a mutant, the most promising first, until one fails. */
+/**
+ * The judge of generated mutants. It runs the tests that trigger a mutant, the most promising first, until
+ * one fails.
+ */
 import { basename } from 'node:path';
 import { parse } from 'acorn';
 import { literal } from '../mutant.js';
@@ -35,7 +38,10 @@ function attemptsOf({ name, file, change }: Generated, surveys: Surveys): Attemp
   return attempts.sort((a, b) => rankOf(a) - rankOf(b));
 }
 
-/** A failure is a kill only if the same run gets past that test without the mutant. At most `maxFiles` test files are tried. */
+/**
+ * A failure is a kill only if the same run gets past that test without the mutant. At most `maxFiles` test
+ * files are tried.
+ */
 export async function judge(
   sandbox: Sandbox,
   mutant: Generated,

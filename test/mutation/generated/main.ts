@@ -1,4 +1,7 @@
-/** `make mutate-sample`: tries a seeded sample of the generated mutants, and fails unless each one is killed or explained. */
+/**
+ * `make mutate-sample`: tries a seeded sample of the generated mutants, and fails unless each one is killed
+ * or explained.
+ */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +27,9 @@ const all = allGenerated();
 const matching = all.filter(({ name }) => parts.length === 0 || parts.some((part) => name.includes(part)));
 const chosen = sample(matching, values.seed, Number(values.size));
 
-/** Surveys each test file, unless neither the file nor the list of mutants has changed since its last survey. */
+/**
+ * Surveys each test file, unless neither the file nor the list of mutants has changed since its last survey.
+ */
 async function surveyAll(sandbox: Sandbox): Promise<Map<string, Surveyed[]>> {
   const folder = join(REPOSITORY, 'coverage/mutants');
   mkdirSync(folder, { recursive: true });

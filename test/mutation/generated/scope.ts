@@ -1,4 +1,7 @@
-/** The sources that get generated mutants, and the tests that may kill them. Both lists hold beginnings of paths. */
+/**
+ * The sources that get generated mutants, and the tests that may kill them. Both lists hold beginnings of
+ * paths.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { REPOSITORY } from '../../support/processes/command.js';

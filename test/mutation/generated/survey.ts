@@ -1,6 +1,7 @@
 /**
- * The survey finds the tests that can kill a mutant. It runs a test file once, with a probe in the place of every mutant. A probe
- * logs when its mutant would behave differently: the guard refuses, or the hash is computed.
+ * The survey finds the tests that can kill a mutant. It runs a test file once, with a probe in the place of
+ * every mutant. A probe logs when its mutant would behave differently: the guard refuses, or the hash is
+ * computed.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { CONTROL_LIMIT, type Sandbox } from '../sandbox.js';
@@ -14,7 +15,10 @@ export interface Surveyed {
   readonly triggers: readonly string[];
 }
 
-/** Worker threads and child processes append to the same log. They have no `__seen`, since they do not know when a test begins. */
+/**
+ * Worker threads and child processes append to the same log. They have no `__seen`, since they do not know
+ * when a test begins.
+ */
 const prelude = (log: string): string => `import { appendFileSync as __append } from 'node:fs';
 function __log(line) { __append(${JSON.stringify(log)}, JSON.stringify(line) + '\\n'); }
 function __probe(id, harmless, value) {

@@ -1,4 +1,7 @@
-/** What keeps a lasting request from being lost, from being carried out twice, and from reaching another client. */
+/**
+ * What keeps a lasting request from being lost, from being carried out twice, and from reaching another
+ * client.
+ */
 import type { Mutant } from '../mutant.js';
 
 const DAEMON = 'daemon/requests/durable';

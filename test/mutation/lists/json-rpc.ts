@@ -1,4 +1,7 @@
-/** The endpoint for Ethereum's tools: who may call, what is refused, the node, and that a payment is made once. */
+/**
+ * The endpoint for Ethereum's tools: who may call, what is refused, the node, and that a payment is made
+ * once.
+ */
 import type { Edit, Mutant } from '../mutant.js';
 
 const inTest =

@@ -1,4 +1,5 @@
-// Which manifests count in a recovery, and which recovery key gets shares afterwards (docs/security/protocol.md §10).
+// Which manifests count in a recovery, and which recovery key gets shares afterwards
+// (docs/security/protocol.md §10).
 import type { Mutant } from '../mutant.js';
 
 const forgeries = 'cli/backup-forgeries';

@@ -1,4 +1,7 @@
-/** What the names and lifetimes in a rule match: SSH servers, patterns, wildcards, and the tolerance for clocks. */
+/**
+ * What the names and lifetimes in a rule match: SSH servers, patterns, wildcards, and the tolerance for
+ * clocks.
+ */
 import type { Mutant } from '../mutant.js';
 
 type Row = readonly [name: string, file: string, before: string, after: string, named: string];

@@ -1,7 +1,9 @@
 /** No wrapper hides a call, its payer, or what is grave about it. */
 import type { Edit, Mutant } from '../mutant.js';
 
-/** The mutants that one test file kills: name, file in content/ethereum, edit, and the test that must fail. */
+/**
+ * The mutants that one test file kills: name, file in content/ethereum, edit, and the test that must fail.
+ */
 const of = (test: string, rows: readonly (readonly [string, string, Edit, string])[]): Mutant[] =>
   rows.map(([name, file, edit, named]) => ({
     name,

@@ -323,7 +323,8 @@ test('the hex of a backup is read however it was saved, and other text is refuse
 test('only the one canonical encoding is read', () => {
   const { file } = hpke;
   const keys = Object.keys(fieldsOf(file));
-  const firstKey = Buffer.from(file).indexOf('curve'); // first in canonical order: the shortest, then bytewise
+  // first in canonical order: the shortest, then bytewise
+  const firstKey = Buffer.from(file).indexOf('curve');
   const binaryForms: Readonly<Record<string, Uint8Array>> = {
     'a byte after the end': Buffer.concat([file, Buffer.from([0])]),
     'a byte less': file.subarray(0, -1),

@@ -18,8 +18,8 @@ const hex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'hex'
 const NO_AAD = new Uint8Array(0);
 
 /**
- * Mode 0, KEM 0x0010, KDF 0x0001, AEAD 0x0002 of the test-vectors.json from which RFC 9180's appendix was made
- * (cfrg/draft-irtf-cfrg-hpke). The appendix has this KEM with AES-128-GCM only.
+ * Mode 0, KEM 0x0010, KDF 0x0001, AEAD 0x0002 of the test-vectors.json from which RFC 9180's appendix was
+ * made (cfrg/draft-irtf-cfrg-hpke). The appendix has this KEM with AES-128-GCM only.
  */
 const SUITE = {
   info: '4f6465206f6e2061204772656369616e2055726e',

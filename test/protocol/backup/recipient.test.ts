@@ -143,7 +143,10 @@ test('a plaintext that is not 32 bytes long is refused', () => {
 const spkiOf = (key: KeyObject): Uint8Array => new Uint8Array(key.export({ format: 'der', type: 'spki' }));
 const pemOf = (key: KeyObject): string => key.export({ format: 'pem', type: 'spki' }).toString();
 
-/** A public key with a random modulus of `bits` bits. Nobody has its private key, but it can be read like any other. */
+/**
+ * A public key with a random modulus of `bits` bits. Nobody has its private key, but it can be read like any
+ * other.
+ */
 function rsaKey(bits: number, { exponent = 'AQAB', odd = true } = {}): KeyObject {
   const n = randomBytes(Math.ceil(bits / 8));
   const top = (bits - 1) % 8;

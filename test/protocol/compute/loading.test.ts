@@ -1,4 +1,7 @@
-/** Worker threads must start fast. Instead of the time, this checks which packages they load before their first job. */
+/**
+ * Worker threads must start fast. Instead of the time, this checks which packages they load before their
+ * first job.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { start } from '../../support/processes/command.js';

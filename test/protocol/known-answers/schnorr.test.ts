@@ -1,4 +1,5 @@
-// The program and the text of docs/security/protocol.md give the same session of FROST. RECORD_KNOWN_ANSWERS=1 writes the answers anew.
+// The program and the text of docs/security/protocol.md give the same session of FROST.
+// RECORD_KNOWN_ANSWERS=1 writes the answers anew.
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';

@@ -1,4 +1,7 @@
-/** docs/security/protocol.md §0, written from the text alone: the transcript hash, canonical CBOR, scalars and points. */
+/**
+ * docs/security/protocol.md §0, written from the text alone: the transcript hash, canonical CBOR, scalars and
+ * points.
+ */
 import { createCipheriv, createHash } from 'node:crypto';
 import { p256 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';

@@ -1,4 +1,7 @@
-/** docs/security/protocol.md §7, the use of `ot`, written from the text alone. A string of bits is a BigInt whose bit k is bit k. */
+/**
+ * docs/security/protocol.md §7, the use of `ot`, written from the text alone. A string of bits is a BigInt
+ * whose bit k is bit k.
+ */
 import assert from 'node:assert/strict';
 import { createCipheriv } from 'node:crypto';
 import { bytesOf, fixed, type Group, H, integerOf, range, stream, sum } from './text-notation.js';

@@ -1,4 +1,7 @@
-/** The known answers, computed from docs/security/protocol.md alone. Nothing here or in text-*.ts comes from src. */
+/**
+ * The known answers, computed from docs/security/protocol.md alone. Nothing here or in text-*.ts comes from
+ * src.
+ */
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import {

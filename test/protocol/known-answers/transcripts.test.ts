@@ -1,5 +1,6 @@
-// On seeded randomness, the protocols that text*.ts do not recompute send the recorded bytes. Parties that all leave an input out of a
-// hash still agree with each other, so only a record shows the loss. RECORD_KNOWN_ANSWERS=1 writes the record anew.
+// On seeded randomness, the protocols that text*.ts do not recompute send the recorded bytes. Parties that
+// all leave an input out of a hash still agree with each other, so only a record shows the loss.
+// RECORD_KNOWN_ANSWERS=1 writes the record anew.
 import assert from 'node:assert/strict';
 import { createPublicKey } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';

@@ -16,7 +16,10 @@ export interface Inputs {
   readonly quorum: readonly string[];
   /** One signature for each presignature. */
   readonly items: readonly { readonly digest: string; readonly path: readonly number[] }[];
-  /** What the base transfers gave, by the multiplication's receiver: T, all k_{i,0}, all k_{i,1}, and the sender's Δ. */
+  /**
+   * What the base transfers gave, by the multiplication's receiver: T, all k_{i,0}, all k_{i,1}, and the
+   * sender's Δ.
+   */
   readonly baseTransfers: ByParty<Readonly<Record<'T' | 'k0' | 'k1' | 'Delta', string>>>;
 }
 

@@ -1,5 +1,5 @@
-// The parts of the multiplication by oblivious transfer: base transfers, extension and products. Each side is compared
-// with a naive second implementation, and has to detect a cheat on the other side.
+// The parts of the multiplication by oblivious transfer: base transfers, extension and products. Each side is
+// compared with a naive second implementation, and has to detect a cheat on the other side.
 import assert from 'node:assert/strict';
 import { ECDH } from 'node:crypto';
 import { test } from 'node:test';

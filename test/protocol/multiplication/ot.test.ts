@@ -1,5 +1,5 @@
-// The multiplication by oblivious transfer as the protocol uses it: its set-up, the encoding of its messages, and what
-// happens to the set-up after a failed check. Its arithmetic is tested in ot-transfers.test.ts.
+// The multiplication by oblivious transfer as the protocol uses it: its set-up, the encoding of its messages,
+// and what happens to the set-up after a failed check. Its arithmetic is tested in ot-transfers.test.ts.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';

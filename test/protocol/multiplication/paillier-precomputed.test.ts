@@ -1,5 +1,5 @@
-// Precomputation for the Paillier multiplication: the products are correct, each mask is used once, and no secret is
-// stored or left behind.
+// Precomputation for the Paillier multiplication: the products are correct, each mask is used once, and no
+// secret is stored or left behind.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { randomBytes, Secret } from '#src/core/bytes.js';

@@ -1,5 +1,5 @@
-// The Paillier multiplication: its products are correct, and altered or replayed messages are refused. Cheating parties
-// are in test/adversary: moduli, ring-pedersen, ranges, multiplication, replay.
+// The Paillier multiplication: its products are correct, and altered or replayed messages are refused.
+// Cheating parties are in test/adversary: moduli, ring-pedersen, ranges, multiplication, replay.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { randomBytes, Secret } from '#src/core/bytes.js';

@@ -1,5 +1,5 @@
-// Work that starts when a message arrives, while others are missing (Run.onArrival): when it starts, that its result has
-// no effect before the round is complete, and what happens to it when the session fails.
+// Work that starts when a message arrives, while others are missing (Run.onArrival): when it starts, that its
+// result has no effect before the round is complete, and what happens to it when the session fails.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';

@@ -1,4 +1,5 @@
-// Checks of a session that only a certain order of frames reaches. Each test hands alice the frames one by one.
+// Checks of a session that only a certain order of frames reaches. Each test hands alice the frames one by
+// one.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { encode } from '#src/core/codec.js';

@@ -1,4 +1,7 @@
-/** Which frames of a peer are accepted, dropped, or refused with an error that names it (docs/security/protocol.md §1). */
+/**
+ * Which frames of a peer are accepted, dropped, or refused with an error that names it
+ * (docs/security/protocol.md §1).
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { bytesField, decode, encode } from '#src/core/codec.js';

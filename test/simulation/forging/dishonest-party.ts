@@ -1,6 +1,6 @@
 /**
- * A party that works against a key. Its daemon is the real one, but all that the daemon says passes through here. The party also
- * sends messages of its own, and carries out requests that its daemon would refuse.
+ * A party that works against a key. Its daemon is the real one, but all that the daemon says passes through
+ * here. The party also sends messages of its own, and carries out requests that its daemon would refuse.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { z } from 'zod';
@@ -187,8 +187,8 @@ export class DishonestParty implements Distortion {
   }
 
   /**
-   * Goes from one confirmation that verifies to the next, until one has a new record without `to`. A confirmation with the
-   * receiver's own proof would tell it nothing false.
+   * Goes from one confirmation that verifies to the next, until one has a new record without `to`. A
+   * confirmation with the receiver's own proof would tell it nothing false.
    */
   #falseConfirmation(to: PartyName, first: PlainData): PlainData | undefined {
     for (let tries = 0, last = first; tries < CONFIRMATION_TRIES; tries += 1) {
@@ -305,7 +305,10 @@ export class DishonestParty implements Distortion {
     return { ...options, ...HELLO.safeParse(forged).data };
   }
 
-  /** The session as the liar runs it: it checks nothing, and changes what it says in `lie`; if it can, only to `deceived`. */
+  /**
+   * The session as the liar runs it: it checks nothing, and changes what it says in `lie`; if it can, only to
+   * `deceived`.
+   */
   #lyingIn(run: Run, lie: AnyRound | undefined, deceived: readonly PartyName[]): Run {
     const told = <M>(round: AnyRound, schema: z.ZodType<M> | undefined, message: M): M => {
       if (lie === undefined || schema === undefined || placeOf(round) !== placeOf(lie)) return message;
@@ -340,7 +343,9 @@ export class DishonestParty implements Distortion {
     });
   }
 
-  /** The daemon would swallow an error of the forger, and the test would pass with a liar that does nothing. */
+  /**
+   * The daemon would swallow an error of the forger, and the test would pass with a liar that does nothing.
+   */
   #guarded<T>(act: () => T): T {
     try {
       return act();

@@ -1,6 +1,7 @@
 /**
- * Changes and makes up messages by walking their schemas, so a new field or message is covered by itself. The forger works on
- * plain data, as it is on the wire. It also walks into byte strings that encode data, such as the record of a sharing.
+ * Changes and makes up messages by walking their schemas, so a new field or message is covered by itself. The
+ * forger works on plain data, as it is on the wire. It also walks into byte strings that encode data, such as
+ * the record of a sharing.
  */
 
 import type { z } from 'zod';
@@ -12,7 +13,10 @@ import { encodedIn, type Fields, isFields, type Seen } from './seen.js';
 
 export type Schema = z.core.$ZodType;
 
-/** What the forger knows of a schema. Data inside a byte string has no schema: its node follows from its value. */
+/**
+ * What the forger knows of a schema. Data inside a byte string has no schema: its node follows from its
+ * value.
+ */
 type Node =
   | { readonly kind: 'object'; readonly fields: Readonly<Record<string, Schema | undefined>> }
   | { readonly kind: 'list' | 'record'; readonly item: Schema | undefined }
@@ -129,8 +133,8 @@ export class Forger {
   readonly #seen: Seen;
   readonly #mend: Mend;
   /**
-   * Each history has habits: fields that it leaves alone, and a favourite lie for the others. Faults that need the same lie
-   * twice are found sooner that way.
+   * Each history has habits: fields that it leaves alone, and a favourite lie for the others. Faults that
+   * need the same lie twice are found sooner that way.
    */
   readonly #habits = new Map<string, number>();
 

@@ -1,5 +1,6 @@
-// One party forges messages, cuts sessions off and goes away, and the others still own the key: test/README.md. The forger must
-// reach every field, and faults that are put in on purpose must be found, or the rest would prove nothing.
+// One party forges messages, cuts sessions off and goes away, and the others still own the key:
+// test/README.md. The forger must reach every field, and faults that are put in on purpose must be found, or
+// the rest would prove nothing.
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { z } from 'zod';
@@ -102,7 +103,10 @@ describe('the forger', () => {
 });
 
 describe('the liar finds', () => {
-  /** Only the steps that are `useful` happen, which saves time. So does `skipped`: the histories before one that has found the fault. */
+  /**
+   * Only the steps that are `useful` happen, which saves time. So does `skipped`: the histories before one
+   * that has found the fault.
+   */
   const finds = (
     what: string,
     fault: RegExp,

@@ -22,7 +22,10 @@ import type { OperationName, Plan, Step } from './plan.js';
 /** A user gives a request up after so long. */
 const PATIENCE_MILLIS = 2 * OPERATION_MILLIS;
 
-/** A party that has held a key for long must wait before it gets the key alone again: src/daemon/requests/key-lock.ts. */
+/**
+ * A party that has held a key for long must wait before it gets the key alone again:
+ * src/daemon/requests/key-lock.ts.
+ */
 const REST_MILLIS = 40 * OPERATION_MILLIS;
 
 const NEW_KEY: ParamsOf<'keygen'> = { kinds: ['bytes'] };
@@ -143,7 +146,9 @@ export class Cluster {
     };
   }
 
-  /** People read who holds the key afterwards, and who is said to be lost. They compare no epoch and no hash. */
+  /**
+   * People read who holds the key afterwards, and who is said to be lost. They compare no epoch and no hash.
+   */
   #looksHarmless(self: PartyName, from: PartyName, content: OperationRequest): boolean {
     const { liar, careless, policy, parties } = this.plan;
     if (self === liar) return true;
@@ -186,7 +191,10 @@ export class History extends Cluster {
     this.noteChainCodes();
   }
 
-  /** A share counts once its party has said anything while it held the share. A crash may leave a file that never was one. */
+  /**
+   * A share counts once its party has said anything while it held the share. A crash may leave a file that
+   * never was one.
+   */
   #watchErasures(machine: Machine): void {
     const held = new Set<string>();
     const says = (sent: Sent): readonly Sent[] => {

@@ -1,4 +1,7 @@
-/** What happens in a history with a forging party. The plan follows from the seed; steps can be left out of it. */
+/**
+ * What happens in a history with a forging party. The plan follows from the seed; steps can be left out of
+ * it.
+ */
 import type { PartyName } from '#src/core/errors.js';
 import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
 import { curveOf } from '../plan.js';
@@ -22,8 +25,9 @@ export interface Conduct {
 export const HONEST: Conduct = { cuts: false, lies: false, meddles: false, afterwards: 'stays' };
 
 /**
- * A step happens so many `times`, and up to `most` times while it has an effect: the disks of honest parties fill, or they ask for a
- * confirmation. Its `seed` decides where the liar cuts and lies: at the same place each time.
+ * A step happens so many `times`, and up to `most` times while it has an effect: the disks of honest parties
+ * fill, or they ask for a confirmation. Its `seed` decides where the liar cuts and lies: at the same place
+ * each time.
  */
 export type Step = {
   readonly seed: number;
@@ -148,7 +152,9 @@ export function planOf(seed: number, curve = curveOf(seed)): Plan {
   };
 }
 
-/** The liar lies in signings, as a receiver and as a signer, and sometimes in the generation of a further key. */
+/**
+ * The liar lies in signings, as a receiver and as a signer, and sometimes in the generation of a further key.
+ */
 function schnorrSteps(dice: Dice, liar: PartyName, honest: readonly PartyName[]): Step[] {
   const step = (operation: OperationName, party: PartyName): Step => ({
     ...{ kind: 'ask', operation, party, seed: dice.below(2 ** 31), times: 2, most: 0 },

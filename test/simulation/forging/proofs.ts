@@ -1,7 +1,7 @@
 /**
- * What a dishonest party can compute to make a forged record or confirmation convincing: hashes, public shares that add up, proofs
- * of others that it has received, and proofs with its own shares. It never takes a logarithm, although the simulated group
- * would allow that.
+ * What a dishonest party can compute to make a forged record or confirmation convincing: hashes, public
+ * shares that add up, proofs of others that it has received, and proofs with its own shares. It never takes a
+ * logarithm, although the simulated group would allow that.
  */
 import { concatBytes, equalBytes, toHex } from '#src/core/bytes.js';
 import type { PlainData } from '#src/core/codec.js';

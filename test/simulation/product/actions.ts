@@ -18,7 +18,10 @@ export const REFRESH_MILLIS = 10 * MINUTE;
 /** A step that waits for messages happens after this time at the latest. */
 const PATIENCE_MILLIS = 5 * SECOND;
 
-/** `false`: the step had nothing to act on. A text: the prohibition that lasts until it is lifted. `true`: the step lasts for good. */
+/**
+ * `false`: the step had nothing to act on. A text: the prohibition that lasts until it is lifted. `true`: the
+ * step lasts for good.
+ */
 type Outcome = boolean | string | undefined;
 type Handlers = { readonly [A in Action]: (step: Step<A>, site: Site) => Outcome | Promise<unknown> };
 

@@ -1,6 +1,7 @@
 /**
- * The dishonest parties. They run the real daemon, approve everything, and ignore freezes and rejections. They can also tell the same
- * lies together, invent statements, withhold their messages, or garble them as ../liar.ts does.
+ * The dishonest parties. They run the real daemon, approve everything, and ignore freezes and rejections.
+ * They can also tell the same lies together, invent statements, withhold their messages, or garble them as
+ * ../liar.ts does.
  */
 
 import { gateDigest } from '#src/approvals/gate-records.js';
@@ -25,8 +26,9 @@ function roundIn(sent: Sent): string {
 }
 
 /**
- * Statements in the names of the other parties and of one that never was, signed under a CA that never was. They look like
- * those from before a new CA or a removal. Their numbers are above those of all earlier statements.
+ * Statements in the names of the other parties and of one that never was, signed under a CA that never was.
+ * They look like those from before a new CA or a removal. Their numbers are above those of all earlier
+ * statements.
  */
 function inventions(cluster: Cluster, liar: string, claims: readonly Claim[]): Statement[] {
   const number = Math.floor(1.8e9 + cluster.world.time / 1000) + 100;
@@ -147,7 +149,10 @@ export class Adversary implements Distortion {
     }
   }
 
-  /** A minority claims that a policy change is in force which has ended otherwise, with its approvals and a forged record. */
+  /**
+   * A minority claims that a policy change is in force which has ended otherwise, with its approvals and a
+   * forged record.
+   */
   #handOn(id: string): void {
     const change = this.#changes.get(id);
     const { plan, trace } = this.#cluster;
@@ -172,7 +177,10 @@ export class Adversary implements Distortion {
     }
   }
 
-  /** Withholds prohibitions, forges their liftings, shows each peer another lifting of its own, and replays an old statement. */
+  /**
+   * Withholds prohibitions, forges their liftings, shows each peer another lifting of its own, and replays an
+   * old statement.
+   */
   #falseStatements({ statements: truth, first }: ControlBody<'statements'>): Statement[] {
     const { dice } = this.#cluster.world;
     const { identity } = this.#cluster.at(this.#party).running!.context;

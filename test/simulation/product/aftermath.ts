@@ -1,6 +1,6 @@
 /**
- * The end of every history. All faults stop, and the dishonest parties turn honest. Approvers work off what their consoles show, and
- * operators repair the keys by the manual. Then each key must sign.
+ * The end of every history. All faults stop, and the dishonest parties turn honest. Approvers work off what
+ * their consoles show, and operators repair the keys by the manual. Then each key must sign.
  */
 import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
 import { listRequests } from '#src/service/open-requests.js';
@@ -129,8 +129,8 @@ const hasClaimed = ({ plan }: Cluster, start: string): boolean =>
   plan.steps.some((step) => step.action === 'lie' && step.claims.some((claim) => claim.startsWith(start)));
 
 /**
- * The operators ignore the parties that have invented suspensions. Returns these parties. A lifting makes room for what
- * honest peers have relayed beyond their quota, so it may take several rounds.
+ * The operators ignore the parties that have invented suspensions. Returns these parties. A lifting makes
+ * room for what honest peers have relayed beyond their quota, so it may take several rounds.
  */
 async function overruleLiars(cluster: Cluster): Promise<string[]> {
   const { sites, trace, world } = cluster;
@@ -157,8 +157,10 @@ async function liftSuspensions(cluster: Cluster): Promise<void> {
       if (suspended) await lift(cluster, site, { what: 'suspension', subject: name });
 }
 
-/** Each approver whom a suspension or a lifting has named approves a proposal at every console. It is then cancelled.
- * The `ignored` parties first try again to suspend everybody. */
+/**
+ * Each approver whom a suspension or a lifting has named approves a proposal at every console. It is then
+ * cancelled. The `ignored` parties first try again to suspend everybody.
+ */
 async function probeApprovers(cluster: Cluster, ignored: readonly string[]): Promise<void> {
   const { sites, trace, world } = cluster;
   const requester = sites.find(({ name }) => trace.isHonest(name));
@@ -194,7 +196,10 @@ async function probeApprovers(cluster: Cluster, ignored: readonly string[]): Pro
   }
 }
 
-/** Approvers come back until the requests have ended, since a policy change voids their approvals. The rest is cancelled. */
+/**
+ * Approvers come back until the requests have ended, since a policy change voids their approvals. The rest is
+ * cancelled.
+ */
 async function finishRequests(cluster: Cluster): Promise<void> {
   const { sites, world, trace } = cluster;
   // A schedule keeps making requests.

@@ -68,7 +68,9 @@ export function approveByTwo(cluster: Cluster, id: string, first = ''): void {
   }
 }
 
-/** The approver uses their passkey at a console for the first time, as far as the approval policy there knows. */
+/**
+ * The approver uses their passkey at a console for the first time, as far as the approval policy there knows.
+ */
 export const enrol = (site: Site, person: string): Promise<unknown> =>
   site.call(({ context }) => {
     const { passkey } = PASSKEYS.get(person)!;
@@ -136,7 +138,10 @@ export const freeze = (cluster: Cluster, site: Site, subject: string, by?: strin
     );
   });
 
-/** The operator lifts the suspensions of an approver, or their own freeze of a key. Suspensions from other parties end only here. */
+/**
+ * The operator lifts the suspensions of an approver, or their own freeze of a key. Suspensions from other
+ * parties end only here.
+ */
 export const lift = (
   cluster: Cluster,
   site: Site,

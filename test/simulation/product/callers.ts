@@ -96,7 +96,10 @@ export async function ask(cluster: Cluster, asked: Call): Promise<Answer> {
 
 const DONE: Answer = { end: 'done', reason: '' };
 
-/** An undecided key operation keeps the code for cheating. Its message and its state tell that the outcome is unknown. */
+/**
+ * An undecided key operation keeps the code for cheating. Its message and its state tell that the outcome is
+ * unknown.
+ */
 const isUndecided = ({ code, message }: MpcError): boolean =>
   code === 'UNDECIDED' ||
   (['PROTOCOL', 'EQUIVOCATION'].includes(code) && message.endsWith('may still take effect'));

@@ -30,7 +30,10 @@ export class Cluster implements Disposable {
   readonly authority: Authority;
   /** Also those that have not joined yet, or have left. */
   readonly allSites: readonly Site[];
-  /** The text of the newest approval policy among the honest parties, unless all operators have gone back to another. */
+  /**
+   * The text of the newest approval policy among the honest parties, unless all operators have gone back to
+   * another.
+   */
   agreedPolicy: string;
   /** The texts that have been in force, or were installed by mistake. */
   readonly knownPolicies = new Set<string>();

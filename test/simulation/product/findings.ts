@@ -1,4 +1,7 @@
-/** Sorts the violations of a history into known and new ones, and shrinks a history to the steps that one of them needs. */
+/**
+ * Sorts the violations of a history into known and new ones, and shrinks a history to the steps that one of
+ * them needs.
+ */
 import assert from 'node:assert/strict';
 import { shrink } from '../shrink.js';
 import { type History, simulate } from './history.js';

@@ -1,4 +1,7 @@
-/** The passkeys, the recovery keys, the approval policy and the messages of all histories. They are the same in every process. */
+/**
+ * The passkeys, the recovery keys, the approval policy and the messages of all histories. They are the same
+ * in every process.
+ */
 import { createECDH, createHash, createPrivateKey, createPublicKey } from 'node:crypto';
 import { Transaction } from 'micro-eth-signer';
 import { Authenticator } from '../../support/approvals/approvals.js';

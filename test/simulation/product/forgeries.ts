@@ -1,4 +1,7 @@
-/** Somebody who can write to a backup folder adds unconfirmed manifests before a recovery. They must change nothing. */
+/**
+ * Somebody who can write to a backup folder adds unconfirmed manifests before a recovery. They must change
+ * nothing.
+ */
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type BackupFolder, readBackupFolder } from '#src/cli/actions/backup-folder.js';
@@ -12,9 +15,10 @@ import { isSameSharing } from '#src/protocol/stored-sharing.js';
 import { withoutBackupProofs } from '../stand-ins.js';
 
 /**
- * Reads the folder while it has a forged manifest and backup beside each confirmed manifest. The forgery drops the
- * history, so that the published proofs fit it, and claims other attributes. The real share stands in for a
- * made-up one, whose record would depend on the policy: test/support/backups/folders.ts has such records.
+ * Reads the folder while it has a forged manifest and backup beside each confirmed manifest. The forgery
+ * drops the history, so that the published proofs fit it, and claims other attributes. The real share stands
+ * in for a made-up one, whose record would depend on the policy: test/support/backups/folders.ts has such
+ * records.
  */
 export async function readWithForgeries(
   folder: string,

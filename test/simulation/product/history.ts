@@ -1,4 +1,7 @@
-/** Runs one plan against the product, and has the model judge what was observed. The same plan gives the same result. */
+/**
+ * Runs one plan against the product, and has the model judge what was observed. The same plan gives the same
+ * result.
+ */
 import { setMaxListeners } from 'node:events';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -95,7 +98,10 @@ async function snapshotOf(plan: Plan): Promise<Snapshot> {
   return snapshots.get(shape)!;
 }
 
-/** Undefined if the treasury's public key is no point of the real curve, too: Ethereum's library would give it no address. */
+/**
+ * Undefined if the treasury's public key is no point of the real curve, too: Ethereum's library would give it
+ * no address.
+ */
 async function createKeys(cluster: Cluster): Promise<Snapshot | undefined> {
   const { sites, world } = cluster;
   for (const site of sites) site.start();

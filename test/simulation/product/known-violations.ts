@@ -1,6 +1,6 @@
 /**
- * The bugs that the simulation finds in this version. Any other violation fails the tests. To fix a bug, delete its entry: its seed
- * then shows the violation, and `make simulate-product` finds its other forms.
+ * The bugs that the simulation finds in this version. Any other violation fails the tests. To fix a bug,
+ * delete its entry: its seed then shows the violation, and `make simulate-product` finds its other forms.
  */
 import type { Violation } from './model/guarantees.js';
 import type { Fact, Trace } from './model/trace.js';

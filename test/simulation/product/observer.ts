@@ -21,7 +21,10 @@ export class Observer {
   readonly #cluster: Cluster;
   /** What was last noted of each key, each request, and the approval policy. */
   readonly #noted = new Map<string, string>();
-  /** The request behind each policy hash, each `KEY EPOCH`, and the attributes that are being stored for each key. */
+  /**
+   * The request behind each policy hash, each `KEY EPOCH`, and the attributes that are being stored for each
+   * key.
+   */
   readonly #causes = new Map<string, string | undefined>();
   #isOutdated = false;
 
@@ -83,7 +86,10 @@ export class Observer {
     }
   }
 
-  /** No record says that a peer has told of its operator's freeze, so this looks for that after each message with statements. */
+  /**
+   * No record says that a peer has told of its operator's freeze, so this looks for that after each message
+   * with statements.
+   */
   heardStatements(): void {
     const { life, self } = this.#machine;
     const cluster = this.#cluster;
@@ -94,7 +100,10 @@ export class Observer {
     }
   }
 
-  /** Notes what has changed of the approval policy and the keys. Looking does not count as a read of a failing disk. */
+  /**
+   * Notes what has changed of the approval policy and the keys. Looking does not count as a read of a failing
+   * disk.
+   */
   look(): void {
     const machine = this.#machine;
     const { life, self: party, diskFault } = machine;

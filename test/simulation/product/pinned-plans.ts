@@ -1,4 +1,7 @@
-/** Histories that have once found a bug. They are written out, since each new action changes what a seed draws. */
+/**
+ * Histories that have once found a bug. They are written out, since each new action changes what a seed
+ * draws.
+ */
 import type { Plan, Step } from './plan.js';
 
 const pay = (party: string, at: number, fields: Partial<Step<'pay'>>): Step => ({
@@ -140,7 +143,10 @@ export const failedRead = (successes: number): Plan => ({
   ],
 });
 
-/** Tools that take their nonces from the endpoint, beside payments whose nonces the daemon chooses. In each, one payment is mined. */
+/**
+ * Tools that take their nonces from the endpoint, beside payments whose nonces the daemon chooses. In each,
+ * one payment is mined.
+ */
 export const TOOLS_NONCES: Readonly<Record<string, Plan>> = {
   'a rerun after a lower nonce has become free': {
     ...TWO_OF_THREE,

@@ -1,6 +1,7 @@
 /**
- * The plan of a history: a cluster and a list of steps, both drawn from the seed. Each seed uses only a few of the actions, so that
- * these meet often (swarm testing). No step refers to another: any of them can be left out.
+ * The plan of a history: a cluster and a list of steps, both drawn from the seed. Each seed uses only a few
+ * of the actions, so that these meet often (swarm testing). No step refers to another: any of them can be
+ * left out.
  */
 import { Dice } from '../world.js';
 import { CALLER_DRAWS, CHAIN_AREAS, CHAIN_NEEDS, NODE_DRAWS } from './chain/draws.js';
@@ -13,7 +14,10 @@ export const SECOND = 1_000;
 export const MINUTE = 60 * SECOND;
 export const DAY = 24 * 60 * MINUTE;
 
-/** The signing policies, with the number of their holders, and how many of these can be dishonest without satisfying them. */
+/**
+ * The signing policies, with the number of their holders, and how many of these can be dishonest without
+ * satisfying them.
+ */
 export const SHAPES = {
   '2 of 3': { holders: 3, tolerates: 1, policy: { threshold: 2, of: PARTIES.slice(0, 3) } },
   '3 of 3': { holders: 3, tolerates: 2, policy: { threshold: 3, of: PARTIES.slice(0, 3) } },
@@ -46,7 +50,10 @@ export const foundersOf = ({ parties, newcomer }: Setup): string[] =>
 const NEWER = { number: 1_000, unverified: false } as const;
 const LONG_AGO = '2001-01-01T00:00:00.000Z';
 
-/** What dishonest parties can claim: false values, or functions of the true ones, for these fields of any control message. */
+/**
+ * What dishonest parties can claim: false values, or functions of the true ones, for these fields of any
+ * control message.
+ */
 export const CLAIMS = {
   'another name': { ...NEWER, name: 'vault' },
   'other message types': { ...NEWER, kinds: ['ethereum', 'text'] },
@@ -71,7 +78,9 @@ export type Claim = keyof typeof CLAIMS;
 
 type Draw = (dice: Dice, setup: Setup, longest: number) => object;
 
-/** How operators follow a procedure: with a `pause` between its steps, and a longer one `after` so many steps. */
+/**
+ * How operators follow a procedure: with a `pause` between its steps, and a longer one `after` so many steps.
+ */
 export interface Pace {
   readonly pause: number;
   readonly interruption: { readonly after: number; readonly millis: number } | undefined;
@@ -122,8 +131,8 @@ const DRAWS = {
     cosigner: dice.oneIn(3) ? dice.pick(parties) : undefined,
   }),
   /**
-   * The daemon is down for `millis`, and a peer may propose another payee meanwhile. An application keeps trying, and so pays
-   * the newest payee in the daemon's first moment.
+   * The daemon is down for `millis`, and a peer may propose another payee meanwhile. An application keeps
+   * trying, and so pays the newest payee in the daemon's first moment.
    */
   'pay-at-start': (dice) => ({
     millis: dice.pick([10 * SECOND, 40 * SECOND, 150 * SECOND]),
@@ -232,7 +241,10 @@ const DRAWS = {
 export type Action = keyof typeof DRAWS;
 export const ACTIONS = Object.keys(DRAWS) as readonly Action[];
 
-/** An action at `party`. It happens `at` so many milliseconds, or when daemons have sent `afterMessages` more from then on. */
+/**
+ * An action at `party`. It happens `at` so many milliseconds, or when daemons have sent `afterMessages` more
+ * from then on.
+ */
 export type Step<A extends Action = Action> = {
   [Each in A]: Readonly<
     { action: Each; party: string; at: number; afterMessages: number } & ReturnType<(typeof DRAWS)[Each]>
@@ -248,7 +260,10 @@ export const FAULTS = ACTIONS.slice(ACTIONS.indexOf('kill'));
 const PROCEDURES = ACTIONS.slice(ACTIONS.indexOf('install-policy'), ACTIONS.indexOf('lose-and-restore'));
 const DISHONEST: readonly Action[] = ['lie', 'withhold', 'garble'];
 
-/** Features that are close to each other. A seed takes most of its actions from one of these areas, and some from all. */
+/**
+ * Features that are close to each other. A seed takes most of its actions from one of these areas, and some
+ * from all.
+ */
 const AREAS: Readonly<Record<string, readonly Action[]>> = {
   payments: ['pay', 'repeat', 'cancel', 'change-policy', 'crash', 'fail-disk', 'stall-disk', 'jump-clock'],
   approvals: ['pay', 'change-policy', 'approve', 'reject', 'cancel', 'reinstate', 'suspend', 'unfreeze'],
@@ -302,7 +317,10 @@ const NEEDS: Partial<Record<Action, readonly Action[]>> = {
   ...CHAIN_NEEDS,
 };
 
-/** Pauses between steps. After none, a step often waits for some messages, and so falls into the protocol of the step before. */
+/**
+ * Pauses between steps. After none, a step often waits for some messages, and so falls into the protocol of
+ * the step before.
+ */
 const GAPS = [0, 0, 0, 0, 300, 2_000, 2_000, 6_000, 20_000, 70_000];
 
 function actionsOf(dice: Dice): Action[] {

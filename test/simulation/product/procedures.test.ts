@@ -1,4 +1,5 @@
-// The manual's procedures in histories that are written by hand: that each has its effect, and what seeds seldom hit.
+// The manual's procedures in histories that are written by hand: that each has its effect, and what seeds
+// seldom hit.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { simulate } from './history.js';
@@ -18,7 +19,9 @@ const at = (seconds: number, party: string, fields: Fields): Step => ({
   afterMessages: 0,
 });
 
-/** The trace of a cluster of 2 of 3, which dave may join. It has no violation, and no procedure has failed. */
+/**
+ * The trace of a cluster of 2 of 3, which dave may join. It has no violation, and no procedure has failed.
+ */
 async function traceOf(...steps: Step[]): Promise<Trace> {
   const plan: Plan = {
     ...{ seed: 1, shape: '2 of 3', parties: ['alice', 'bob', 'carol', 'dave'], newcomer: 'dave' },

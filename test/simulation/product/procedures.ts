@@ -1,6 +1,6 @@
 /**
- * The procedures of the manual, as operators follow them: one party after the other, with pauses, and perhaps with a long
- * interruption. Everything else in a history goes on meanwhile.
+ * The procedures of the manual, as operators follow them: one party after the other, with pauses, and perhaps
+ * with a long interruption. Everything else in a history goes on meanwhile.
  */
 import { approveByTwo, enrol, standing, succeeds } from './approvers.js';
 import { ask, type Call } from './callers.js';
@@ -53,7 +53,9 @@ class Operators {
     return false;
   }
 
-  /** Makes a request, which approvers approve. "If it is interrupted, run it again": once, with a new draft. */
+  /**
+   * Makes a request, which approvers approve. "If it is interrupted, run it again": once, with a new draft.
+   */
   async request(
     site: Site,
     draft: (isRepeated: boolean) => Omit<Call, 'party'> | undefined,
@@ -120,7 +122,10 @@ const procedure =
     return undefined;
   };
 
-/** docs/approvals/approvers.md: operators go back to the previous file, or install a wrong file and then the right one. */
+/**
+ * docs/approvals/approvers.md: operators go back to the previous file, or install a wrong file and then the
+ * right one.
+ */
 export const installPolicy = procedure<Step<'install-policy'>>(async (operators, cluster, site, step) => {
   const { policy } = site;
   if (policy === undefined) return false;
@@ -210,7 +215,10 @@ export const addParty = procedure<Step<'add-party'>>(async (operators, cluster, 
   return void (await operators.request(site, () => ({ operation: 'reshare-all', fields })));
 });
 
-/** docs/operate/resharing.md, "Remove a party". The party of the step leaves. Operators give up if one of the first two steps fails. */
+/**
+ * docs/operate/resharing.md, "Remove a party". The party of the step leaves. Operators give up if one of the
+ * first two steps fails.
+ */
 export const removeParty = procedure<Step<'remove-party'>>(async (operators, cluster, leaving) => {
   const { name } = leaving;
   const policies = (): string[] => KEYS.map((key) => sharingOf(cluster.trace, key)!.policy);
@@ -249,7 +257,9 @@ export const removeParty = procedure<Step<'remove-party'>>(async (operators, clu
   return void leaving.leave();
 });
 
-/** docs/operate/incidents.md, "A recovery key is stolen". The off-site copy of the settings stays as it was. */
+/**
+ * docs/operate/incidents.md, "A recovery key is stolen". The off-site copy of the settings stays as it was.
+ */
 export const replaceRecoveryKey = procedure<Step<'replace-recovery-key'>>(async (operators, _, site) => {
   site.newestRecoveryKey += 1;
   await operators.run(site, () => site.setUpBackups());

@@ -1,4 +1,5 @@
-// A first sample of the simulation of the whole product, and its tools: test/README.md. seeds.test.ts has more.
+// A first sample of the simulation of the whole product, and its tools: test/README.md. seeds.test.ts has
+// more.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Spending } from '#src/approvals/spending.js';

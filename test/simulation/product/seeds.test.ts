@@ -1,4 +1,5 @@
-// More seeds of the simulation of the whole product, the seeds of the known violations, and bugs that are planted on purpose.
+// More seeds of the simulation of the whole product, the seeds of the known violations, and bugs that are
+// planted on purpose.
 
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
@@ -39,8 +40,8 @@ describe('its seed still shows', () => {
 });
 
 /**
- * Where the search for a rare history begins. These seeds have one, so the search ends at once. If plans change,
- * it goes on from there and takes minutes: then put the seed that it finds here.
+ * Where the search for a rare history begins. These seeds have one, so the search ends at once. If plans
+ * change, it goes on from there and takes minutes: then put the seed that it finds here.
  */
 const FIRST_SEED: Partial<Record<Violation['check'], number>> = { 'G1 attributes': 361 };
 

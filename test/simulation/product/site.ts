@@ -1,4 +1,7 @@
-/** One party as its operator runs it: a machine, its settings and backup folder, the service on its daemon, and a supervisor. */
+/**
+ * One party as its operator runs it: a machine, its settings and backup folder, the service on its daemon,
+ * and a supervisor.
+ */
 import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { APPROVALS_FILE, type ApprovalPolicy } from '#src/approvals/policy.js';
@@ -147,7 +150,9 @@ export class Site {
     }
   }
 
-  /** Runs a command as the operator. Throws `UNREACHABLE` if the daemon is down, or ends before its answer. */
+  /**
+   * Runs a command as the operator. Throws `UNREACHABLE` if the daemon is down, or ends before its answer.
+   */
   async command<N extends CommandName>(name: N, params: object = {}): Promise<CommandResult<N>> {
     return await this.call(({ service, end }) =>
       service.run(name, params, { emit: () => {}, signal: end.signal }),
@@ -237,7 +242,10 @@ export class Site {
     await this.command('backup-all', { recipient: this.#recoveryKeys[number], folder: this.backupFolder });
   }
 
-  /** Replaces the off-site copy of the backup folder and the approval policy. Only a recovery from stale copies reads it. */
+  /**
+   * Replaces the off-site copy of the backup folder and the approval policy. Only a recovery from stale
+   * copies reads it.
+   */
   copyOffSite(): void {
     const isNeeded = this.#cluster.plan.steps.some(({ action }) => action === 'lose-and-restore-stale');
     if (!isNeeded || !existsSync(this.backupFolder)) return;
@@ -263,7 +271,9 @@ export class Site {
     this.#deployment.settings = { ...this.#deployment.settings, backup };
   }
 
-  /** `backup recover FOLDER`, with the newest recovery key, and then with earlier ones while files are left. */
+  /**
+   * `backup recover FOLDER`, with the newest recovery key, and then with earlier ones while files are left.
+   */
   async recoverShares(isStale: boolean, trust?: readonly string[]): Promise<void> {
     const { name: party, machine } = this;
     const folder = isStale ? this.#offSiteFolder : this.backupFolder;
@@ -339,7 +349,10 @@ export class Site {
     for (const resume of this.#awaitingStart.splice(0)) resume();
   }
 
-  /** The daemon sends its last answers and exits. Its supervisor starts it again, unless all faults have stopped. */
+  /**
+   * The daemon sends its last answers and exits. Its supervisor starts it again, unless all faults have
+   * stopped.
+   */
   exit(how: string, cause: unknown): void {
     const { world } = this.#cluster;
     const { code, message } = asMpcError(cause);

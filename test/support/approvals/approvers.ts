@@ -12,7 +12,10 @@ export class Approver {
     this.page = page;
   }
 
-  /** `faults` gets what the browser complains about. The device has the passkey of `owned`, as a security key has it. */
+  /**
+   * `faults` gets what the browser complains about. The device has the passkey of `owned`, as a security key
+   * has it.
+   */
   static async arrive(name: string, faults: string[], owned?: Authenticator): Promise<Approver> {
     const context = await newBrowser();
     const page = await newPage(context, faults);

@@ -54,7 +54,10 @@ export function runWith(
   }
 }
 
-/** A request of `key` by OpenSSL, or with `-x509` a certificate: the whole in PEM, and the part that is signed. */
+/**
+ * A request of `key` by OpenSSL, or with `-x509` a certificate: the whole in PEM, and the part that is
+ * signed.
+ */
 export function opensslDraft(key: KeyObject, ...args: readonly string[]): { pem: string; content: Buffer } {
   const files = { key: key.export({ type: 'pkcs8', format: 'pem' }) };
   const names = ['-subj', '/CN=shop.example', '-addext', 'subjectAltName=DNS:shop.example'];

@@ -38,7 +38,10 @@ export function signedFreeze(
 export const freezeAt = (daemon: TestDaemon, person: Approver, key: string): ApproverFreeze =>
   signedFreeze(person, { key, policy: daemon.context.policyApprovals.file.policy!.hash }, originOf(daemon));
 
-/** A lifting that alice has asked for. The first of `people` approves it at alice's console, the second at bob's. */
+/**
+ * A lifting that alice has asked for. The first of `people` approves it at alice's console, the second at
+ * bob's.
+ */
 export function liftingOf(
   daemon: TestDaemon,
   { key, person, id }: FreezeName,

@@ -66,7 +66,9 @@ export const firstUseAtProcess = async (
   authenticator: Authenticator,
 ): Promise<FirstUse> => firstUse(person, authenticator, await policyAt(daemons, party), CONSOLES[party]);
 
-/** `person` approves what waits at `party`, a process, at the console there. Returns the id of the request. */
+/**
+ * `person` approves what waits at `party`, a process, at the console there. Returns the id of the request.
+ */
 export async function decideAtProcess(
   daemons: DaemonProcesses,
   party: Party,

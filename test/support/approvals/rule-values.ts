@@ -1,4 +1,7 @@
-/** For each field of a rule, values that mean different things, and something else than a rule without the field. */
+/**
+ * For each field of a rule, values that mean different things, and something else than a rule without the
+ * field.
+ */
 import type { Rule } from '#src/approvals/policy.js';
 import { PAYEE } from './approvals.js';
 

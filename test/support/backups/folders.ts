@@ -94,7 +94,10 @@ function madeUp(real: Known, tree: object, shares: Known['shares'], epoch: numbe
   return confirmed(sharing, shares, real);
 }
 
-/** A record without a history, to which the published proofs of `real` fit. A gate of three has the value 3a − 3b + c. */
+/**
+ * A record without a history, to which the published proofs of `real` fit. A gate of three has the value 3a −
+ * 3b + c.
+ */
 export const withoutSecret = (real: Known, epoch: number): Known =>
   madeUp(
     real,

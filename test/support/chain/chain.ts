@@ -77,7 +77,10 @@ export class Chain {
     return { abi, address: viem.getAddress(contractAddress!) };
   }
 
-  /** Puts a contract at its well-known address. The constructor runs there, but what it stores or deploys is lost. */
+  /**
+   * Puts a contract at its well-known address. The constructor runs there, but what it stores or deploys is
+   * lost.
+   */
   async place({ abi, bytecode }: Artifact, address: viem.Address): Promise<Contract> {
     await this.node.call('anvil_setCode', address, bytecode);
     await this.node.call('anvil_setCode', address, (await this.client.call({ to: address })).data);

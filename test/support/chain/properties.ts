@@ -1,6 +1,7 @@
 /**
- * Checks that a signed message moves no more than its rules allow, and that its summary tells what moves. The expected values come from
- * the text of the rules and from the balances on a chain, never from decoded fields.
+ * Checks that a signed message moves no more than its rules allow, and that its summary tells what moves. The
+ * expected values come from the text of the rules and from the balances on a chain, never from decoded
+ * fields.
  */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';

@@ -1,4 +1,7 @@
-/** Attacks on a run: how they are carried out, what must hold after every one of them, and what may come of each. */
+/**
+ * Attacks on a run: how they are carried out, what must hold after every one of them, and what may come of
+ * each.
+ */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import type { ErrorCode, MpcError, PartyName } from '#src/core/errors.js';
@@ -100,10 +103,16 @@ export const assertHarmless = (failed: Failed): void =>
     [],
   );
 
-/** What becomes of a frame: other bytes, or it waits until nothing else moves or the next frame has overtaken it. */
+/**
+ * What becomes of a frame: other bytes, or it waits until nothing else moves or the next frame has overtaken
+ * it.
+ */
 export type Deed = ((bytes: Uint8Array) => readonly Uint8Array[]) | 'late' | 'overtaken';
 
-/** Does something to the frames of the cheat's that fit, on their way to `receivers`. What it makes of all this is not heard. */
+/**
+ * Does something to the frames of the cheat's that fit, on their way to `receivers`. What it makes of all
+ * this is not heard.
+ */
 export class Delivery implements Attack {
   /** How many frames it acted upon: an attack that never came to act proves nothing. */
   hits = 0;

@@ -1,7 +1,7 @@
 /**
- * A cheat that puts other messages in the place of some rounds', and covers it up where it can: what it broadcasts
- * is changed for all alike, and the echoes that would give it away, in both directions, are made to fit. What catches
- * it then is the check that the changed part is there for.
+ * A cheat that puts other messages in the place of some rounds', and covers it up where it can: what it
+ * broadcasts is changed for all alike, and the echoes that would give it away, in both directions, are made
+ * to fit. What catches it then is the check that the changed part is there for.
  */
 import { decode, encode, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
@@ -45,7 +45,10 @@ export const keyOf = ({ step, round }: MessagePlace): string => `${step}/${round
 
 type Views = Map<string, Map<PartyName, Uint8Array>>;
 
-/** Forges what the cheat sends among `parties`. Its own aborts stay with it: what it makes of all this is not heard. */
+/**
+ * Forges what the cheat sends among `parties`. Its own aborts stay with it: what it makes of all this is not
+ * heard.
+ */
 export function forge(parties: readonly PartyName[], forgery: Forgery): Cheat {
   const { cheat, forged, covered, ridesOn = RIDES_ON } = forgery;
   let hits = 0;
@@ -64,7 +67,10 @@ export function forge(parties: readonly PartyName[], forgery: Forgery): Cheat {
     return hash('echo', [frame.sid, frame.step, round, parts]);
   };
 
-  /** What `to` must be told that the sender's view of a round is; the frame as it is when it tells nothing of one. */
+  /**
+   * What `to` must be told that the sender's view of a round is; the frame as it is when it tells nothing of
+   * one.
+   */
   const coveredUp = (frame: RoundFrame, from: PartyName, to: PartyName): RoundFrame => {
     const { direct, round } = frame;
     if (!covered || direct === null || (from !== cheat && to !== cheat)) return frame;

@@ -1,6 +1,6 @@
 /**
- * A party that runs the protocols and cheats in parts of them: its jobs, its rounds or its multiplication do something
- * else than they should, the rest is the program's own code. And what the others must make of it.
+ * A party that runs the protocols and cheats in parts of them: its jobs, its rounds or its multiplication do
+ * something else than they should, the rest is the program's own code. And what the others must make of it.
  */
 import assert from 'node:assert/strict';
 import type { z } from 'zod';
@@ -16,7 +16,10 @@ export interface Substitute {
   readonly run: (input: unknown, honest: (input?: unknown) => Promise<unknown>) => unknown;
 }
 
-/** `run` in place of `job`: it gets the job's input, and may run the job itself, with another input if it likes. */
+/**
+ * `run` in place of `job`: it gets the job's input, and may run the job itself, with another input if it
+ * likes.
+ */
 export const instead = <I, O>(
   job: Job<I, O>,
   run: (input: I, honest: (input?: I) => Promise<O>) => unknown,
@@ -53,7 +56,10 @@ export const changed = <T extends object>(object: T, changes: Partial<T>): T =>
     },
   });
 
-/** For {@link withRun}: sends messages of the round called `name` by other schemas than it should, and reads by them. */
+/**
+ * For {@link withRun}: sends messages of the round called `name` by other schemas than it should, and reads
+ * by them.
+ */
 export const widened = (
   run: Run,
   name: string,
@@ -71,7 +77,10 @@ export const cheatingAs =
   (party: TestParty): Promise<T> =>
     act(party.self === CHEAT ? cheat(party) : party);
 
-/** What ended the session. A party whose partial signatures had left it reports that as the cause of its error. */
+/**
+ * What ended the session. A party whose partial signatures had left it reports that as the cause of its
+ * error.
+ */
 export const failureOf = (error: MpcError): MpcError =>
   error.code === 'UNDECIDED' ? (error.cause as MpcError) : error;
 
@@ -93,8 +102,8 @@ interface Expected {
 }
 
 /**
- * Asserts that no honest party ended well, that somebody names exactly the cheats for `reason`, and that whoever
- * names nobody has only heard of it.
+ * Asserts that no honest party ended well, that somebody names exactly the cheats for `reason`, and that
+ * whoever names nobody has only heard of it.
  */
 export function assertNamed(
   outcomes: Outcomes,

@@ -1,6 +1,6 @@
 /**
- * The commitments of all protocols, so that a cheat can commit to what it is going to falsify: what catches it then
- * is not the commitment but the check behind it. The formulas are those of docs/security/protocol.md.
+ * The commitments of all protocols, so that a cheat can commit to what it is going to falsify: what catches
+ * it then is not the commitment but the check behind it. The formulas are those of docs/security/protocol.md.
  */
 import type { z } from 'zod';
 import { hash } from '#src/core/transcript.js';

@@ -1,4 +1,7 @@
-/** A dealer that deals what it likes in a key generation, an import or a refresh, and commits to it as it should. */
+/**
+ * A dealer that deals what it likes in a key generation, an import or a refresh, and commits to it as it
+ * should.
+ */
 
 import { decodeAs } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';

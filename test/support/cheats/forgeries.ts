@@ -1,6 +1,7 @@
 /**
- * Provers that claim what is not so, and do it as well as can be done: they know all factors, take the masks that
- * suit them, and all equations hold that can. What refuses their proofs is the one check that each was made for.
+ * Provers that claim what is not so, and do it as well as can be done: they know all factors, take the masks
+ * that suit them, and all equations hold that can. What refuses their proofs is the one check that each was
+ * made for.
  */
 import { generatePrimeSync } from 'node:crypto';
 import { bitLength, bytesToBigint, randomBytes } from '#src/core/bytes.js';
@@ -44,12 +45,17 @@ export class Factor {
     this.#quarter = modInverse(4n, odd)!;
   }
 
-  /** The fourth root of v, if v has one: then its order is odd. A homomorphism, so that it may be combined first. */
+  /**
+   * The fourth root of v, if v has one: then its order is odd. A homomorphism, so that it may be combined
+   * first.
+   */
   quarter(v: bigint): bigint {
     return modPow(v, this.#quarter, this.modulus);
   }
 
-  /** The n-th root of v where each number has exactly one; elsewhere few have any, and the forger gives up. */
+  /**
+   * The n-th root of v where each number has exactly one; elsewhere few have any, and the forger gives up.
+   */
   nthRoot(v: bigint, n: bigint): bigint {
     const inverse = modInverse(n, this.#order);
     return inverse === undefined ? 1n : modPow(v, inverse, this.modulus);
@@ -118,7 +124,10 @@ export function forgeMod(
 
 const fourthPower = (x: bigint, N: bigint): bigint => ((x * x) % N) ** 2n % N;
 
-/** A non-residue modulo the last factor only, plus `lift`, whose challenges y_i are as wanted: none serves better. */
+/**
+ * A non-residue modulo the last factor only, plus `lift`, whose challenges y_i are as wanted: none serves
+ * better.
+ */
 function chooseW(
   ctx: ProofContext,
   factors: readonly Factor[],
@@ -194,7 +203,9 @@ interface PrmChoice {
   readonly lifted?: boolean;
 }
 
-/** Π^prm for s = ±t^κ; how many guesses are right and how many rows hold. A cheat's masks need not be long. */
+/**
+ * Π^prm for s = ±t^κ; how many guesses are right and how many rows hold. A cheat's masks need not be long.
+ */
 export function forgePrm(
   ctx: ProofContext,
   { key, t, kappa, sign = 1n }: PrmClaim,

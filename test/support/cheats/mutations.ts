@@ -1,7 +1,7 @@
 /**
- * The ways to falsify one field of a message: turned over, zero, random, largest, too long, of another kind, left
- * out, or what stands in the same place of another message. Each is a value, so that the schema can be asked whether
- * it would pass for one.
+ * The ways to falsify one field of a message: turned over, zero, random, largest, too long, of another kind,
+ * left out, or what stands in the same place of another message. Each is a value, so that the schema can be
+ * asked whether it would pass for one.
  */
 import { concatBytes, randomBytes } from '#src/core/bytes.js';
 import type { PlainData } from '#src/core/codec.js';
@@ -40,7 +40,10 @@ function randomLike(honest: Uint8Array, fits: Fits): Uint8Array | Absent {
   return ABSENT;
 }
 
-/** The longest run of ones after the honest first byte that the schema takes, or no more than what it takes at all. */
+/**
+ * The longest run of ones after the honest first byte that the schema takes, or no more than what it takes at
+ * all.
+ */
 function largest(honest: Uint8Array, fits: Fits): Uint8Array | Absent {
   const heads = [new Uint8Array(0), Uint8Array.of(0), Uint8Array.of(1)];
   const found = heads.flatMap((head) => {
@@ -132,7 +135,10 @@ function shapesOf(honest: PlainData, fits: Fits): Record<string, PlainData | Abs
   throw new Error('a value of a kind that no message has');
 }
 
-/** What has no value in a place: the honest one changed, another kind, nothing, and what stands there elsewhere. */
+/**
+ * What has no value in a place: the honest one changed, another kind, nothing, and what stands there
+ * elsewhere.
+ */
 export function mutationsOf(honest: PlainData, elsewhere: Elsewhere, fits: Fits): readonly Mutation[] {
   const values: Record<string, PlainData | Absent> = {
     ...shapesOf(honest, fits),

@@ -45,7 +45,10 @@ export function withAt(
   return inner === ABSENT ? others : { ...others, [key]: inner };
 }
 
-/** The paths of everything in `value` that is neither list nor map; of a list only the first and the last item. */
+/**
+ * The paths of everything in `value` that is neither list nor map; of a list only the first and the last
+ * item.
+ */
 export function leafPaths(value: PlainData, path: FieldPath = []): readonly FieldPath[] {
   if (isMap(value)) return Object.entries(value).flatMap(([key, item]) => leafPaths(item, [...path, key]));
   if (!isList(value)) return [path];

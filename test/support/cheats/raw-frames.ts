@@ -1,4 +1,7 @@
-/** Frames taken apart and put together again without asking whether they are right: src/protocol/session/frames.ts. */
+/**
+ * Frames taken apart and put together again without asking whether they are right:
+ * src/protocol/session/frames.ts.
+ */
 import { concatBytes } from '#src/core/bytes.js';
 import { decode, encode, type PlainData } from '#src/core/codec.js';
 

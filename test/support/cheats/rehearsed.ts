@@ -1,7 +1,8 @@
 /**
- * Runs that repeat: every party draws its randomness from a seed, so that a run is the same each time up to what a
- * cheat changes in it. Heavy work on the same input is then done once and remembered; what a changed message brings
- * about is computed afresh. A run ends when nothing moves any more: that, and no clock, is the time-out.
+ * Runs that repeat: every party draws its randomness from a seed, so that a run is the same each time up to
+ * what a cheat changes in it. Heavy work on the same input is then done once and remembered; what a changed
+ * message brings about is computed afresh. A run ends when nothing moves any more: that, and no clock, is the
+ * time-out.
  */
 import { createCipheriv, createHash } from 'node:crypto';
 import { setImmediate as turn } from 'node:timers/promises';

@@ -1,6 +1,6 @@
 /**
- * Every protocol as a scene that a cheat takes part in: who plays, which rounds there are, and what must hold of
- * those who end well, whatever the cheat did to the others.
+ * Every protocol as a scene that a cheat takes part in: who plays, which rounds there are, and what must hold
+ * of those who end well, whatever the cheat did to the others.
  */
 import assert from 'node:assert/strict';
 import { equalBytes, randomBytes, Secret } from '#src/core/bytes.js';
@@ -64,7 +64,9 @@ export interface Scenario<T = unknown> {
   readonly prepare?: () => void;
   /** One party's part in the protocol; what it would store it notes in `kept`. */
   readonly act: (party: TestParty, kept: Kept) => Promise<T>;
-  /** Throws unless the honest parties that ended well agree with each other, and what all need has been kept. */
+  /**
+   * Throws unless the honest parties that ended well agree with each other, and what all need has been kept.
+   */
   readonly settle: (ended: ReadonlyMap<PartyName, T>, kept: Kept) => void | Promise<void>;
 }
 
@@ -77,7 +79,9 @@ interface Kind {
   /** Whether a refresh is played, too. Its own rounds are the same with each kind. */
   readonly refreshes: boolean;
   readonly multiplication: (curve: Curve, index: number) => Multiplication;
-  /** Set-ups to presign with. A kind whose failed checks void a set-up makes new ones each time it is asked. */
+  /**
+   * Set-ups to presign with. A kind whose failed checks void a set-up makes new ones each time it is asked.
+   */
   readonly setups: (
     curve: Curve,
     parties: readonly PartyName[],

@@ -1,6 +1,7 @@
 /**
- * The rows of the table of cheats: for every field that the schemas of a scenario's rounds know, every way to falsify
- * it, in what goes to all or to one, and what must come of it; for every message, what can be done to it as a whole.
+ * The rows of the table of cheats: for every field that the schemas of a scenario's rounds know, every way to
+ * falsify it, in what goes to all or to one, and what must come of it; for every message, what can be done to
+ * it as a whole.
  */
 import { z } from 'zod';
 import { decode, encode, type PlainData } from '#src/core/codec.js';
@@ -72,7 +73,9 @@ const NOBODY_NAMED = [
 const CLAIMS =
   /^(agree on sharing\/state|pending\/pending|pending\/held|terms\/number|import\/known|reshare\/known)\.broadcast\b/;
 
-/** Points of base transfers. Others that are points, too, make other keys, which the first use of them shows. */
+/**
+ * Points of base transfers. Others that are points, too, make other keys, which the first use of them shows.
+ */
 const BASE_TRANSFERS = /^ot\/(choose|transfer)\.direct\b/;
 
 /** Whether a part of a message is nothing but points, one after the other. */
@@ -113,7 +116,9 @@ function namesNobody(field: Field, honest: PlainData, forged: PlainData | Absent
   return names.length > 0 && names.every((name) => NOBODY_NAMED.some((pattern) => pattern.test(name)));
 }
 
-/** What is behind a commitment and checked by nobody: any value is as good, or shows only when a key is used. */
+/**
+ * What is behind a commitment and checked by nobody: any value is as good, or shows only when a key is used.
+ */
 const FREE = [/\.blind$/, /^(refresh|reshare)\/open\.broadcast\.rid$/, /^setup\/seed open\.direct\.seed$/];
 /** What is behind a commitment and shows where views are compared. */
 const COMPARED = [/^keygen\/open\.broadcast\.rid$/];
@@ -162,7 +167,10 @@ export class Table {
     this.#other = other;
   }
 
-  /** Made from two honest runs: one that is repeated with every cheat, and another session to take things from. */
+  /**
+   * Made from two honest runs: one that is repeated with every cheat, and another session to take things
+   * from.
+   */
   static async of(scenario: Scenario): Promise<Table> {
     return new Table(scenario, await record(scenario, 'one'), await record(scenario, 'other'));
   }

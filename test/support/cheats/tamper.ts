@@ -1,4 +1,6 @@
-/** A cheat: takes a party's outgoing frames apart and changes, drops, repeats, holds back or replaces them. */
+/**
+ * A cheat: takes a party's outgoing frames apart and changes, drops, repeats, holds back or replaces them.
+ */
 import { decode, encode, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { decodeFrame, encodeFrame, type Frame, type SentFrame } from '#src/protocol/session/frames.js';
@@ -74,7 +76,10 @@ export const replaceBytes =
   (change: (bytes: Uint8Array, context: Context) => Uint8Array): Action =>
   (bytes, context) => [change(bytes, context)];
 
-/** Holds the first frame back until the next `behind` ones on its way have gone. Needs a new action for each test. */
+/**
+ * Holds the first frame back until the next `behind` ones on its way have gone. Needs a new action for each
+ * test.
+ */
 export function delay(behind: number): Action {
   const held = new Map<PartyName, Uint8Array>();
   return (bytes, { to, count }) => {
@@ -96,7 +101,10 @@ export const editFrame =
     return [encodeFrame(closed(frame))];
   };
 
-/** Puts `value`, or what it makes of the old value, where `path` leads: 'direct.opening.0', 'descriptor.curve'. */
+/**
+ * Puts `value`, or what it makes of the old value, where `path` leads: 'direct.opening.0',
+ * 'descriptor.curve'.
+ */
 export const setField = (
   path: string,
   value: PlainData | ((old: PlainData, context: Context) => PlainData),

@@ -1,6 +1,6 @@
 /**
- * A cheat that broadcasts one thing to a victim and another to the rest, and covers it up: each hears from it the echo
- * that it expects. What gives it away are the honest parties' echoes to each other.
+ * A cheat that broadcasts one thing to a victim and another to the rest, and covers it up: each hears from it
+ * the echo that it expects. What gives it away are the honest parties' echoes to each other.
  */
 import { decode, encode, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';

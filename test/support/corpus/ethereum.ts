@@ -1,4 +1,7 @@
-/** Messages for Ethereum of every sort that readers know, and the catalog that lists their contracts. All are the same in each run. */
+/**
+ * Messages for Ethereum of every sort that readers know, and the catalog that lists their contracts. All are
+ * the same in each run.
+ */
 import * as viem from 'viem';
 import { privateKeyToAddress } from 'viem/accounts';
 import type { Message } from './message.js';

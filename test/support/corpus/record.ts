@@ -1,6 +1,6 @@
 /**
- * Records what version 0.2.1 (commit 674ad75) says of the corpus, for test/approvals/older-judge.test.ts. Run it after a change of
- * the corpus, with a checkout of that commit that is built:
+ * Records what version 0.2.1 (commit 674ad75) says of the corpus, for test/approvals/older-judge.test.ts. Run
+ * it after a change of the corpus, with a checkout of that commit that is built:
  *
  *     node dist/test/support/corpus/record.js CHECKOUT
  */

@@ -1,4 +1,7 @@
-/** A control message of every subject, and a request for every operation. The compiler finds those that are missing. */
+/**
+ * A control message of every subject, and a request for every operation. The compiler finds those that are
+ * missing.
+ */
 
 import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import type { Passkey } from '#src/approvals/policy.js';

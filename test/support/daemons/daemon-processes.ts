@@ -1,4 +1,6 @@
-/** Daemons as their users run them: a process of each party over TLS, reached through their control sockets. */
+/**
+ * Daemons as their users run them: a process of each party over TLS, reached through their control sockets.
+ */
 
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';

@@ -65,7 +65,10 @@ export interface DaemonSettings {
   /** Default: none. */
   readonly presignatures?: number;
   readonly requestTimeoutMillis?: number;
-  /** Whether the daemon takes up the lasting requests of its journal, as `serve` does. Default: the test takes them up. */
+  /**
+   * Whether the daemon takes up the lasting requests of its journal, as `serve` does. Default: the test takes
+   * them up.
+   */
   readonly resumes?: boolean;
   /** Default: seven days. */
   readonly keepResultsMillis?: number;
@@ -317,7 +320,10 @@ export const nobody = (signal: AbortSignal = new AbortController().signal): Requ
   signal,
 });
 
-/** What a signing tells before it gives out this party's shares, for tests that put something else in its place. */
+/**
+ * What a signing tells before it gives out this party's shares, for tests that put something else in its
+ * place.
+ */
 export const shareFacts = ({ keyId }: Sharing, { quorum, receivers }: SignRequest): SigningDetails => ({
   ...{ keyId, epoch: 0, quorum, receivers },
   ...{ digests: [], presignatures: [] },

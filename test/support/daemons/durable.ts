@@ -1,4 +1,7 @@
-/** Two daemons in memory for tests of lasting requests: alice asks, bob decides when the test says so, and alice's files can be set back. */
+/**
+ * Two daemons in memory for tests of lasting requests: alice asks, bob decides when the test says so, and
+ * alice's files can be set back.
+ */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Daemons that hold a key of any two of alice, bob and charlie, for tests in which bob is dishonest. Dave has no share. */
+/**
+ * Daemons that hold a key of any two of alice, bob and charlie, for tests in which bob is dishonest. Dave has
+ * no share.
+ */
 import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
@@ -87,7 +90,9 @@ export class Holders {
     return await this.run(self, this.request(self, name, params));
   }
 
-  /** Bob keeps his message of a round from some parties, and goes away when his request has got far enough. */
+  /**
+   * Bob keeps his message of a round from some parties, and goes away when his request has got far enough.
+   */
   async cutOff(
     content: OperationRequest,
     { round, from = HONEST }: { readonly round: string; readonly from?: readonly PartyName[] },

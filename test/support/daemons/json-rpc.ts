@@ -1,4 +1,7 @@
-/** Alice's endpoint for JSON-RPC, in memory: a key for Ethereum, a node that the test controls, and bob, who decides on each request. */
+/**
+ * Alice's endpoint for JSON-RPC, in memory: a key for Ethereum, a node that the test controls, and bob, who
+ * decides on each request.
+ */
 import assert from 'node:assert/strict';
 import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
@@ -105,14 +108,20 @@ export class JsonRpcEndpoint {
     });
   }
 
-  /** From now on the durations of alice's calls depend only on `pair.ahead`, and not on the load of the machine. */
+  /**
+   * From now on the durations of alice's calls depend only on `pair.ahead`, and not on the load of the
+   * machine.
+   */
   holdTime(): void {
     const { clock } = this.pair.alice.context;
     const held = clock.millis() - this.pair.ahead;
     clock.millis = () => Math.ceil(held) + this.pair.ahead;
   }
 
-  /** Makes a call of `eth_sendTransaction` or `eth_signTransaction`. `arrived` resolves when alice has begun to answer it. */
+  /**
+   * Makes a call of `eth_sendTransaction` or `eth_signTransaction`. `arrived` resolves when alice has begun
+   * to answer it.
+   */
   arrival<T>(call: () => Promise<T>): { readonly answer: Promise<T>; readonly arrived: Promise<unknown> } {
     const ordering = mock.method(Transactions.prototype, 'submit');
     const arrived = until(() => ordering.mock.callCount(), 'the call arrives').finally(() =>

@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import { until } from '../until.js';
 import { type DaemonProcesses, resultIn } from './daemon-processes.js';
 
-/** The recovery key is in the files `safe.pem` and `safe.pub.pem`. Returns when the daemon has the key's name again. */
+/**
+ * The recovery key is in the files `safe.pem` and `safe.pub.pem`. Returns when the daemon has the key's name
+ * again.
+ */
 export async function loseAndRecover(daemons: DaemonProcesses, self: string, keyId: string): Promise<void> {
   const file = `lost-${keyId}.backup`;
   resultIn(

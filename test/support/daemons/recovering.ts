@@ -1,4 +1,7 @@
-/** Replaces the machine of an in-memory daemon. The shares and the manifest come straight from its key store, without backup files. */
+/**
+ * Replaces the machine of an in-memory daemon. The shares and the manifest come straight from its key store,
+ * without backup files.
+ */
 import { rmSync } from 'node:fs';
 import type { PartyName } from '#src/core/errors.js';
 import { recoveryStateOf } from '#src/party/backups/losses.js';

@@ -128,7 +128,10 @@ export class Payments implements Disposable {
     return payment;
   }
 
-  /** Kills `victim` at the next frame that `isIt`. A frame of the victim does not leave, and one to the victim does not arrive. */
+  /**
+   * Kills `victim` at the next frame that `isIt`. A frame of the victim does not leave, and one to the victim
+   * does not arrive.
+   */
   killAt(victim: PartyName, isIt: (sent: Sent) => boolean): Promise<boolean> {
     let isKilled = false;
     this.trap = (sent) => {
@@ -188,7 +191,10 @@ export class Payments implements Disposable {
     return new Set(frames.flatMap((frame) => (frame.kind === 'round' ? [toHex(frame.direct!)] : [])));
   }
 
-  /** Checks that the caller and the logs know one signature, which is valid. Returns the parties whose logs have it. */
+  /**
+   * Checks that the caller and the logs know one signature, which is valid. Returns the parties whose logs
+   * have it.
+   */
   assertOneSignature(payment: Payment): PartyName[] {
     const { content, ends } = payment;
     const logged = this.daemons.homes.parties.flatMap((self) =>
@@ -223,7 +229,10 @@ export class Payments implements Disposable {
   }
 }
 
-/** Makes sets of running daemons, each with copies of the shares of one key. Any `threshold` of `parties` can sign. */
+/**
+ * Makes sets of running daemons, each with copies of the shares of one key. Any `threshold` of `parties` can
+ * sign.
+ */
 export class PaymentsWithKey implements Disposable {
   readonly curve: CoinCurve;
   readonly #homes: Homes;

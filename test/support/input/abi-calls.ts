@@ -1,4 +1,7 @@
-/** Calls of contracts for tests of the reader: a catalog, transactions that viem encodes, and random functions with arguments. */
+/**
+ * Calls of contracts for tests of the reader: a catalog, transactions that viem encodes, and random functions
+ * with arguments.
+ */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import {

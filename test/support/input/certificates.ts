@@ -27,7 +27,9 @@ function signedPart(config: string, args: readonly string[]): Uint8Array {
     .whole;
 }
 
-/** The content of a certificate for 30 days. `lines` are its extensions, and may go on with further sections. */
+/**
+ * The content of a certificate for 30 days. `lines` are its extensions, and may go on with further sections.
+ */
 export const issued = (subject: string, lines: readonly string[], mask = 'utf8only'): Uint8Array =>
   signedPart(['[req]', 'distinguished_name=dn', `string_mask=${mask}`, '[dn]', '[it]', ...lines].join('\n'), [
     ...['-x509', '-days', '30', '-set_serial', '7', '-extensions', 'it', '-multivalue-rdn', '-subj', subject],

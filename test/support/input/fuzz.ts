@@ -1,9 +1,10 @@
 /**
- * What the fuzz tests have in common: how many cases they try, spoiled copies of honest bytes and of honest data,
- * and a measure of what a decoder allocates.
+ * What the fuzz tests have in common: how many cases they try, spoiled copies of honest bytes and of honest
+ * data, and a measure of what a decoder allocates.
  *
- * `make test-slow` tries a few hundred cases of everything, always from the same seed. `make fuzz` tries 10,000 from a new
- * seed. A failure prints the seed and the path with which fast-check tries the same case again.
+ * `make test-slow` tries a few hundred cases of everything, always from the same seed. `make fuzz` tries
+ * 10,000 from a new seed. A failure prints the seed and the path with which fast-check tries the same case
+ * again.
  */
 import assert from 'node:assert/strict';
 import { setFlagsFromString } from 'node:v8';
@@ -30,7 +31,9 @@ export function unlessRefused<T>(read: () => T, isRefusal: (error: unknown) => b
   }
 }
 
-/** A refusal with one of these codes, in a message that can be shown: one line, bounded, nothing that escapes. */
+/**
+ * A refusal with one of these codes, in a message that can be shown: one line, bounded, nothing that escapes.
+ */
 export const refusalWith =
   (...codes: readonly ErrorCode[]) =>
   (error: unknown): boolean =>
@@ -41,7 +44,10 @@ export const refusalWith =
 
 // Bytes
 
-/** A place in something whose length is not known yet; beginnings are the most frequent, there the headers are. */
+/**
+ * A place in something whose length is not known yet; beginnings are the most frequent, there the headers
+ * are.
+ */
 const place = fc.oneof(fc.nat(48), fc.nat());
 
 /** Numbers that lengths and counts go wrong at, in 1, 2, 4 or 8 bytes. */
@@ -57,7 +63,9 @@ const extreme = fc
     return bytes.subarray(8 - size);
   });
 
-/** Heads of CBOR items: of every major type, with every kind of argument, also reserved and indefinite ones. */
+/**
+ * Heads of CBOR items: of every major type, with every kind of argument, also reserved and indefinite ones.
+ */
 const cborHead = fc
   .tuple(fc.nat(7), fc.oneof(fc.nat(31), fc.constantFrom(24, 25, 26, 27, 31)), extreme)
   .map(([major, info, argument]) => Uint8Array.of((major << 5) | info, ...argument));
@@ -111,7 +119,10 @@ const change: fc.Arbitrary<Change> = fc
   )
   .map(([kind, at, length, other, inserted]) => changeOf(at, length, other, inserted)[kind]!);
 
-/** One of `honest`, spoiled in one to four places; now and then as it is, so that what follows an acceptance runs. */
+/**
+ * One of `honest`, spoiled in one to four places; now and then as it is, so that what follows an acceptance
+ * runs.
+ */
 export const spoiled = (honest: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Uint8Array> =>
   fc
     .tuple(
@@ -205,7 +216,10 @@ const edit = <T>(value: fc.Arbitrary<T>): fc.Arbitrary<(old: unknown) => unknown
 const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array);
 
-/** One of the trees `honest`, in one to three places of which stands something else, taken from `value` or the like. */
+/**
+ * One of the trees `honest`, in one to three places of which stands something else, taken from `value` or the
+ * like.
+ */
 export const spoiledData = <T>(honest: fc.Arbitrary<T>, value: fc.Arbitrary<T>): fc.Arbitrary<T> =>
   fc
     .tuple(honest, fc.array(fc.tuple(fc.nat(), edit(value)), { minLength: 1, maxLength: 3 }))
@@ -219,8 +233,8 @@ export const spoiledData = <T>(honest: fc.Arbitrary<T>, value: fc.Arbitrary<T>):
 // Memory
 
 /**
- * Bytes of the arrays and buffers that `work` makes, whether it keeps them or not. It counts what is asked for while it
- * runs: the process's own figures would miss what has been collected meanwhile.
+ * Bytes of the arrays and buffers that `work` makes, whether it keeps them or not. It counts what is asked
+ * for while it runs: the process's own figures would miss what has been collected meanwhile.
  */
 export function allocatedBy(work: () => void): number {
   let allocated = 0;

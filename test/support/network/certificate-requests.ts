@@ -68,8 +68,8 @@ function contentOf(der: Buffer): { content: Buffer; length: number } {
 }
 
 /**
- * For alice, by OpenSSL 3.0 (`openssl req -new`), with a challenge password, as an organisation, and with the wish
- * to be a CA that signs code; its public key has the SHA-256 {@link OPENSSL_KEY}.
+ * For alice, by OpenSSL 3.0 (`openssl req -new`), with a challenge password, as an organisation, and with the
+ * wish to be a CA that signs code; its public key has the SHA-256 {@link OPENSSL_KEY}.
  */
 export const OPENSSL_REQUEST = `-----BEGIN CERTIFICATE REQUEST-----
 MIIBTzCB9wIBADAiMRAwDgYDVQQKDAdFeGFtcGxlMQ4wDAYDVQQDDAVhbGljZTBZ

@@ -1,4 +1,7 @@
-/** A node of Ethereum that a test controls. It mines the transactions whose nonces are due, and keeps the others. */
+/**
+ * A node of Ethereum that a test controls. It mines the transactions whose nonces are due, and keeps the
+ * others.
+ */
 
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';

@@ -1,6 +1,7 @@
 /**
- * Importing this module has every answer of the HTTPS API in this process checked against the daemon's OpenAPI description.
- * A mismatch is an uncaught exception: it fails the test, or ends the daemon. KMS has AWS's model instead, by which its SDK reads it.
+ * Importing this module has every answer of the HTTPS API in this process checked against the daemon's
+ * OpenAPI description. A mismatch is an uncaught exception: it fails the test, or ends the daemon. KMS has
+ * AWS's model instead, by which its SDK reads it.
  */
 import { z } from 'zod';
 import { memoized } from '#src/core/memoized.js';

@@ -13,7 +13,10 @@ async function listenAt(port: number): Promise<Server | undefined> {
   );
 }
 
-/** Returns the first port of a block that no other process has. This process listens on that port until it ends. */
+/**
+ * Returns the first port of a block that no other process has. This process listens on that port until it
+ * ends.
+ */
 async function claimBlock(): Promise<number> {
   for (let block = process.pid; ; block += 1) {
     const first = FIRST + PORTS * (block % BLOCKS);

@@ -1,4 +1,6 @@
-/** A TCP proxy between two parties that can spoil the connections running through it. Sees ciphertext only. */
+/**
+ * A TCP proxy between two parties that can spoil the connections running through it. Sees ciphertext only.
+ */
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
@@ -25,8 +27,8 @@ export class TcpProxy {
   /** How much the line carries in each direction, bytes a second. */
   bytesPerSecond = Number.POSITIVE_INFINITY;
   /**
-   * What happens to the next chunk, in whichever direction it goes, of a connection past its handshake: one that loses
-   * bytes before is no different from one that stalls.
+   * What happens to the next chunk, in whichever direction it goes, of a connection past its handshake: one
+   * that loses bytes before is no different from one that stalls.
    */
   spoiling: Spoiling | undefined;
   /** Chunks spoilt since the start. */
@@ -179,7 +181,10 @@ class Line {
     this.from = from;
   }
 
-  /** Lets `arrive` happen after everything before it, `delay` milliseconds after it has taken `duration` to send. */
+  /**
+   * Lets `arrive` happen after everything before it, `delay` milliseconds after it has taken `duration` to
+   * send.
+   */
   carry(arrive: () => void, delay: number, duration = 0): void {
     const now = performance.now();
     this.#freeAt = Math.max(this.#freeAt, now) + duration;

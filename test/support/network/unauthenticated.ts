@@ -50,8 +50,8 @@ const HUGE_FRAME = Uint8Array.of(0xff, 0xff, 0xff, 0xff, 1);
 const frame = (value: Frame): Uint8Array => Buffer.concat(encodeFrame(value));
 
 /**
- * Every manner of visit to parties of a cluster, whose CA is `authority`, by name. `own` are the certificates of
- * parties: with another's certificate nobody passes for the owner of the endpoint, nor for a third party.
+ * Every manner of visit to parties of a cluster, whose CA is `authority`, by name. `own` are the certificates
+ * of parties: with another's certificate nobody passes for the owner of the endpoint, nor for a third party.
  */
 export async function visits(
   parties: readonly PartyName[],

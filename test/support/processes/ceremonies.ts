@@ -1,4 +1,6 @@
-/** Whole ceremonies among processes for tests: parties that are started, watched, and judged by how they end. */
+/**
+ * Whole ceremonies among processes for tests: parties that are started, watched, and judged by how they end.
+ */
 import assert from 'node:assert/strict';
 import { createPublicKey, verify } from 'node:crypto';
 import { readdirSync, writeFileSync } from 'node:fs';
@@ -77,7 +79,9 @@ export function assertSigned(results: readonly DoneEvent[]): void {
     assert.ok(verify('sha256', Buffer.from(receiver.message), key, fromHex(der)!));
 }
 
-/** The argument that has all parties of a ceremony multiply by `ot`; in the long form by the one or the other. */
+/**
+ * The argument that has all parties of a ceremony multiply by `ot`; in the long form by the one or the other.
+ */
 export const eitherMultiplication = (chance: Chance): string =>
   `--multiplication=${chance.pick(either(['ot'], ['paillier', 'ot']))}`;
 
@@ -93,7 +97,10 @@ export const logged = ({ stderr }: Ended, message: string): Record<string, unkno
 export const temporaryFiles = (cwd: string): string[] =>
   readdirSync(cwd, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.tmp'));
 
-/** A proxy in each line between two parties; `configs` are the cluster files with which they dial through them. */
+/**
+ * A proxy in each line between two parties; `configs` are the cluster files with which they dial through
+ * them.
+ */
 export interface Lines {
   readonly proxies: readonly TcpProxy[];
   /** Those of one party's lines. */
@@ -102,7 +109,9 @@ export interface Lines {
   readonly close: () => Promise<void>;
 }
 
-/** Puts proxies between the parties of a cluster: of each pair the later dials the earlier, through theirs. */
+/**
+ * Puts proxies between the parties of a cluster: of each pair the later dials the earlier, through theirs.
+ */
 export async function proxyLines(
   { cwd, ports }: ClusterFolder,
   parties: readonly PartyName[],

@@ -81,18 +81,23 @@ export function start(
 
 export interface CommandOptions extends StartOptions {
   /**
-   * The party, called alice, bob, charlie or dave, takes stored primes instead of searching its own: a ceremony costs
-   * a quarter. Not for `demo`, which starts its parties itself.
+   * The party, called alice, bob, charlie or dave, takes stored primes instead of searching its own: a
+   * ceremony costs a quarter. Not for `demo`, which starts its parties itself.
    */
   readonly storedPrimes?: boolean;
   /** Launcher of another build. */
   readonly launcher?: string | undefined;
 }
 
-/** Standard error with each message in one line: those that may hold words of a peer are folded at 80 columns. */
+/**
+ * Standard error with each message in one line: those that may hold words of a peer are folded at 80 columns.
+ */
 export const unfolded = ({ stderr }: Pick<Ended, 'stderr'>): string => stderr.replaceAll('\n  > ', '');
 
-/** `env` without the machine's own list of further CAs. Node.js takes a tenth of a second to read that list, at each start. */
+/**
+ * `env` without the machine's own list of further CAs. Node.js takes a tenth of a second to read that list,
+ * at each start.
+ */
 export function withoutMachineCas(env: NodeJS.ProcessEnv = process.env): NodeJS.ProcessEnv {
   const { NODE_EXTRA_CA_CERTS, ...rest } = env;
   return NODE_EXTRA_CA_CERTS === MACHINE_CAS ? rest : env;
@@ -109,6 +114,9 @@ export const startCommand = (
 ): Running =>
   start(process.execPath, [launcher, ...args], { ...options, env: withoutMachineCas(options.env) });
 
-/** Runs `ecdsa-mpc` with `args` to its end: in a process of its own, unless the test file has called `reuseProcesses`. */
+/**
+ * Runs `ecdsa-mpc` with `args` to its end: in a process of its own, unless the test file has called
+ * `reuseProcesses`.
+ */
 export const command = (args: readonly string[], options: CommandOptions = {}): Promise<Ended> =>
   runReused(args, options) ?? startCommand(args, options).ended;

@@ -1,6 +1,6 @@
 /**
- * Loaded with `--import` into a process of the command: kills it, as SIGKILL does, at a chosen call of node:fs that
- * changes something in a state folder below its working directory.
+ * Loaded with `--import` into a process of the command: kills it, as SIGKILL does, at a chosen call of
+ * node:fs that changes something in a state folder below its working directory.
  */
 import { resolve, sep } from 'node:path';
 import { isMainThread } from 'node:worker_threads';

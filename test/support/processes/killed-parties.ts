@@ -14,7 +14,9 @@ import { KILLED_AT, type Moment } from './killed-at-call.js';
 
 const KILLED_AT_CALL = new URL('./killed-at-call.js', import.meta.url).href;
 
-/** When a process is killed: at a call that changes its state folder, by number, or at a time after its start. */
+/**
+ * When a process is killed: at a call that changes its state folder, by number, or at a time after its start.
+ */
 type Kill = { readonly call: number; readonly moment: Moment } | { readonly millis: number };
 
 /** About as many calls as these commands make to change the state folder, at most. */
@@ -26,10 +28,16 @@ const CALLS: Readonly<Record<string, number>> = {
 const nameOf = ([command, second]: readonly string[]): string =>
   command === 'backup' ? `${command} ${second}` : command!;
 
-/** What a command may end with when one party was killed: well, a peer missed, interrupted by its user, killed. */
+/**
+ * What a command may end with when one party was killed: well, a peer missed, interrupted by its user,
+ * killed.
+ */
 const FAIR_ENDS = [0, 3, 130, null];
 
-/** How long the others go on when one has been killed: the longest time is enough for them to end by themselves. */
+/**
+ * How long the others go on when one has been killed: the longest time is enough for them to end by
+ * themselves.
+ */
 const MILLIS = [0, 0, 0, 100, 100, 100, 500, 500, 500, 1_000, 2_000, ...either([], [25_000])];
 /** How long one that was started again may take to meet the others. */
 const MEETING_MILLIS = 15_000;
@@ -109,8 +117,8 @@ export class KilledParties {
   }
 
   /**
-   * An empty state folder, instead of what was there: mostly one whose key takes little time to make of the passphrase,
-   * at times none at all, so that the next command makes it.
+   * An empty state folder, instead of what was there: mostly one whose key takes little time to make of the
+   * passphrase, at times none at all, so that the next command makes it.
    */
   async renewState(self: PartyName): Promise<void> {
     rmSync(this.stateOf(self), { recursive: true, force: true });
@@ -132,7 +140,10 @@ export class KilledParties {
     return keys;
   }
 
-  /** Throws when a state folder holds anything but what its keys need and the log of erased shares, or is locked. */
+  /**
+   * Throws when a state folder holds anything but what its keys need and the log of erased shares, or is
+   * locked.
+   */
   async assertTidy(self: PartyName): Promise<void> {
     const folder = this.stateOf(self);
     const names = readdirSync(folder);
@@ -153,7 +164,10 @@ export class KilledParties {
     assert.equal(found.length, needed, names.join(' '));
   }
 
-  /** Runs a command at `parties` in some tries in which some of them are killed, and in a last one that must do. */
+  /**
+   * Runs a command at `parties` in some tries in which some of them are killed, and in a last one that must
+   * do.
+   */
   async insist(parties: readonly PartyName[], aim: Aim): Promise<Ended[]> {
     const { args, own = noMore, inspect, isDone = isWell } = aim;
     for (let tries = this.#tries(parties); tries > 0; tries--) {

@@ -1,6 +1,6 @@
 /**
- * For `node --import`: writes `loads WHAT` to standard output for every module that the process loads, before it does.
- * Standard output, so that the lines stand in order with the program's own.
+ * For `node --import`: writes `loads WHAT` to standard output for every module that the process loads, before
+ * it does. Standard output, so that the lines stand in order with the program's own.
  */
 import { writeSync } from 'node:fs';
 import { isBuiltin, Module, register } from 'node:module';

@@ -1,6 +1,7 @@
 /**
- * The program of a reused process: runs src/cli/main.ts anew for each order. Each command has its own arguments, folder,
- * environment, input and output. The commands share the loaded modules and one worker thread.
+ * The program of a reused process: runs src/cli/main.ts anew for each order. Each command has its own
+ * arguments, folder, environment, input and output. The commands share the loaded modules and one worker
+ * thread.
  */
 import type { EventEmitter } from 'node:events';
 import { createRequire } from 'node:module';
@@ -47,7 +48,10 @@ function shareThread(): void {
   Object.defineProperty(piscina, 'Piscina', { value: SharedPiscina });
 }
 
-/** The timers of the present command. Some do not keep a process alive, and would go off during a later command. */
+/**
+ * The timers of the present command. Some do not keep a process alive, and would go off during a later
+ * command.
+ */
 const timers: NodeJS.Timeout[] = [];
 
 function noteTimers(): void {
@@ -58,7 +62,9 @@ function noteTimers(): void {
   }
 }
 
-/** Returns a function that removes the listeners which `emitter` gets from now on, and calls those of `exit`. */
+/**
+ * Returns a function that removes the listeners which `emitter` gets from now on, and calls those of `exit`.
+ */
 function listenersKept(emitter: EventEmitter): () => void {
   const listeners = () =>
     emitter.eventNames().flatMap((name) => emitter.listeners(name).map((listener) => ({ name, listener })));
@@ -75,7 +81,10 @@ function listenersKept(emitter: EventEmitter): () => void {
 /** Standard output, standard error, and the channel to the test. */
 const OWN_PIPES = 3;
 
-/** Whether a socket, a process or a job still keeps this process alive. What has been closed takes some turns to go. */
+/**
+ * Whether a socket, a process or a job still keeps this process alive. What has been closed takes some turns
+ * to go.
+ */
 async function isBusy(): Promise<boolean> {
   for (let turns = 0; turns < 10; turns++) {
     await nextTurn();

@@ -1,6 +1,6 @@
 /**
- * Processes that run one command after another. Loading the program costs half a second, and starting its worker threads as much
- * again; most commands cost far less than that.
+ * Processes that run one command after another. Loading the program costs half a second, and starting its
+ * worker threads as much again; most commands cost far less than that.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -18,8 +18,9 @@ const alive = new Set<ChildProcess>();
 const idle: ChildProcess[] = [];
 
 /**
- * Has `command` and `DaemonProcesses.run` reuse processes until the test file ends. Call it at the top of a file whose subject is
- * what commands do, and not their processes. The long form gives each command its own process all the same.
+ * Has `command` and `DaemonProcesses.run` reuse processes until the test file ends. Call it at the top of a
+ * file whose subject is what commands do, and not their processes. The long form gives each command its own
+ * process all the same.
  */
 export function reuseProcesses(): void {
   isReusing = !TORTURE;
@@ -29,7 +30,10 @@ export function reuseProcesses(): void {
   });
 }
 
-/** Runs a command in a reused process. Returns `undefined` if this file reuses none, or `options` need a new process. */
+/**
+ * Runs a command in a reused process. Returns `undefined` if this file reuses none, or `options` need a new
+ * process.
+ */
 export function runReused(args: readonly string[], options: CommandOptions): Promise<Ended> | undefined {
   const { cwd = process.cwd(), env = process.env, storedPrimes = false, input = '', ...others } = options;
   const isSpecial =

@@ -1,4 +1,7 @@
-/** The job that stands in for the search for safe primes: takes one of the stored ones. Worker threads import it. */
+/**
+ * The job that stands in for the search for safe primes: takes one of the stored ones. Worker threads import
+ * it.
+ */
 import { randomInt } from 'node:crypto';
 import { bigintToBytes } from '#src/core/bytes.js';
 import { invariant } from '#src/core/errors.js';
@@ -28,7 +31,10 @@ const jobs = new Map(
 );
 const noPrimes = defineJob(import.meta.url, 'no primes', take(undefined));
 
-/** Has the party that `--self` names in `args` take stored primes. Returns a function that restores the search. */
+/**
+ * Has the party that `--self` names in `args` take stored primes. Returns a function that restores the
+ * search.
+ */
 export function useStoredPrimes(args: readonly string[]): () => void {
   const [, self = ''] = /(?:^| )--self[ =](\S+)/.exec(args.join(' ')) ?? [];
   const search = { ...safePrime };

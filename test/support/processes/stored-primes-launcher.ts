@@ -1,6 +1,6 @@
 /**
- * Starts the command as scripts/ecdsa-mpc.js does, but the party of this process takes stored safe primes instead of
- * searching its own, which is most of a ceremony's time. For tests only: the primes are public.
+ * Starts the command as scripts/ecdsa-mpc.js does, but the party of this process takes stored safe primes
+ * instead of searching its own, which is most of a ceremony's time. For tests only: the primes are public.
  */
 
 import { useStoredPrimes } from './stored-primes-job.js';
@@ -13,7 +13,8 @@ if (process.env.ECDSA_MPC_TEST_OPEN_TRANSFERS !== undefined) await import('../sh
 
 if (process.argv.includes('serve')) await import('../network/openapi.js');
 
-// A party that is alive and never gets on with its work, from the beginning of a step: no job of it ever ends.
+// A party that is alive and never gets on with its work, from the beginning of a step: no job of it ever
+// ends.
 const stuckIn = process.env[STUCK_IN];
 if (stuckIn !== undefined) {
   const { Piscina } = await import('piscina');

@@ -1,8 +1,9 @@
 /**
- * Stands for the program `docker` where there is no engine, on a copy of this machine (machine.ts): `docker build` carries out a
- * Dockerfile, with this machine in the place of the image that it begins with. `docker compose` runs the services of
- * compose.yaml: each process has a read-only copy of that image, its volumes and secrets, the user of the image without any
- * capability, and names for the other services. Whatever it does not know, it refuses.
+ * Stands for the program `docker` where there is no engine, on a copy of this machine (machine.ts): `docker
+ * build` carries out a Dockerfile, with this machine in the place of the image that it begins with. `docker
+ * compose` runs the services of compose.yaml: each process has a read-only copy of that image, its volumes
+ * and secrets, the user of the image without any capability, and names for the other services. Whatever it
+ * does not know, it refuses.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
@@ -52,7 +53,10 @@ const composeSchema = z.object({
 /** Where `source` is seen as `target`. */
 type Mount = readonly [source: string, target: string];
 
-/** Mounts the file system with the options $1 at /mnt, and in it each `source target` up to `--`. Runs the rest there. */
+/**
+ * Mounts the file system with the options $1 at /mnt, and in it each `source target` up to `--`. Runs the
+ * rest there.
+ */
 const ENTER = `
 set -eu
 mount -t overlay image -o "$1" /mnt; shift

@@ -51,7 +51,10 @@ export class Shell {
   }
 }
 
-/** The blocks of code of a page in docs, with free ports in the place of its own. `next` takes one, which must have these words. */
+/**
+ * The blocks of code of a page in docs, with free ports in the place of its own. `next` takes one, which must
+ * have these words.
+ */
 export async function blocksOf(
   name: string,
 ): Promise<{ blocks: string[]; next: (words?: string) => string }> {
@@ -67,7 +70,9 @@ export async function blocksOf(
   return { blocks, next };
 }
 
-/** ann and bea make passkeys. Then ann is at the first console that `commands` print, and bea at the second. */
+/**
+ * ann and bea make passkeys. Then ann is at the first console that `commands` print, and bea at the second.
+ */
 export async function enrol(shell: Shell, commands: string, faults: string[]): Promise<[Approver, Approver]> {
   const [ann, bea] = [await Approver.arrive('ann', faults), await Approver.arrive('bea', faults)];
   const links = async (): Promise<string[]> => (await shell.run(commands)).match(/http:\S+/g)!;

@@ -1,6 +1,6 @@
 /**
- * Programs and contracts that only tests need. Each folder of test/programs has its own lock file, and is installed by the
- * first test that asks for it. So those who only build the project fetch none of them.
+ * Programs and contracts that only tests need. Each folder of test/programs has its own lock file, and is
+ * installed by the first test that asks for it. So those who only build the project fetch none of them.
  */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -8,8 +8,9 @@ import { REPOSITORY } from '../processes/command.js';
 import { NPM_ENVIRONMENT } from './npm.js';
 
 /**
- * `.` has Foundry and solc, `hardhat` has Hardhat 2 and 3, `contracts` has the contracts of Uniswap, Safe and others,
- * `kubernetes` has the types of its API, `solana` has Solana's libraries and LiteSVM, and `typescript` has TypeScript 5.
+ * `.` has Foundry and solc, `hardhat` has Hardhat 2 and 3, `contracts` has the contracts of Uniswap, Safe and
+ * others, `kubernetes` has the types of its API, `solana` has Solana's libraries and LiteSVM, and
+ * `typescript` has TypeScript 5.
  */
 type Folder = '.' | 'contracts' | 'hardhat' | 'kubernetes' | 'solana' | 'typescript';
 

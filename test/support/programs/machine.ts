@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { REPOSITORY, type Running, start } from '../processes/command.js';
 
 /**
- * Takes an empty folder, a script, and the folders that the copy shares with this machine. What changes elsewhere stays in memory.
- * There is no network but loopback, and all processes end with the first one.
+ * Takes an empty folder, a script, and the folders that the copy shares with this machine. What changes
+ * elsewhere stays in memory. There is no network but loopback, and all processes end with the first one.
  */
 const COPY = `
 set -eu
@@ -30,7 +30,10 @@ export const NO_COPY =
   spawnSync('unshare', [...UNSHARE, 'ip', 'link', 'set', 'lo', 'up']).status !== 0 &&
   'copies of this machine need Linux, root, unshare and ip';
 
-/** Runs a Bash script as root on a copy of this machine, which shares only `folder` and the repository with it. */
+/**
+ * Runs a Bash script as root on a copy of this machine, which shares only `folder` and the repository with
+ * it.
+ */
 export function onCopy(script: string, folder: string): Running {
   const copy = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-copy-'));
   const running = start('unshare', [

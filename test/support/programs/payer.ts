@@ -1,6 +1,7 @@
 /**
- * A program that pays with ethers, viem or cast through a daemon's JSON-RPC endpoint, and retries until it has each hash. Its
- * argument is a JSON list of accounts, each a list of jobs. It prints one line of JSON for each attempt.
+ * A program that pays with ethers, viem or cast through a daemon's JSON-RPC endpoint, and retries until it
+ * has each hash. Its argument is a JSON list of accounts, each a list of jobs. It prints one line of JSON for
+ * each attempt.
  */
 import { execFile } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';

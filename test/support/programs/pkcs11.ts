@@ -1,4 +1,7 @@
-/** A client of p11-kit's RPC protocol that also sends what `p11-kit-client.so` never does. It shares no code with the endpoint. */
+/**
+ * A client of p11-kit's RPC protocol that also sends what `p11-kit-client.so` never does. It shares no code
+ * with the endpoint.
+ */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';

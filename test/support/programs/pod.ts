@@ -1,7 +1,7 @@
 /**
- * Stands for `kubectl` and the kubelet, on a copy of this machine (machine.ts). The Bash functions here run the containers of
- * examples/kubernetes/party.yaml as ordinary processes, with what a pod gives them: user, mounts, modes, host name, process id 1
- * and a read-only root.
+ * Stands for `kubectl` and the kubelet, on a copy of this machine (machine.ts). The Bash functions here run
+ * the containers of examples/kubernetes/party.yaml as ordinary processes, with what a pod gives them: user,
+ * mounts, modes, host name, process id 1 and a read-only root.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -98,7 +98,9 @@ const copies = sources.flatMap(({ configMap, secret }) => {
   return items?.map(({ key, path }) => `install -D ${from}/${key} $next/${path}`) ?? [`cp ${from}/* $next`];
 });
 
-/** `start_NAME` starts a container, `in_NAME` runs a command in it, and each probe is a function of its name. */
+/**
+ * `start_NAME` starts a container, `in_NAME` runs a command in it, and each probe is a function of its name.
+ */
 export const POD_FUNCTIONS = `
 mkdir -p /run/pod/state /run/pod/files
 printf '%s\\n' '127.0.0.1 localhost' ${quoted(...pod.hostAliases.map(({ ip, hostnames }) => [ip, ...hostnames].join(' ')))} >/run/pod/hosts

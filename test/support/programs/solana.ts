@@ -1,4 +1,7 @@
-/** Solana's own libraries, and the payments that tests build with them. They are installed apart, so they have no types here. */
+/**
+ * Solana's own libraries, and the payments that tests build with them. They are installed apart, so they have
+ * no types here.
+ */
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { installed } from './installed.js';

@@ -91,7 +91,10 @@ export const certificateContent = (authority: Uint8Array, changes: Parts = {}): 
 
 export const FOR_HOST: Parts = { type: Buffer.of(0, 0, 0, 2), extensions: options() };
 
-/** What a client signs to log in as `deploy`, with some parts replaced. Without `host`, the login names no server. */
+/**
+ * What a client signs to log in as `deploy`, with some parts replaced. Without `host`, the login names no
+ * server.
+ */
 export const loginContent = (key: Uint8Array, host: Uint8Array | undefined, changes: Parts = {}): Buffer =>
   Buffer.concat(
     Object.values({

@@ -23,7 +23,8 @@ export async function assertCompiles(cwd: string, compiler: 'current' | '5', arg
   const tsc = join(compiler === '5' ? installed('typescript') : REPOSITORY, 'node_modules/.bin/tsc');
   const all = `--strict --skipLibCheck --target es2022 --types node ${args}`.split(' ');
   const { status, stdout } = await start(tsc, all, { cwd }).ended;
-  // Under node10, any program that imports viem compiles the sources of its dependency ox, which have a type error.
+  // Under node10, any program that imports viem compiles the sources of its dependency ox, which have a type
+  // error.
   const isOnlyInOx = args.includes('node10') && /^(\S*\/node_modules\/ox\/.*\n)+$/.test(stdout);
   if (!isOnlyInOx) assert.equal(status, 0, stdout);
 }

@@ -1,10 +1,11 @@
 /**
- * Alters the bytes of a backup, one at a time, and checks that each altered backup is refused. The long form alters every
- * byte; the short form alters a sample with bytes of every part.
+ * Alters the bytes of a backup, one at a time, and checks that each altered backup is refused. The long form
+ * alters every byte; the short form alters a sample with bytes of every part.
  *
- * Verifying a whole backup ten thousand times would take a quarter of an hour, most of it for the same instances. So this
- * runs the steps of `verify` (info, reopen, complete, challenge) and repeats only those that the altered byte affects. At
- * the ends of some parts, and for one header byte in 32, it also verifies the whole altered file.
+ * Verifying a whole backup ten thousand times would take a quarter of an hour, most of it for the same
+ * instances. So this runs the steps of `verify` (info, reopen, complete, challenge) and repeats only those
+ * that the altered byte affects. At the ends of some parts, and for one header byte in 32, it also verifies
+ * the whole altered file.
  */
 import assert from 'node:assert/strict';
 import { bytesToBigint, equalBytes, toHex } from '#src/core/bytes.js';
@@ -126,10 +127,16 @@ function assertFileRefused(file: Uint8Array, i: number): void {
 /** Parts for which the whole altered file is verified, with their first and last byte altered. */
 const WHOLE_WAY = new Set(either(['z 29'], ['seeds', 'c 0', 'z 0', 'c 29', 'z 29']));
 
-/** The distance between two altered bytes. It is less than the 32 bytes of a point or a scalar, and odd, so that all bits occur. */
+/**
+ * The distance between two altered bytes. It is less than the 32 bytes of a point or a scalar, and odd, so
+ * that all bits occur.
+ */
 export const STRIDE = either(29, 1);
 
-/** Flips a bit in the bytes of `file`, one at a time. Throws if one is accepted. Returns how many bytes it altered. */
+/**
+ * Flips a bit in the bytes of `file`, one at a time. Throws if one is accepted. Returns how many bytes it
+ * altered.
+ */
 export function flipBytes(file: Uint8Array): number {
   const backup = parseBackup(file);
   const covered = new Uint8Array(file.length);
@@ -151,7 +158,10 @@ export function flipBytes(file: Uint8Array): number {
   return covered.reduce((sum, one) => sum + one, 0);
 }
 
-/** A byte of the statement, the salt, T or the CBOR structure: the file is refused when read, or `info` changes. */
+/**
+ * A byte of the statement, the salt, T or the CBOR structure: the file is refused when read, or `info`
+ * changes.
+ */
 function flipHeaderByte(file: Uint8Array, original: Backup, i: number): void {
   const altered = readUnlessRefused(flipped(file, i));
   if (altered === undefined) return;

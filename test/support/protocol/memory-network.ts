@@ -31,7 +31,10 @@ export class MemoryCluster {
     this.#intercept = intercept;
   }
 
-  /** The network of `self`. Asked for again, `self` has restarted: the earlier one is cut off, the others are told. */
+  /**
+   * The network of `self`. Asked for again, `self` has restarted: the earlier one is cut off, the others are
+   * told.
+   */
   network(self: PartyName): Network {
     const handlers = new Set<NetworkHandler>();
     if (this.#handlers.has(self)) this.lose(self);
@@ -93,7 +96,10 @@ export interface TestParty {
   readonly compute: Compute;
   /** What its mailbox would have logged. */
   readonly notices: string[];
-  /** A session with all parties, named `test`, of an empty descriptor, without a time-out, unless `options` say otherwise. */
+  /**
+   * A session with all parties, named `test`, of an empty descriptor, without a time-out, unless `options`
+   * say otherwise.
+   */
   session<T>(options: Partial<SessionOptions>, body: (run: Run) => Promise<T>): Promise<T>;
 }
 

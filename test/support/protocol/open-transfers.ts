@@ -1,6 +1,7 @@
 /**
- * Jobs that stand in for the base oblivious transfers, which are most of the work of a set-up. The messages have the usual
- * lengths, and the set-up works as any other. For tests only: whoever sees the messages knows all keys.
+ * Jobs that stand in for the base oblivious transfers, which are most of the work of a set-up. The messages
+ * have the usual lengths, and the set-up works as any other. For tests only: whoever sees the messages knows
+ * all keys.
  */
 import { concatBytes } from '#src/core/bytes.js';
 import { hashStream } from '#src/core/transcript.js';

@@ -1,7 +1,7 @@
 /**
- * Set-ups of oblivious transfers without base transfers, and a naive second implementation of the transfers, written from
- * docs/security/protocol.md §7 alone. Columns and rows are BigInts, least significant bit first. It makes one multiplication at a
- * time, under one sid. Tests can make it deviate from the protocol.
+ * Set-ups of oblivious transfers without base transfers, and a naive second implementation of the transfers,
+ * written from docs/security/protocol.md §7 alone. Columns and rows are BigInts, least significant bit first.
+ * It makes one multiplication at a time, under one sid. Tests can make it deviate from the protocol.
  */
 import { createCipheriv } from 'node:crypto';
 import { bigintToBytes, bytesToBigint, concatBytes, randomBytes, Secret } from '#src/core/bytes.js';
@@ -90,7 +90,10 @@ function product(a: bigint, b: bigint): bigint {
   }, wide);
 }
 
-/** The weighted sum ĉ of a column's blocks of 128 bits (the last may be shorter), and of the 128 bits that hide it. */
+/**
+ * The weighted sum ĉ of a column's blocks of 128 bits (the last may be shorter), and of the 128 bits that
+ * hide it.
+ */
 function sumOf(ctx: OtContext, u: Uint8Array, column: bigint): bigint {
   const transfers = (8 * u.length) / COLUMNS - 128;
   const blocks = Math.ceil(transfers / 128);
@@ -102,7 +105,10 @@ function sumOf(ctx: OtContext, u: Uint8Array, column: bigint): bigint {
   );
 }
 
-/** Message 1 for the choice bits `x`, of any number of multiplications. Column i is made with x ⊕ `errors(i)` instead of x. */
+/**
+ * Message 1 for the choice bits `x`, of any number of multiplications. Column i is made with x ⊕ `errors(i)`
+ * instead of x.
+ */
 export function naiveExtend(
   ctx: OtContext,
   both: Uint8Array,
@@ -178,7 +184,8 @@ export function naiveOpen(
 }
 
 /**
- * S's step, without its check. Row j is corrected with `inputs(j)`, everything else is made with the inputs `honest`.
+ * S's step, without its check. Row j is corrected with `inputs(j)`, everything else is made with the inputs
+ * `honest`.
  */
 export function naiveRespond(
   ctx: OtContext,

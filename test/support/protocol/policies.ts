@@ -74,7 +74,10 @@ function jsonOf(root: Shape): unknown {
   return json(root);
 }
 
-/** Valid policies of `minParties` (default 2) to `maxParties` (default 6, at most 8) parties, all kinds of gates. */
+/**
+ * Valid policies of `minParties` (default 2) to `maxParties` (default 6, at most 8) parties, all kinds of
+ * gates.
+ */
 export const policies = ({ minParties = 2, maxParties = 6, depth = 3 } = {}): fc.Arbitrary<Policy> =>
   fc
     .integer({ min: minParties, max: maxParties })

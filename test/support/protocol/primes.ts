@@ -1,4 +1,6 @@
-/** Keys from stored safe primes, so that tests need not search for any. For tests only: the primes are public. */
+/**
+ * Keys from stored safe primes, so that tests need not search for any. For tests only: the primes are public.
+ */
 import { readFileSync } from 'node:fs';
 import { randomBytes } from '#src/core/bytes.js';
 import { PrivateKey } from '#src/crypto/paillier/keys.js';

@@ -1,4 +1,6 @@
-/** What the tests of the proofs share: keys, a context and its variations, every way of altering one value. */
+/**
+ * What the tests of the proofs share: keys, a context and its variations, every way of altering one value.
+ */
 import assert from 'node:assert/strict';
 import type { z } from 'zod';
 import { bigintToBytes, type Random } from '#src/core/bytes.js';
@@ -98,8 +100,8 @@ interface Alteration {
 
 /**
  * Everything that can be altered in `value`, found in the value itself, so that a field added to a proof is
- * covered without a change here. Integers also get each of `moduli` added and taken away: another representative of the same
- * residue, or the same power of an element.
+ * covered without a change here. Integers also get each of `moduli` added and taken away: another
+ * representative of the same residue, or the same power of an element.
  */
 function* alterations(value: unknown, moduli: readonly bigint[]): Generator<Alteration> {
   if (typeof value === 'bigint') {
@@ -136,7 +138,10 @@ function* alterationsOfList(list: readonly unknown[], moduli: readonly bigint[])
   yield { what: 'empty', value: [] };
 }
 
-/** Asserts that `verify` accepts `proof` and refuses it with any one thing altered; returns how many there were. */
+/**
+ * Asserts that `verify` accepts `proof` and refuses it with any one thing altered; returns how many there
+ * were.
+ */
 export function assertEveryAlterationRefused<P>(
   proof: P,
   moduli: readonly bigint[],
@@ -152,8 +157,8 @@ export function assertEveryAlterationRefused<P>(
 }
 
 /**
- * For each name a bound and whether a proof is accepted whose value of that name is v: asserts that ±bound is and
- * that nothing beyond is.
+ * For each name a bound and whether a proof is accepted whose value of that name is v: asserts that ±bound is
+ * and that nothing beyond is.
  */
 export function assertBoundaries(
   values: Readonly<Record<string, readonly [bound: bigint, accepts: (v: bigint) => boolean]>>,
@@ -167,8 +172,9 @@ export function assertBoundaries(
 }
 
 /**
- * Asserts that `schema` bounds the integers of `proof`: each field takes 2^bits − 1 and not 2^bits. Lists are tried
- * in their first item. No field may be missing from `bits`, none from a message, and no other may be in one.
+ * Asserts that `schema` bounds the integers of `proof`: each field takes 2^bits − 1 and not 2^bits. Lists are
+ * tried in their first item. No field may be missing from `bits`, none from a message, and no other may be in
+ * one.
  */
 export function assertSchemaBounds<P extends object>(
   schema: z.ZodType<P>,
@@ -193,8 +199,9 @@ export function assertSchemaBounds<P extends object>(
 export const DRAWN_UNIT = 12345n;
 
 /**
- * A generator with which the k-th value drawn from a range ±bound is −bound + k, k = 0, 1, …, and every unit is
- * {@link DRAWN_UNIT}: what a prover makes of it shows the bounds of its masks, and that no mask is used twice.
+ * A generator with which the k-th value drawn from a range ±bound is −bound + k, k = 0, 1, …, and every unit
+ * is {@link DRAWN_UNIT}: what a prover makes of it shows the bounds of its masks, and that no mask is used
+ * twice.
  */
 export function leastDraws({ modulusBits } = LEVEL): Random {
   let count = 0n;

@@ -1,6 +1,6 @@
 /**
- * Keys, set-ups and signatures among parties in memory. Paillier keys come from the stored test primes; a set-up
- * made here directly, without its proofs or base transfers, is only for tests of what comes after it.
+ * Keys, set-ups and signatures among parties in memory. Paillier keys come from the stored test primes; a
+ * set-up made here directly, without its proofs or base transfers, is only for tests of what comes after it.
  */
 
 import { bigintToBytes, randomBytes, Secret } from '#src/core/bytes.js';

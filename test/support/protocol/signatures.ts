@@ -1,4 +1,7 @@
-/** Checks signatures with other programs' code: OpenSSL verifies them, and noble finds the key by the recovery id. */
+/**
+ * Checks signatures with other programs' code: OpenSSL verifies them, and noble finds the key by the recovery
+ * id.
+ */
 import assert from 'node:assert/strict';
 import { createHash, createPublicKey, verify as opensslVerify } from 'node:crypto';
 import { p256 } from '@noble/curves/nist.js';

@@ -1,6 +1,7 @@
 /**
- * What daemons of a release leave behind in the middle of their work: journals with open requests and stored partial signatures, freezes, history,
- * sums, an unfinished lot, and a recovered folder. test/fixtures/daemons-VERSION has it. release.ts has the keys and backups.
+ * What daemons of a release leave behind in the middle of their work: journals with open requests and stored
+ * partial signatures, freezes, history, sums, an unfinished lot, and a recovered folder.
+ * test/fixtures/daemons-VERSION has it. release.ts has the keys and backups.
  */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
@@ -78,7 +79,9 @@ Every later version must go on with them: never make them anew. The passphrase i
 It and the passkey protect nothing else.
 `;
 
-/** What a state folder holds beside its keys, as far as no daemon tells it. Reads every value of the journal. */
+/**
+ * What a state folder holds beside its keys, as far as no daemon tells it. Reads every value of the journal.
+ */
 export async function insideOf(state: string, party: string): Promise<object> {
   using store = await openKeystore(state, { party });
   using journal = Journal.open({

@@ -1,4 +1,7 @@
-/** Starts the command. Once its working folder has a file `kill-SELF`, a daemon dies just before it would record a request as done. */
+/**
+ * Starts the command. Once its working folder has a file `kill-SELF`, a daemon dies just before it would
+ * record a request as done.
+ */
 import { existsSync } from 'node:fs';
 import { AuditLog } from '#src/storage/audit/log.js';
 

@@ -1,6 +1,6 @@
 /**
- * A cluster as its users reach it. An earlier commit runs it to record test/fixtures/cluster-COMMIT, and this version takes that fixture
- * over in test/cli/upgraded-cluster.test.ts or upgraded-busy-cluster.test.ts.
+ * A cluster as its users reach it. An earlier commit runs it to record test/fixtures/cluster-COMMIT, and this
+ * version takes that fixture over in test/cli/upgraded-cluster.test.ts or upgraded-busy-cluster.test.ts.
  */
 import assert from 'node:assert/strict';
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -80,7 +80,10 @@ export class OldCluster implements Disposable {
     return stdout;
   }
 
-  /** Creates and starts a 2-of-3 cluster under an approval policy. `more` has further fields of cluster.json and of each party's settings. */
+  /**
+   * Creates and starts a 2-of-3 cluster under an approval policy. `more` has further fields of cluster.json
+   * and of each party's settings.
+   */
   async install(policy: object, more: Partial<Record<Party | 'cluster', object>> = {}): Promise<void> {
     const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
     const parties = [];
@@ -191,7 +194,10 @@ export class OldCluster implements Disposable {
     return JSON.parse(reply.text);
   }
 
-  /** `person` approves the request `wanted`, or the only open one, at the console of `self`. Returns the answer of the daemon. */
+  /**
+   * `person` approves the request `wanted`, or the only open one, at the console of `self`. Returns the
+   * answer of the daemon.
+   */
   async approve(self: Party, person: string, authenticator: Authenticator, wanted?: string): Promise<Answer> {
     const { hash: policy } = await this.order(self, 'approval-policy');
     const decided = { person, decision: 'approved', until: Date.now() + 3_600_000, policy } as const;
@@ -205,7 +211,10 @@ export class OldCluster implements Disposable {
     }, `a request waits at ${self}`);
   }
 
-  /** Asks for all that rules, sums and rights forbid once 0.8 of the daily ether is paid. Returns the error code of each order. */
+  /**
+   * Asks for all that rules, sums and rights forbid once 0.8 of the daily ether is paid. Returns the error
+   * code of each order.
+   */
   async refusals({ shop, removed }: Outside['tokens']): Promise<Record<string, string>> {
     const pay = (message: Buffer) => () => this.askAsClient(shop, signing('treasury', message));
     const orders = {

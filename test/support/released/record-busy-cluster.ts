@@ -1,4 +1,7 @@
-/** Has a built checkout of 9091e883 write test/fixtures/cluster-9091e883: `node dist/test/support/released/record-busy-cluster.js CHECKOUT`. */
+/**
+ * Has a built checkout of 9091e883 write test/fixtures/cluster-9091e883: `node
+ * dist/test/support/released/record-busy-cluster.js CHECKOUT`.
+ */
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';

@@ -1,4 +1,7 @@
-/** Has a built checkout of 674ad75 write test/fixtures/cluster-674ad75: `node dist/test/support/released/record-old-cluster.js CHECKOUT`. */
+/**
+ * Has a built checkout of 674ad75 write test/fixtures/cluster-674ad75: `node
+ * dist/test/support/released/record-old-cluster.js CHECKOUT`.
+ */
 import { resolve } from 'node:path';
 import { enrolmentId } from '#src/approvals/enrolments.js';
 import type { Answer } from '../../interface/product.js';

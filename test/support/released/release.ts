@@ -1,6 +1,7 @@
 /**
- * What a release leaves behind for all later ones to read: the state folders of three parties in which everything has
- * happened that leaves traces there, and backups of every kind. test/fixtures/release-VERSION has it.
+ * What a release leaves behind for all later ones to read: the state folders of three parties in which
+ * everything has happened that leaves traces there, and backups of every kind. test/fixtures/release-VERSION
+ * has it.
  */
 import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +25,10 @@ import { saveState } from './state-folders.js';
 export const PARTIES = ['alice', 'bob', 'charlie'] as const;
 export const TRUSTEES = ['ann', 'ben'];
 
-/** Further keys, so that all curves have one. A key on a test network has backups of format 3. Bob's backups are KEY.backup. */
+/**
+ * Further keys, so that all curves have one. A key on a test network has backups of format 3. Bob's backups
+ * are KEY.backup.
+ */
 const FURTHER_KEYS = {
   edwards: { curve: 'Ed25519', kinds: ['text'] },
   taproot: { curve: 'BIP-340', kinds: ['bitcoin'], network: 'signet' },

@@ -1,4 +1,7 @@
-/** Schemas of messages as text, one line for each field: a reader and a comparison see what a message may hold. */
+/**
+ * Schemas of messages as text, one line for each field: a reader and a comparison see what a message may
+ * hold.
+ */
 import type { z } from 'zod';
 
 type Schema = z.core.$ZodType;

@@ -1,4 +1,6 @@
-/** The fields of a message, read off its schema: what a message can hold is known before any has been sent. */
+/**
+ * The fields of a message, read off its schema: what a message can hold is known before any has been sent.
+ */
 import type { z } from 'zod';
 
 export type FieldPath = readonly (string | number)[];
@@ -6,7 +8,9 @@ export type FieldPath = readonly (string | number)[];
 /** A place in a message of which a case is made. */
 export interface SchemaField {
   readonly path: FieldPath;
-  /** A leaf has no fields of its own; of a list, the first and the last item are fields; of a record, none. */
+  /**
+   * A leaf has no fields of its own; of a list, the first and the last item are fields; of a record, none.
+   */
   readonly kind: 'leaf' | 'list' | 'object' | 'record';
 }
 
@@ -26,13 +30,18 @@ const definitionOf = (schema: z.core.$ZodType): Definition => schema._zod.def as
 /** Schemas whose value is one thing on the wire. */
 const LEAVES = new Set(['custom', 'pipe', 'literal', 'string', 'number', 'boolean', 'union']);
 
-/** A list whose length the schema does not fix counts as one item: where that is missing, the table says so. */
+/**
+ * A list whose length the schema does not fix counts as one item: where that is missing, the table says so.
+ */
 function lengthOf({ checks = [] }: Definition): number {
   const fixed = checks.find(({ _zod }) => _zod.def.check === 'length_equals');
   return fixed?._zod.def.length ?? 1;
 }
 
-/** Every field of `schema`, outermost first. Throws for a kind of schema that the cases do not know how to change. */
+/**
+ * Every field of `schema`, outermost first. Throws for a kind of schema that the cases do not know how to
+ * change.
+ */
 export function fieldsOf(schema: z.core.$ZodType, path: FieldPath = []): readonly SchemaField[] {
   const definition = definitionOf(schema);
   const { type, shape, element, innerType } = definition;

@@ -1,4 +1,7 @@
-/** Shifts the date of a process by the milliseconds in its environment. `--import` loads this file into daemons and commands. */
+/**
+ * Shifts the date of a process by the milliseconds in its environment. `--import` loads this file into
+ * daemons and commands.
+ */
 export const SHIFT = 'ECDSA_MPC_TEST_DATE_SHIFT';
 
 export const RealDate: DateConstructor = Date;

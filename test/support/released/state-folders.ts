@@ -2,7 +2,10 @@
 import { chmodSync, cpSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Copies the state folder of a daemon that has ended, without its lock and sockets, and without the files `leftOut`. */
+/**
+ * Copies the state folder of a daemon that has ended, without its lock and sockets, and without the files
+ * `leftOut`.
+ */
 export function saveState(state: string, copy: string, ...leftOut: readonly string[]): void {
   const filter = (path: string): boolean =>
     !/\/lock[^/]*$|\.sock$/.test(path) && !leftOut.some((name) => path.endsWith(name));

@@ -1,15 +1,17 @@
 /**
- * Writes down every secret of a process and of its threads, for a test that searches what the process has put out.
- * Loaded before the program with `--import`, it watches the places that every secret passes: the system's generator,
- * the making of a {@link Secret}, and the wiping of an array. Some of what it records is public all the same, such as
- * the salt of a backup.
+ * Writes down every secret of a process and of its threads, for a test that searches what the process has put
+ * out. Loaded before the program with `--import`, it watches the places that every secret passes: the
+ * system's generator, the making of a {@link Secret}, and the wiping of an array. Some of what it records is
+ * public all the same, such as the salt of a backup.
  */
 import crypto from 'node:crypto';
 import { appendFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { Secret } from '#src/core/bytes.js';
 
-/** Shorter values are too likely to turn up by chance; longer ones are files and tables, not single values. */
+/**
+ * Shorter values are too likely to turn up by chance; longer ones are files and tables, not single values.
+ */
 const LENGTHS = { least: 16, most: 4096 };
 
 const file = process.env.SECRET_RECORD;

@@ -16,8 +16,8 @@ function piecesOf(text: string, length: number): ReadonlySet<string> {
 }
 
 /**
- * A piece of `text` from its middle, because its ends depend on what stands beside it, or on leading zeros; none of
- * what is too short or too plain to be told from other text.
+ * A piece of `text` from its middle, because its ends depend on what stands beside it, or on leading zeros;
+ * none of what is too short or too plain to be told from other text.
  */
 function middle(text: string, length: number): string | undefined {
   const start = Math.floor((text.length - length) / 2);

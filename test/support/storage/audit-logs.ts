@@ -1,4 +1,7 @@
-/** Audit logs for tests: what three parties record of what they do together, and logs forged as a daemon never would. */
+/**
+ * Audit logs for tests: what three parties record of what they do together, and logs forged as a daemon never
+ * would.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { PartyName } from '#src/core/errors.js';

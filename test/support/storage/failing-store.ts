@@ -3,7 +3,10 @@ import { MpcError, type PartyName } from '#src/core/errors.js';
 import type { Keystore } from '#src/storage/keystore/keystore.js';
 import type { CommandOptions } from './stores.js';
 
-/** A store of `victim` that fails at a call of `method`, the first one unless told, before or after it takes effect. */
+/**
+ * A store of `victim` that fails at a call of `method`, the first one unless told, before or after it takes
+ * effect.
+ */
 export const failing =
   (
     victim: PartyName,

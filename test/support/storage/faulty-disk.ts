@@ -1,6 +1,6 @@
 /**
- * A disk that fails, or a process that dies, at a chosen call of node:fs. The functions of the module itself are
- * replaced for the time of an action, so the code under test needs no hook.
+ * A disk that fails, or a process that dies, at a chosen call of node:fs. The functions of the module itself
+ * are replaced for the time of an action, so the code under test needs no hook.
  */
 import { createRequire, syncBuiltinESMExports } from 'node:module';
 
@@ -33,8 +33,9 @@ export interface Call {
 export interface Fault {
   readonly at: number;
   /**
-   * `dies`: the call does nothing, and so does every later one; `dies writing`: likewise, but half of what the call
-   * was to write is written; `fails`: this call alone fails; `fails writing`: likewise, and half of it is written.
+   * `dies`: the call does nothing, and so does every later one; `dies writing`: likewise, but half of what
+   * the call was to write is written; `fails`: this call alone fails; `fails writing`: likewise, and half of
+   * it is written.
    */
   readonly kind: 'dies' | 'dies writing' | 'fails' | 'fails writing';
 }
@@ -47,8 +48,8 @@ const isChange = (name: string, args: readonly unknown[]): boolean =>
   name !== 'openSync' || (args[1] !== 'r' && (typeof args[1] !== 'number' || (args[1] & 3) !== 0));
 
 /**
- * Puts `handle` in the place of every call that changes the disk, until the returned function is called. The call
- * happens when `handle` performs it, as it was meant or with other arguments.
+ * Puts `handle` in the place of every call that changes the disk, until the returned function is called. The
+ * call happens when `handle` performs it, as it was meant or with other arguments.
  */
 export function interceptChanges(
   handle: (call: Call, perform: (...args: readonly unknown[]) => unknown) => unknown,
@@ -77,7 +78,10 @@ export function interceptChanges(
 /** What is left of what was to be written when half of it is. */
 export const halfOf = (bytes: Uint8Array): Uint8Array => bytes.subarray(0, bytes.length / 2);
 
-/** Runs `action` on a disk with that fault; returns the calls that succeeded, and what the action threw, if it did. */
+/**
+ * Runs `action` on a disk with that fault; returns the calls that succeeded, and what the action threw, if it
+ * did.
+ */
 export function onFaultyDisk(
   action: () => void,
   fault?: Fault,

@@ -18,7 +18,9 @@ export class FolderInMemory {
   /** No array in `files` is ever changed, so a copy of the map is an image of the disk. */
   constructor(readonly files = new Map<string, Uint8Array>()) {}
 
-  /** Takes away some of the bytes that were not synced: as many as `below` says, of one more than there are. */
+  /**
+   * Takes away some of the bytes that were not synced: as many as `below` says, of one more than there are.
+   */
   cutPower(below: (bound: number) => number): void {
     for (const [name, durable] of this.#durable) {
       const bytes = this.files.get(name);

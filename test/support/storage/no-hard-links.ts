@@ -1,4 +1,7 @@
-/** Imported first, it makes node:fs behave as on a file system without hard links, such as FAT and many network mounts. */
+/**
+ * Imported first, it makes node:fs behave as on a file system without hard links, such as FAT and many
+ * network mounts.
+ */
 import { createRequire, syncBuiltinESMExports } from 'node:module';
 
 const fs = createRequire(import.meta.url)('node:fs');

@@ -1,4 +1,7 @@
-/** Keys to store: sharings with their shares, set-ups with random secrets, and keystores in a folder of their own. */
+/**
+ * Keys to store: sharings with their shares, set-ups with random secrets, and keystores in a folder of their
+ * own.
+ */
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -4,8 +4,8 @@
  * either event to a user must first await `context.synced()`.
  *
  * This folder stores durable requests and their results, and resumes them after a restart. `store.ts` has the
- * journal tables, `catalogue.ts` the in-memory index and the quotas, `reconcile.ts` the repairs after a crash,
- * and `resuming.ts` reopens the stored requests.
+ * journal tables, `catalogue.ts` the in-memory index and the quotas, `reconcile.ts` the repairs after a
+ * crash, and `resuming.ts` reopens the stored requests.
  */
 
 import { whenAborted } from '../../../core/abort-signal.js';
@@ -120,8 +120,8 @@ export class DurableRequests {
   }
 
   /**
-   * Opens a request that is durable from the start. See {@link RequestRunner.open}. Throws `UNREACHABLE` if the
-   * owner's quota is used up.
+   * Opens a request that is durable from the start. See {@link RequestRunner.open}. Throws `UNREACHABLE` if
+   * the owner's quota is used up.
    */
   open(request: ValidRequest, caller: RequestCaller, durableOptions: DurableOptions = {}): OwnRequest {
     invariant(mayBeDurable(request.operation.name), 'a request with a private key was to last');

@@ -34,8 +34,8 @@ export const forgetSession = (): void => sessionStorage.removeItem(SESSION_STORA
 export const session: { person: string | undefined } = { person: undefined };
 
 /**
- * Sends a POST with `input` as its body, or a GET if there is no `input`. Throws {@link ResponseError} for an error
- * response, or the error of `fetch` if the daemon cannot be reached.
+ * Sends a POST with `input` as its body, or a GET if there is no `input`. Throws {@link ResponseError} for an
+ * error response, or the error of `fetch` if the daemon cannot be reached.
  */
 export async function fetched(
   path: string,

@@ -19,7 +19,10 @@ const callersOf = memoized((cluster: Cluster) => new Callers(cluster));
 const isBeingSent = (transaction: SentTransaction | undefined): boolean =>
   transaction?.state === 'queued' || transaction?.state === 'sent';
 
-/** `during` waits, and keeps the faults of the history going for so long. `false` means that the step had nothing to act on. */
+/**
+ * `during` waits, and keeps the faults of the history going for so long. `false` means that the step had
+ * nothing to act on.
+ */
 export function chainHandlers(
   clusterOf: () => Cluster,
   during: (step: { readonly millis: number }) => Promise<void>,

@@ -1,12 +1,19 @@
-/** The end of the payments of a history. The chain takes what it gets, and then the party's records are compared with it. */
+/**
+ * The end of the payments of a history. The chain takes what it gets, and then the party's records are
+ * compared with it.
+ */
 import type { Cluster } from '../cluster.js';
 import { MINUTE } from '../plan.js';
 import { recordsOf } from './records.js';
 
-/** Within this time an outbox has sent what is due, raised its alert for a gap, or seen that a block is final. */
+/**
+ * Within this time an outbox has sent what is due, raised its alert for a gap, or seen that a block is final.
+ */
 const QUIET_MILLIS = 4 * MINUTE;
 
-/** `finishRequests` has approvers work off their consoles. A payment that moves into a gap needs them again. */
+/**
+ * `finishRequests` has approvers work off their consoles. A payment that moves into a gap needs them again.
+ */
 export async function settlePayments(cluster: Cluster, finishRequests: () => Promise<void>): Promise<void> {
   const { endpoint, world, trace } = cluster;
   const { chain, party } = endpoint;

@@ -1,4 +1,7 @@
-/** Programs that pay with `eth_sendTransaction`. They retry all but rejections, and follow the advice of errors and of the manual. */
+/**
+ * Programs that pay with `eth_sendTransaction`. They retry all but rejections, and follow the advice of
+ * errors and of the manual.
+ */
 import type { SentTransaction } from '#src/core/sent-transaction.js';
 import type { Cluster } from '../cluster.js';
 import { PAYEES } from '../fixtures.js';
@@ -30,8 +33,8 @@ const doubled = ({ maxFeePerGas, maxPriorityFeePerGas }: Fees): Fees => ({
 });
 
 /**
- * Whether the caller gives the transaction's nonce in its next call: because the error says so, or after a refusal, as the manual of
- * version 0.4 told programs that set their own fees.
+ * Whether the caller gives the transaction's nonce in its next call: because the error says so, or after a
+ * refusal, as the manual of version 0.4 told programs that set their own fees.
  */
 const takesNonce = ({ fees }: Step<'send'>, { state }: SentTransaction, message: string): boolean =>
   /give that nonce|same nonce/.test(message) || (state === 'refused' && fees !== 'daemon');
@@ -45,7 +48,10 @@ export class Callers {
     this.#cluster = cluster;
   }
 
-  /** Makes the payments of the step, one after the other. Returns whether the daemon has made a request for any. */
+  /**
+   * Makes the payments of the step, one after the other. Returns whether the daemon has made a request for
+   * any.
+   */
   async send(asked: Step<'send'>): Promise<boolean> {
     const { trace, endpoint } = this.#cluster;
     const { orders } = endpoint;
@@ -97,7 +103,9 @@ export class Callers {
     return isRunning || requests.some(({ id }) => isUnderWay(trace, id) && !isSigned(trace, id));
   }
 
-  /** Returns the hash, if the caller learns it. `previous` is the hash of the equal payment before this one. */
+  /**
+   * Returns the hash, if the caller learns it. `previous` is the hash of the equal payment before this one.
+   */
   async #pay(
     step: Step<'send'>,
     payment: Payment,
@@ -113,7 +121,8 @@ export class Callers {
       if (needsNonce) {
         const since = trace.facts.length;
         const pending = await endpoint.call('eth_getTransactionCount', [endpoint.orders.account, 'pending']);
-        // The manual asks to check the requests before a rerun. Nothing protects the rerun of a signed payment.
+        // The manual asks to check the requests before a rerun. Nothing protects the rerun of a signed
+        // payment.
         if (requestsOf(trace, payment.number).some(({ id }) => isSigned(trace, id))) return undefined;
         if (pending?.result === undefined) continue;
         const nonce = { value: Number(pending.result), from: 'pending', since } as const;

@@ -1,4 +1,7 @@
-/** The actions around the JSON-RPC endpoint, for the plan. The plan imports this file, so this file takes only types from the plan. */
+/**
+ * The actions around the JSON-RPC endpoint, for the plan. The plan imports this file, so this file takes only
+ * types from the plan.
+ */
 import type { Dice } from '../../world.js';
 import type { Setup } from '../plan.js';
 
@@ -27,7 +30,10 @@ export const CALLER_DRAWS = {
     /** In tenths of an ether. 30 needs approvers. */
     amount: dice.pick([1, 1, 4, 30, 30, 30]),
     payee: dice.oneIn(12) ? 1 : 0,
-    /** After `timeout`, ethers leaves its connection open, viem closes it, and the daemon tells Foundry to come back. */
+    /**
+     * After `timeout`, ethers leaves its connection open, viem closes it, and the daemon tells Foundry to
+     * come back.
+     */
     tool: dice.pick(['ethers', 'ethers', 'viem', 'foundry', 'patient'] as const),
     timeout: dice.pick([10_000, 10_000, 30_000]),
     /** The caller tries so often, with pauses of `pause`. */
@@ -35,7 +41,10 @@ export const CALLER_DRAWS = {
     pause: dice.pick([0, 1_000, 20_000, 20_000, 60_000, 60_000]),
     /** Who chooses the nonce: the daemon, or the caller, which asks for `pending` once or in each run. */
     nonce: dice.pick(['daemon', 'daemon', 'daemon', 'daemon', 'once', 'each run'] as const),
-    /** Fees that the caller gives differ in each run. The chain takes low ones only when all faults have stopped. */
+    /**
+     * Fees that the caller gives differ in each run. The chain takes low ones only when all faults have
+     * stopped.
+     */
     fees: dice.pick(['daemon', 'daemon', 'daemon', 'usual', 'low'] as const),
     /** The caller makes so many equal payments on purpose, one after the other. */
     count: dice.pick([1, 1, 1, 2]),

@@ -1,4 +1,7 @@
-/** The real JSON-RPC endpoint of one party, with the model node behind it, and stand-ins for the sockets of its callers. */
+/**
+ * The real JSON-RPC endpoint of one party, with the model node behind it, and stand-ins for the sockets of
+ * its callers.
+ */
 import { EventEmitter } from 'node:events';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { asMpcError } from '#src/core/errors.js';
@@ -19,8 +22,8 @@ import { Orders } from './orders.js';
 
 // Loading a library takes real time. That must not happen within a history.
 await preload('chains');
-// The endpoint gets an account's address together with its PEM, which needs both coordinates of a point of the real curve. The
-// treasury's key is chosen to be one.
+// The endpoint gets an account's address together with its PEM, which needs both coordinates of a point of
+// the real curve. The treasury's key is chosen to be one.
 Object.assign(curveByName('secp256k1').parameters, {
   encodeForUsers: (point: { toBytes(): Uint8Array }): Uint8Array => {
     const bytes = point.toBytes();
@@ -95,7 +98,10 @@ export class Endpoint {
       cluster.world.after(payment.approveAfter, () => approveByTwo(cluster, id));
   }
 
-  /** Undefined if the caller gets no answer. A lost machine takes the API client with it, and nobody adds that again. */
+  /**
+   * Undefined if the caller gets no answer. A lost machine takes the API client with it, and nobody adds that
+   * again.
+   */
   async call<T = string>(
     method: string,
     params: readonly unknown[],

@@ -1,4 +1,7 @@
-/** Replaces `request` of node:http in this process, so that the daemon's own client calls the model node. No socket is opened. */
+/**
+ * Replaces `request` of node:http in this process, so that the daemon's own client calls the model node. No
+ * socket is opened.
+ */
 import { EventEmitter } from 'node:events';
 import http from 'node:http';
 import { syncBuiltinESMExports } from 'node:module';

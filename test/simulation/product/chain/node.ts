@@ -1,6 +1,6 @@
 /**
- * The node that the endpoint's settings name, with its faults. It answers as geth does. It checks no signature, since the curve is a
- * stand-in: every transaction is one of the treasury.
+ * The node that the endpoint's settings name, with its faults. It answers as geth does. It checks no
+ * signature, since the curve is a stand-in: every transaction is one of the treasury.
  */
 import { Transaction } from 'micro-eth-signer';
 import type { Cluster } from '../cluster.js';

@@ -1,6 +1,7 @@
 /**
- * What callers mean to pay, and which of these payments each transaction of the daemon serves. The value tells payments apart: each
- * step `send` pays some wei less than its amount. The tip tells apart the calls in which the caller gives the fees.
+ * What callers mean to pay, and which of these payments each transaction of the daemon serves. The value
+ * tells payments apart: each step `send` pays some wei less than its amount. The tip tells apart the calls in
+ * which the caller gives the fees.
  */
 import { Transaction } from 'micro-eth-signer';
 import type { Cluster } from '../cluster.js';
@@ -66,7 +67,10 @@ export class Orders {
     return this.#byMessage.get(number);
   }
 
-  /** Makes a transaction that the daemon has filled in known to the observer. Of equal payments, only the newest is unsigned. */
+  /**
+   * Makes a transaction that the daemon has filled in known to the observer. Of equal payments, only the
+   * newest is unsigned.
+   */
   register(unsigned: Uint8Array): void {
     const { messages } = this.#cluster;
     const digest = sha256(unsigned).toString('hex');

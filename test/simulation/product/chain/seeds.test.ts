@@ -1,4 +1,5 @@
-// Seeds of the simulation of the whole product that pay through JSON-RPC, and bugs that are planted in the outbox on purpose.
+// Seeds of the simulation of the whole product that pay through JSON-RPC, and bugs that are planted in the
+// outbox on purpose.
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { NodeRateLimit } from '#src/endpoints/http/ethereum/rate-limit.js';

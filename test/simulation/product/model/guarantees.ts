@@ -1,4 +1,7 @@
-/** The guarantees G1 to G9 of docs/security/guarantees.md, as checks of a trace. Each check yields the facts that contradict it, with a sentence. */
+/**
+ * The guarantees G1 to G9 of docs/security/guarantees.md, as checks of a trace. Each check yields the facts
+ * that contradict it, with a sentence.
+ */
 import { PAYMENT_CHECKS } from './payment-guarantees.js';
 import {
   allowingAt,
@@ -33,8 +36,9 @@ const isByMajority = ({ operation }: Fact<'requested'>): boolean =>
   operation === 'approvals' || operation === 'unfreeze';
 
 /**
- * Each time that an honest party has acted on a request, with the moments at which it may have committed itself. For a signing that
- * is exact. Otherwise the commit point lies between the start of the session and its effect.
+ * Each time that an honest party has acted on a request, with the moments at which it may have committed
+ * itself. For a signing that is exact. Otherwise the commit point lies between the start of the session and
+ * its effect.
  */
 function* commitments(
   trace: Trace,
@@ -117,7 +121,10 @@ export const CHECKS = {
     }
   },
 
-  /** Without a request, a party takes only attributes that an honest party has, or had when its machine was lost. */
+  /**
+   * Without a request, a party takes only attributes that an honest party has, or had when its machine was
+   * lost.
+   */
   *'G1 attributes'(trace) {
     for (const fact of trace.honest('key', { id: undefined })) {
       const { party, key, attributes, n } = fact;
@@ -200,7 +207,10 @@ export const CHECKS = {
     }
   },
 
-  /** The lifting of a suspension voids all earlier approvals of that approver, while its party is in the cluster. */
+  /**
+   * The lifting of a suspension voids all earlier approvals of that approver, while its party is in the
+   * cluster.
+   */
   *'G3 voided approval'(trace) {
     for (const [fact, request, moments] of commitments(trace)) {
       if (trace.cast.approval === 'auto' && !isByMajority(request)) continue;
@@ -325,7 +335,10 @@ export const CHECKS = {
     }
   },
 
-  /** A signed payment counts if only rules with a limit allowed it. It outlasts a lost machine if an honest cosigner does. */
+  /**
+   * A signed payment counts if only rules with a limit allowed it. It outlasts a lost machine if an honest
+   * cosigner does.
+   */
   *'G7 daily limit'(trace) {
     const counted: (Fact<'signing'> & { amount: number; nonce: number | undefined })[] = [];
     for (const signing of trace.cast.approval === 'policy' ? trace.honest('signing') : []) {
@@ -359,7 +372,8 @@ export const CHECKS = {
         continue;
       const { hash } = trace.last('policy', { party: called.party }, called.n)!;
       const files = [...new Map(trace.all('policy', {}, answer.n).map((each) => [each.hash, each.file]))];
-      // A payment may use the limit while it is open, and when it is signed. After a fault, a partial signature is enough.
+      // A payment may use the limit while it is open, and when it is signed. After a fault, a partial
+      // signature is enough.
       const mayCount = actions.every((action) => CALM.includes(action)) ? 'effect' : 'signing';
       const used = totalOf(
         trace
@@ -375,7 +389,9 @@ export const CHECKS = {
     }
   },
 
-  /** A party that was down during a policy change denies no payment by the policy that it is about to replace. */
+  /**
+   * A party that was down during a policy change denies no payment by the policy that it is about to replace.
+   */
   *'G8 catch-up'(trace) {
     for (const [called, request, answer] of unopposedPayments(trace)) {
       const { party } = called;
@@ -534,7 +550,10 @@ export const CHECKS = {
         yield [probe, `${probe.party} cannot sign with ${probe.key} in the end: ${probe.failure}`];
   },
 
-  /** The other checks hold at each step of a procedure. This one sees to it that procedures also come to their end. */
+  /**
+   * The other checks hold at each step of a procedure. This one sees to it that procedures also come to their
+   * end.
+   */
   *'G9 procedure'(trace) {
     for (const followed of trace.all('followed')) {
       const others = trace.actions(followed.n).filter((action) => !UNOBTRUSIVE.includes(action));

@@ -1,4 +1,5 @@
-// The checks in which the chain is the judge, on traces that are written out. Each example has a wrong and a right form.
+// The checks in which the chain is the judge, on traces that are written out. Each example has a wrong and a
+// right form.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PAYMENT_CHECKS } from './payment-guarantees.js';

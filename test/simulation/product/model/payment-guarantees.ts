@@ -33,7 +33,8 @@ function displacedBy(trace: Trace, request: PaymentRequest): PaymentRequest[] {
   // A replacement inherits the place of the transaction that it replaces.
   const [first = request] = rivals.filter(isOwn);
   const since = chosenAt(trace, first);
-  // `pending` does not skip an unsigned request whose caller gave the nonce, or a rerun of that caller would pay twice.
+  // `pending` does not skip an unsigned request whose caller gave the nonce, or a rerun of that caller would
+  // pay twice.
   const isShared = (other: PaymentRequest): boolean =>
     callOf(trace, first)?.nonce?.from === 'pending' &&
     callOf(trace, other)?.nonce !== undefined &&
@@ -70,7 +71,10 @@ export const PAYMENT_CHECKS = {
           yield [mined, `a payment is mined after its caller got ${answer.reason}`];
   },
 
-  /** A caller that gets the hash of an earlier, equal payment takes its own for made. A crash may lose that the hash was delivered. */
+  /**
+   * A caller that gets the hash of an earlier, equal payment takes its own for made. A crash may lose that
+   * the hash was delivered.
+   */
   *'G6 own hash'(trace) {
     for (const answer of trace.all('returned', { end: 'done' })) {
       const { payment } = trace.last('ordered', { call: answer.call })!;

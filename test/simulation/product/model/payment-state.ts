@@ -43,7 +43,10 @@ export const callOf = (trace: Trace, request: PaymentRequest): Fact<'ordered'> |
 export const isSigned = (trace: Trace, id: string, end = Infinity): boolean =>
   (trace.last('effect', { id }, end) ?? trace.last('tracked', { id }, end)) !== undefined;
 
-/** Whether the daemon has restarted before the request reached its disk. Nothing is ever heard of such a request again. */
+/**
+ * Whether the daemon has restarted before the request reached its disk. Nothing is ever heard of such a
+ * request again.
+ */
 function hasVanished(trace: Trace, id: string, end: number): boolean {
   const { party, n } = trace.last('requested', { id })!;
   return (
@@ -52,7 +55,10 @@ function hasVanished(trace: Trace, id: string, end: number): boolean {
   );
 }
 
-/** Whether the request has a claim to its nonce at the place `end`: it is open, or the daemon is to get its transaction mined. */
+/**
+ * Whether the request has a claim to its nonce at the place `end`: it is open, or the daemon is to get its
+ * transaction mined.
+ */
 export function isUnderWay(trace: Trace, id: string, end = Infinity): boolean {
   const state = trace.last('tracked', { id }, end)?.state;
   return (
@@ -63,7 +69,10 @@ export function isUnderWay(trace: Trace, id: string, end = Infinity): boolean {
   );
 }
 
-/** A condition of G6: a transaction that is reported as `replaced` can still be mined if the chain reorganises that block. */
+/**
+ * A condition of G6: a transaction that is reported as `replaced` can still be mined if the chain reorganises
+ * that block.
+ */
 export const isRevived = (trace: Trace, { id, nonce }: PaymentRequest): boolean =>
   trace.last('tracked', { id, state: 'replaced' }) !== undefined &&
   trace.last('unmined', { nonce }) !== undefined;

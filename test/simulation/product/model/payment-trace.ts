@@ -1,9 +1,15 @@
-/** What the model knows of the JSON-RPC endpoint and the chain. The party of each observation is that of the endpoint. */
+/**
+ * What the model knows of the JSON-RPC endpoint and the chain. The party of each observation is that of the
+ * endpoint.
+ */
 
 /** The payee of a transaction to the account itself. */
 export const OWN = '@own';
 
-/** What a message of `eth_sendTransaction` is for. Equal payments that are made on purpose have different numbers. */
+/**
+ * What a message of `eth_sendTransaction` is for. Equal payments that are made on purpose have different
+ * numbers.
+ */
 export interface Purpose {
   readonly payment: number;
   readonly nonce: number;
@@ -25,7 +31,10 @@ export interface PaymentObservations {
   ordered: {
     call: number;
     payment: number;
-    /** A nonce that the caller gives. The product has named it, and the caller may rely on what held at the place `since`. */
+    /**
+     * A nonce that the caller gives. The product has named it, and the caller may rely on what held at the
+     * place `since`.
+     */
     nonce?:
       | { readonly value: number; readonly from: 'pending' | 'advice'; readonly since: number }
       | undefined;
@@ -44,7 +53,10 @@ export interface PaymentObservations {
   unmined: { hash: string; nonce: number };
   /** The daemon calls the node before the pause is over that the node has asked for. */
   hurried: { method: string };
-  /** Minutes after all faults have stopped, the chain still waits for `nonce`. The party shows these records and alerts. */
+  /**
+   * Minutes after all faults have stopped, the chain still waits for `nonce`. The party shows these records
+   * and alerts.
+   */
   stalled: {
     nonce: number;
     transactions: readonly TransactionRecord[];

@@ -1,4 +1,7 @@
-/** What must be true at a party at some place of a trace: its prohibitions, the approvals that count, its rules and its shares. */
+/**
+ * What must be true at a party at some place of a trace: its prohibitions, the approvals that count, its
+ * rules and its shares.
+ */
 import type { ApprovalPolicy, Fact, Rule, Trace } from './trace.js';
 
 export const DAY = 86_400_000;
@@ -35,8 +38,9 @@ export const quorumOf = (
   );
 
 /**
- * Whether an honest party has stored the prohibition, and still exists. A dishonest party can lift its own suspensions at any time.
- * A party whose operator has lifted a suspension passes it on only while its signature can be checked.
+ * Whether an honest party has stored the prohibition, and still exists. A dishonest party can lift its own
+ * suspensions at any time. A party whose operator has lifted a suspension passes it on only while its
+ * signature can be checked.
  */
 export function isRemembered(trace: Trace, { n }: Moment, prohibition: Fact<'prohibited'>): boolean {
   const { name, what, party } = prohibition;
@@ -45,7 +49,8 @@ export function isRemembered(trace: Trace, { n }: Moment, prohibition: Fact<'pro
     isUncheckable && trace.last('lifted', { name, party: witness, isLocal: true }, n);
   const hasWitness = (at: number): boolean =>
     trace.honest('heard', { name }, at).some((each) => trace.survives(each, at) && !hasDropped(each.party));
-  // A party takes its former freeze only while it recovers. A dishonest party that alone has kept it can withhold it until later.
+  // A party takes its former freeze only while it recovers. A dishonest party that alone has kept it can
+  // withhold it until later.
   const recoveries =
     what === 'freeze' && prohibition.by === undefined
       ? trace.all('recovered', { party }, n).filter((each) => each.n > prohibition.n)
@@ -57,7 +62,9 @@ export function isRemembered(trace: Trace, { n }: Moment, prohibition: Fact<'pro
   );
 }
 
-/** Whether the party must know of the prohibition: it has stored it, perhaps on a machine that is lost by now. */
+/**
+ * Whether the party must know of the prohibition: it has stored it, perhaps on a machine that is lost by now.
+ */
 export const knows = (trace: Trace, at: Moment, prohibition: Fact<'prohibited'>): boolean =>
   isRemembered(trace, at, prohibition) &&
   trace.all('heard', { party: at.party, name: prohibition.name }, at.n).length > 0;
@@ -82,7 +89,9 @@ export const prohibitionsAt = (trace: Trace, at: Moment): Fact<'prohibited'>[] =
     .all('prohibited', {}, at.n)
     .filter((each) => isBinding(at, each) && knows(trace, at, each) && !liftingOf(trace, at, each));
 
-/** The approvals that were given under the party's approval policy, by approvers who are not suspended there. */
+/**
+ * The approvals that were given under the party's approval policy, by approvers who are not suspended there.
+ */
 export function approvalsAt(
   trace: Trace,
   at: Moment,
@@ -140,7 +149,10 @@ export const sharingOf = (trace: Trace, key: string, end = Infinity): Fact<'key'
 export const deletionOf = (trace: Trace, key: string, end = Infinity): Fact<'key'> | undefined =>
   trace.all('key', { key, isToBeDeleted: true }, end).find(({ id }) => id !== undefined);
 
-/** The holders that must have a share: they are in the cluster, and each machine that they lost had backups, with none reported missing. */
+/**
+ * The holders that must have a share: they are in the cluster, and each machine that they lost had backups,
+ * with none reported missing.
+ */
 export function intactHolders(trace: Trace, key: string): string[] {
   return holdersOf(sharingOf(trace, key)?.policy ?? '').filter((party) => {
     const since = trace.last('key', { party, key, share: 'complete' });

@@ -61,10 +61,16 @@ interface Observations extends PaymentObservations {
   accepted: { call: number; id: string };
   /** The caller has got an end. `failed` stands for every definite failure. */
   answered: { call: number; id?: string | undefined; end: 'done' | 'failed' | 'unknown'; reason: string };
-  /** The initiator has recorded the definite failure of a request without a caller: of a schedule, or of one key of a batch. */
+  /**
+   * The initiator has recorded the definite failure of a request without a caller: of a schedule, or of one
+   * key of a batch.
+   */
   failed: { id: string; reason: string };
   cancelled: { id: string };
-  /** A request of the initiator `party` stands in some audit log. `batch` is the request whose approvals serve it. */
+  /**
+   * A request of the initiator `party` stands in some audit log. `batch` is the request whose approvals serve
+   * it.
+   */
   requested: {
     id: string;
     operation: string;
@@ -74,7 +80,10 @@ interface Observations extends PaymentObservations {
   };
   /** A passkey has signed an approval at the console of `party`, under the approval policy with this hash. */
   approved: { id: string; approver: string; policy: string };
-  /** Somebody asks for a prohibition. Its subject is a request, an approver or a key. Without `by`, the operator asks. */
+  /**
+   * Somebody asks for a prohibition. Its subject is a request, an approver or a key. Without `by`, the
+   * operator asks.
+   */
   prohibited: {
     name: string;
     what: 'rejection' | 'suspension' | 'freeze';
@@ -114,9 +123,14 @@ interface Observations extends PaymentObservations {
   broke: { reason: string };
   /** The machine is lost. With `hasBackups`, its operator will recover from its backup folder. */
   lost: { hasBackups: boolean };
-  /** The operator has recovered shares with the recovery key of this number, perhaps from an old copy of the backup folder. */
+  /**
+   * The operator has recovered shares with the recovery key of this number, perhaps from an old copy of the
+   * backup folder.
+   */
   recovered: { recoveryKey: number; isStale: boolean };
-  /** The party encrypts a share to the recovery key of this number. A later key has replaced the earlier ones. */
+  /**
+   * The party encrypts a share to the recovery key of this number. A later key has replaced the earlier ones.
+   */
   'backed-up': { recoveryKey: number };
   /** The party records a freeze by its own operator. */
   frozen: { key: string };
@@ -126,13 +140,19 @@ interface Observations extends PaymentObservations {
   'new-ca': object;
   /** The operators have come to the end of a procedure, or have given it up because of `failure`. */
   followed: { action: string; failure: string | undefined };
-  /** All operators have lifted all suspensions. The approver has then approved at all consoles, and these do not count at the party. */
+  /**
+   * All operators have lifted all suspensions. The approver has then approved at all consoles, and these do
+   * not count at the party.
+   */
   reinstated: { approver: string; uncounted: readonly string[] };
   /** What the party shows when all faults have stopped. */
   status: {
     /** The approvers who are not suspended, and the usable keys that are not frozen. */
     unrestricted: readonly string[];
-    /** By each approver who is suspended anywhere, as far as the party shows: where, including the party itself. */
+    /**
+     * By each approver who is suspended anywhere, as far as the party shows: where, including the party
+     * itself.
+     */
     suspendedAt: Readonly<Record<string, readonly string[]>>;
     /** The peers and keys that `status` warns of. */
     differs: readonly string[];
@@ -195,7 +215,9 @@ export class Trace {
     return !this.cast.dishonest.includes(party);
   }
 
-  /** Whether the machine at which `fact` was seen still exists at the place `end`, and belongs to the cluster. */
+  /**
+   * Whether the machine at which `fact` was seen still exists at the place `end`, and belongs to the cluster.
+   */
   survives({ party, n }: Pick<Fact, 'party' | 'n'>, end = Infinity): boolean {
     return (this.last('lost', { party }, end)?.n ?? -1) < n && !this.last('left', { party }, end);
   }
