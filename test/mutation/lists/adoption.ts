@@ -1,7 +1,7 @@
 /** The first approval policy, and the commands that change a policy. */
 import type { Mutant } from '../mutant.js';
 
-const VOUCHING = { file: 'approvals/adoption', test: 'approvals/adoption', named: 'two parties must vouch' };
+const VOUCHING = { file: 'approvals/adoption', test: 'approvals/adoption', named: 'accepts an offered policy only if two parties vouch for its passkeys' };
 
 export const mutants: readonly Mutant[] = [
   { name: 'one party vouches for an offered policy', edits: [['.length >= 2', '.length >= 1']], ...VOUCHING },
@@ -15,13 +15,13 @@ export const mutants: readonly Mutant[] = [
     file: 'approvals/adoption',
     edits: [['ofOneName.length < 2', 'true']],
     test: 'approvals/adoption',
-    named: 'of several passkeys under one name',
+    named: 'if an approver has several new passkeys, selects only the one that the operator names',
   },
   {
     name: 'an edit may leave a rule impossible',
     file: 'approvals/edits',
     edits: [['rule.approvals > most', 'false']],
     test: 'approvals/edits',
-    named: 'no removal leaves a rule impossible',
+    named: 'rejects a removal that would make a rule impossible to satisfy or lock the policy',
   },
 ];

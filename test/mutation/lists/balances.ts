@@ -10,7 +10,7 @@ const on = (
     file,
     edits: [[from, to]],
     test: `approvals/balances-${chain}`,
-    named: 'change within the rules',
+    named: 'stay within the rules',
   }));
 
 export const mutants: readonly Mutant[] = [

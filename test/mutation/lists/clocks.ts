@@ -7,21 +7,21 @@ export const mutants: readonly Mutant[] = [
     file: 'daemon/steady-clock',
     edits: [['peers.every(', 'peers.some(']],
     test: 'daemon/steady-clock',
-    named: 'only together',
+    named: 'a jump is accepted early only if all peers confirm it, and peers cannot cause a jump',
   },
   {
     name: 'a peer with another wrong time confirms a step',
     file: 'daemon/steady-clock',
     edits: [['<= AGREEMENT_MILLIS', '>= 0']],
     test: 'daemon/steady-clock',
-    named: 'only together',
+    named: 'a jump is accepted early only if all peers confirm it, and peers cannot cause a jump',
   },
   {
     name: 'the journal deletes by a new time',
     file: 'storage/journal/journal',
     edits: [['compact(files, boundsOf(clock).settled', 'compact(files, boundsOf(clock).earliest']],
     test: 'daemon/steady-clock',
-    named: 'an idempotency key outlasts',
+    named: 'an idempotency key survives one wrong clock, all clocks being wrong, and a start with a',
   },
   {
     name: 'a start expires requests at once',
@@ -35,7 +35,7 @@ export const mutants: readonly Mutant[] = [
     file: 'approvals/spending',
     edits: [['countsAt(each, settled) ||', '']],
     test: 'approvals/spending',
-    named: 'forgets no amount',
+    named: 'a clock that was ahead drops no amount, and its entries expire a day after it is corrected',
   },
   {
     name: 'spend expires by an unconfirmed clock',

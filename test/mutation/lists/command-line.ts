@@ -7,7 +7,7 @@ export const mutants: readonly Mutant[] = [
     file: 'cli/find-self',
     edits: [['found.length === 1', 'true']],
     test: 'cli/find-self',
-    named: 'names nobody',
+    named: "one party's TLS key next to another party's state folder identifies no party",
   },
   {
     name: 'the environment names one party, and the state folder of another is used',
@@ -21,20 +21,20 @@ export const mutants: readonly Mutant[] = [
     file: 'cli/find-self',
     edits: [['...namedByPaths(options, parties)', '']],
     test: 'cli/find-self',
-    named: 'points at the folder of another',
+    named: 'a single private TLS key identifies the party, unless the command line names another',
   },
   {
     name: 'passphrase change: written files are not read back',
     file: 'party/change-passphrase',
     edits: [['!equalBytes(', 'false && equalBytes(']],
     test: 'storage/keystore/change-passphrase',
-    named: 'one that the disk garbles',
+    named: 'the old passphrase stays in force if a file is damaged, or is corrupted while being',
   },
   {
     name: 'passphrase change: an opening does not complete it',
     file: 'storage/keystore/keystore',
     edits: [['await settleStaging(folder);', '']],
     test: 'storage/keystore/change-passphrase',
-    named: 'everything opens with one of the passphrases',
+    named: 'all files open with one of the two passphrases if the process … at any call that changes',
   },
 ];

@@ -6,7 +6,7 @@ const ofClients = { test: 'service/client-paths' };
 const ofVerify = {
   file: 'approvals/recorded-conditions',
   test: 'approvals/rewritten-logs',
-  named: 'inner calls',
+  named: 'each inner call must match one of the recorded rules, and each rule needs its approvals',
 };
 
 export const mutants: readonly Mutant[] = [
@@ -14,34 +14,34 @@ export const mutants: readonly Mutant[] = [
     name: 'programs approve grave readings',
     ...ofPrograms,
     edits: [['lacking.length === 0', 'true']],
-    named: 'each grave reading',
+    named: 'a hook and "auto" can approve a high-risk message only if approveAlso lists all its risk',
   },
   {
     name: 'every program gets all facts',
     ...ofPrograms,
-    edits: [['knowsGrave ?', 'true ?']],
-    named: 'basic facts',
+    edits: [['knowsRiskFlags ?', 'true ?']],
+    named: 'a hook gets only the basic decoded fields unless approveAlso lists a risk flag',
   },
   {
     name: 'a client signs at any path',
     ...ofClients,
     file: 'service/handle-request',
-    edits: [['asker.checkRead?.(request.messages);', '']],
-    named: 'each message',
+    edits: [['requester.checkRead?.(request.messages);', '']],
+    named: 'a client can sign only at its allowed paths, also in a durable request',
   },
   {
     name: 'a client sends change to any path',
     ...ofClients,
     file: 'service/clients/paths',
     edits: [['const path of change', 'const path of []']],
-    named: 'each input',
+    named: "every input and change output of a PSBT must be at one of the client's paths",
   },
   {
     name: 'a client announces at any path',
     ...ofClients,
     file: 'service/clients/session',
     edits: [['checkPaths(this.client, [read]);', '']],
-    named: 'each input',
+    named: "every input and change output of a PSBT must be at one of the client's paths",
   },
   {
     name: 'a client gets every extended public key',

@@ -7,20 +7,20 @@ export const mutants: readonly Mutant[] = [
     file: 'storage/audit/log',
     edits: [['return hashes.includes(before)', 'return true']],
     test: 'storage/audit/log',
-    named: 'zeros in the last write',
+    named: 'repairs zero bytes in the last write, but treats earlier zero bytes as damage',
   },
   {
     name: 'a host name proves that the holder of a lock has ended',
     file: 'storage/keystore/lock',
     edits: [['isSameHost && holder.version === undefined', 'isSameHost']],
     test: 'storage/keystore/lock',
-    named: 'a lock of the same host name',
+    named: 'takes a lock with the same host name and another boot id only after seeing that it is not',
   },
   {
     name: 'a presignature is forgotten before its second use',
     file: 'storage/audit/log-comparison',
     edits: [['!comesLater?.(presignature)', 'true']],
     test: 'storage/audit/reading-plan',
-    named: 'faults and gaps are found',
+    named: 'finds errors and gaps across distant files, in any order',
   },
 ];

@@ -19,7 +19,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the first draft takes doubtful passkeys',
     file: 'approvals/adoption',
-    edits: [['isBeyondDoubt(confirmedOf(each.person, enrolments))', 'true']],
+    edits: [['isUnambiguous(confirmedOf(each.person, enrolments))', 'true']],
     test: 'approvals/adoption',
     named: 'only the first approvers',
   },
@@ -42,7 +42,7 @@ export const mutants: readonly Mutant[] = [
     file: 'approvals/enrolments',
     edits: [['Math.max(uninvited, 0)', '0']],
     test: 'approvals/enrolments',
-    named: 'push out no invited one',
+    named: 'uninvited passkeys never push out an invited one',
   },
   {
     name: 'a setup that starts over inherits invitations',
@@ -84,13 +84,13 @@ export const mutants: readonly Mutant[] = [
     file: 'endpoints/console/invitations',
     edits: [['!policyOf(policyApprovals).people.has(person)', 'true']],
     test: 'cli/new-passkeys',
-    named: 'that a session enrols',
+    named: 'a passkey that a console session enrols for an existing approver is added only by its',
   },
   {
     name: 'a change of groups adds a passkey',
     file: 'cli/actions/approvals-edit',
     edits: [['(groups ?? asks) === undefined', 'true']],
     test: 'cli/new-passkeys',
-    named: 'by its name, and by nothing else',
+    named: 'an invited passkey is added to a draft only when add-person names its approver',
   },
 ];

@@ -9,20 +9,20 @@ export const mutants: readonly Mutant[] = [
     file: 'daemon/keys/epochs',
     edits: [['if (isSatisfied(', 'if (false && isSatisfied(']],
     test,
-    named: 'stops no signature',
+    named: 'a single peer that claims newer shares cannot block signing or exhaust memory',
   },
   {
     name: 'claims about unknown keys fill the memory',
     file: 'daemon/keys/epochs',
     edits: [['claims.size < MAX_UNKNOWN', 'true']],
     test,
-    named: 'fills no memory',
+    named: 'a single peer that claims newer shares cannot block signing or exhaust memory',
   },
   {
     name: 'a party with a stale share is chosen first',
     file: 'daemon/requests/chooser',
     edits: [['this.#isStale(peer)', 'false']],
     test,
-    named: 'chosen last',
+    named: 'all parties report a party whose share predates a refresh, and choose it last for a quorum',
   },
 ];

@@ -26,7 +26,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the log takes a signing after a rejection',
     file: 'storage/audit/log',
-    edits: [['whyNotWritten', 'faultOf']],
+    edits: [['problemOfWriting', 'faultOf']],
     test: 'daemon/requests/gate',
     named: 'the audit log itself',
   },
@@ -35,7 +35,7 @@ export const mutants: readonly Mutant[] = [
     file: 'approvals/spending',
     edits: [['this.#reserved.add(entries);', ';']],
     test: 'daemon/approvals/spend-totals',
-    named: 'judged by their sum',
+    named: "checks the total of a session's requests against the limit before the session begins",
   },
   {
     name: 'a rejection does not deny',
@@ -70,7 +70,7 @@ export const mutants: readonly Mutant[] = [
     file: 'daemon/approvals/policy-approvals',
     edits: [["mode === 'auto' ||", '']],
     test: 'daemon/requests/reviews',
-    named: 'in place of "auto"',
+    named: 'approvers decide on a policy change if the mode is "auto" or a hook, but not if it is',
   },
   {
     name: 'a waiting request keeps its old quorum',
@@ -91,14 +91,14 @@ export const mutants: readonly Mutant[] = [
     file: 'daemon/requests/peer-answers',
     edits: [['own.quorumTracker.lapses <= MAX_ATTEMPTS', 'true']],
     test: 'daemon/requests/reviews',
-    named: 'in turn',
+    named: 'a peer that alternates between waiting and approving cannot fill the output',
   },
   {
     name: 'a running batch goes back to waiting',
     file: 'daemon/requests/participant',
-    edits: [['this.#requests.lots.hasBegun(open.request)', 'false']],
+    edits: [['this.#requests.batchOperations.hasStarted(open.request)', 'false']],
     test: 'daemon/batch-operations/approval',
-    named: 'has begun does not go back',
+    named: 'a batch operation that has begun does not return to waiting, because each key is',
   },
   {
     name: 'a trusted peer freezes after the recovery',
@@ -110,15 +110,15 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the hours of a lifting count only now',
     file: 'daemon/statements/approver-freezes',
-    edits: [['new Date(madeOf(lifting.nonce)),', '']],
+    edits: [['new Date(creationTimeOf(lifting.nonce)),', '']],
     test: 'daemon/freezes/approvers',
-    named: 'hours of its rule',
+    named: "accepts a relayed lifting if its rule's hours include the time of the request or the",
   },
   {
     name: "the gate ignores a batch's rejection",
     file: 'daemon/requests/gate',
     edits: [['(facts.lot && decisions.rejectionOf(facts.lot))', 'undefined']],
     test: 'daemon/batch-operations/approval',
-    named: 'whose batch is rejected',
+    named: 'the gate stops a request whose batch operation was rejected, even if nothing else has',
   },
 ];

@@ -68,7 +68,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'every busy key gets a large pool',
     file: 'daemon/presignatures/pool',
-    edits: [['Math.min(most, demand.size + room)', 'most']],
+    edits: [['Math.min(most, demand.size + spareCapacity)', 'most']],
     test: 'daemon/presignatures/demand',
     named: 'a hundred busy keys',
   },

@@ -10,7 +10,7 @@ export const mutants: readonly Mutant[] = [
     file: 'party/operations/keygen',
     edits: [['sharing.history?.network === network', 'true']],
     test: 'party/operations',
-    named: 'a pending key is completed only',
+    named: 'key generation: completes a pending key only if operation, signing policy and attributes',
   },
   {
     name: 'a refresh forgets the network',

@@ -6,13 +6,13 @@ const where = { file: 'daemon/requests/peer-pacing', test: 'daemon/requests/peer
 export const mutants: readonly Mutant[] = [
   {
     name: 'invented clients fill the log',
-    edits: [['asker.used < this.#free', 'asker.used < ALLOWANCE / 2']],
-    named: 'invents clients',
+    edits: [['requester.used < this.#free', 'requester.used < ALLOWANCE / 2']],
+    named: 'a peer cannot exceed its allowance by inventing clients',
     ...where,
   },
   {
     name: 'one client takes the whole allowance',
-    edits: [['asker.used < this.#free', '0 < this.#free']],
+    edits: [['requester.used < this.#free', '0 < this.#free']],
     named: 'half of the allowance',
     ...where,
   },

@@ -1,7 +1,7 @@
 /** Attestations, the headers of tokens, the JWKS, and the plug-in for cosign. */
 import type { Mutant } from '../mutant.js';
 
-const ofStatements = { file: 'content/in-toto', test: 'content/dsse', named: 'a statement that is faulty' };
+const ofStatements = { file: 'content/in-toto', test: 'content/dsse', named: 'rejects a statement that is invalid, or that consumers could interpret in two ways' };
 const ofEnvelopes = { file: 'content/dsse', test: 'content/dsse' };
 const ofHeaders = {
   file: 'content/jwt-header',
@@ -16,20 +16,20 @@ export const mutants: readonly Mutant[] = [
     file: 'content/in-toto',
     edits: [["first === 'predicate'", 'true']],
     test: 'content/dsse',
-    named: 'only the variables of a build',
+    named: 'only the names of build variables may differ in case alone',
   },
   {
     name: 'a key may sign dsse and text',
     ...ofEnvelopes,
     file: 'content/content',
     edits: [["names.includes('dsse') && names.includes('text')", 'false']],
-    named: 'no key signs both kinds',
+    named: 'an attestation is also a valid text, so a key cannot sign both message types',
   },
   {
     name: 'a payload may have any length',
     ...ofEnvelopes,
     edits: [['payload.length !== Number(length)', 'false']],
-    named: 'one encoding',
+    named: 'accepts only the canonical pre-authentication encoding',
   },
   {
     name: 'a payload type passes for that of a predicate',
@@ -47,14 +47,14 @@ export const mutants: readonly Mutant[] = [
     name: 'an artifact without a name is passed over',
     ...ofStatements,
     edits: [['names.length === artifacts.length', 'true']],
-    named: 'the names are not known',
+    named: 'omits the decoded field names if an artifact has no name',
   },
   {
     name: 'a rule for certificates allows attestations',
     file: 'approvals/kind-condition',
-    edits: [['isForOthers(judged.rule)', 'false']],
+    edits: [['isForOtherMessageTypes(judged.rule)', 'false']],
     test: 'approvals/attestations',
-    named: 'unless it names the kind',
+    named: 'a rule with names or type allows attestations only if it lists the message type dsse',
   },
   { name: 'jwk may be any key', ...ofHeaders, edits: [['!isSameKey({ kty, crv, x, y }, own)', 'false']] },
   { name: 'jwk may have any member', ...ofHeaders, edits: [['other !== undefined', 'false']] },
@@ -64,7 +64,7 @@ export const mutants: readonly Mutant[] = [
     name: 'jku is not grave',
     ...ofHeaders,
     edits: [['name in header', 'false']],
-    named: 'where to fetch a key',
+    named: 'a header with a key URL or an ACME URL has a risk flag',
   },
   {
     name: 'anybody gets every JWKS',

@@ -7,7 +7,7 @@ export const mutants: readonly Mutant[] = [
     file: 'approvals/replacements',
     edits: [['group.common.filter((each) => consumes.includes(each))', '[...group.common, ...consumes]']],
     test: 'approvals/replacements',
-    named: 'one common input',
+    named: 'transactions form a group only if they all share an input, whether in one request or in',
   },
   {
     name: 'an expired group gives room',
@@ -35,6 +35,6 @@ export const mutants: readonly Mutant[] = [
     file: 'approvals/spending',
     edits: [['this.#replacements.store(file.groups);', ';']],
     test: 'approvals/replacements',
-    named: 'the totals lack',
+    named: 'a group that is missing from the spend totals gives a replacement no discount, even after',
   },
 ];

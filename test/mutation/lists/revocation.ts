@@ -10,21 +10,21 @@ export const mutants: readonly Mutant[] = [
     file: 'content/x509/cursor',
     test,
     edits: [['if (!this.isAtEnd)', 'if (false)']],
-    named: 'read differently',
+    named: 'that verifiers could interpret differently',
   },
   {
     name: 'an extension may stand twice',
     file: 'content/x509/revocation',
     test,
     edits: [['other.id === id', 'false']],
-    named: 'read differently',
+    named: 'that verifiers could interpret differently',
   },
   {
     name: 'a date in the future revokes',
     file: 'content/x509/revocation',
     test,
     edits: [['at > from + DAY', 'false']],
-    named: 'leaves',
+    named: 'certificate valid',
   },
   {
     name: 'only the last entry can be grave',
@@ -36,7 +36,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a rule for certificates allows lists',
     ...ofRules,
-    edits: [['REVOCATION_KINDS.has(kind) && isForOthers', 'false && isForOthers']],
+    edits: [['REVOCATION_KINDS.has(kind) && isForOtherMessageTypes', 'false && isForOtherMessageTypes']],
     named: 'allows neither',
   },
   {
@@ -49,7 +49,7 @@ export const mutants: readonly Mutant[] = [
     name: 'a future revocation passes for one',
     ...ofRules,
     edits: [['isAhead(facts.revokedFrom, judged.now)', 'false']],
-    named: 'still to come',
+    named: 'a rule without the status good rejects a revocation that is dated in the future',
   },
   {
     name: 'a full CRL says nothing of what it omits',

@@ -45,14 +45,14 @@ export const mutants: readonly Mutant[] = [
       'content/ssh/server',
       "servers.join(' ')",
       'first',
-      'see every server',
+      'approvers, hooks and denials show every server that has the host key',
     ],
     [
       'a host means its servers at all ports',
       'content/ssh/host-names',
       'own.has(port)',
       'true',
-      'leave out the port',
+      'a rule may omit the port, unless the same host has a different key on another port',
     ],
     [
       'a hashed name is any name',
@@ -66,7 +66,7 @@ export const mutants: readonly Mutant[] = [
       'approvals/host-conditions',
       'isHostPattern(name) ?',
       'false ?',
-      'is many servers',
+      'a pattern in known_hosts counts as many servers, and a negated name as none',
     ],
   ),
   ...killedBy(
@@ -98,14 +98,14 @@ export const mutants: readonly Mutant[] = [
       'approvals/name-patterns',
       'name.includes(ANY)',
       'name.startsWith(ANY)',
-      'needs wildcards',
+      'a name with a * at any position needs the wildcards field',
     ],
     [
       'a question mark is no wildcard in SSH',
       'approvals/name-patterns',
       '/[*?]/',
       '/[*]/',
-      'needs wildcards',
+      'a name with a * at any position needs the wildcards field',
     ],
   ),
   ...killedBy('approvals/rewritten-logs', [
@@ -129,7 +129,7 @@ export const mutants: readonly Mutant[] = [
       'content/bitcoin/inputs',
       '&& sequence <= DELAY',
       '',
-      'with a delay are refused',
+      'rejects inputs of other keys, inputs with an invalid amount, and unsupported timelocks',
     ],
     [
       'a long relative lock is not in the summary',
@@ -144,6 +144,6 @@ export const mutants: readonly Mutant[] = [
     'content/bitcoin/inputs',
     'isTaproot && sequence <= DELAY',
     'sequence <= DELAY',
-    'refused only where it delays',
+    'rejects a sequence number only if it sets a relative timelock',
   ]),
 ];

@@ -7,7 +7,7 @@ export const mutants: readonly Mutant[] = [
     file: 'storage/files/private',
     edits: [[' && isMountedReadOnly(path)', '']],
     test: 'storage/files/owners',
-    named: 'a process that is not root takes secrets',
+    named: 'a non-root process accepts secrets from Kubernetes volumes',
   },
   {
     name: 'one of two private keys is taken',
@@ -28,20 +28,20 @@ export const mutants: readonly Mutant[] = [
     file: 'cli/openssh-key',
     edits: [['equalBytes(group.multiplyBase(x).toUncompressed(), point)', 'true']],
     test: 'cli/private-key-file',
-    named: 'keys of OpenSSH that are damaged',
+    named: 'refuses OpenSSH keys that are damaged, need too many rounds or have another type, and',
   },
   {
     name: 'any user can make a folder pass for a volume of Kubernetes',
     file: 'storage/files/private',
     edits: [[' && data.uid === 0', '']],
     test: 'storage/files/owners',
-    named: 'a process that is not root takes secrets',
+    named: 'a non-root process accepts secrets from Kubernetes volumes',
   },
   {
     name: 'the raw bytes of a passphrase are not tried',
     file: 'core/saved-passphrase',
     edits: [['[given.clone(), ', '[']],
     test: 'storage/keystore/saved-passphrase',
-    named: 'a folder that was made from the raw bytes',
+    named: 'a folder that was created from the raw bytes of a file opens with that file',
   },
 ];

@@ -5,7 +5,7 @@ const session = { file: 'protocol/sign-schnorr', test: 'protocol/sign-schnorr' }
 const known = { ...session, test: 'protocol/known-answers/schnorr', named: 'the program gives' };
 const vectors = { file: 'crypto/schnorr/frost', test: 'crypto/schnorr/frost', named: 'RFC 9591' };
 const group = { file: 'crypto/curve/ed25519', test: 'crypto/curve/ed25519' };
-const recovered = { test: 'daemon/keys/recovery', named: 'a key on Ed25519 that all holders' };
+const recovered = { test: 'daemon/keys/recovery', named: 'an Ed25519 key that all holders recovered from single backups signs bytes, but no payment' };
 const life = { test: 'cli/ed25519' };
 
 export const mutants: readonly Mutant[] = [
@@ -113,14 +113,14 @@ export const mutants: readonly Mutant[] = [
     ...life,
     file: 'content/content',
     edits: [['[32, 64].includes(message.length)', 'false']],
-    named: 'the forms of ECDSA',
+    named: 'refuses ECDSA formats, ECDSA message types and hash-sized messages before sending any',
   },
   {
     name: 'a kind that names no curves is for all',
     ...life,
     file: 'content/content',
     edits: [['curves = ECDSA_CURVES', "curves = [...ECDSA_CURVES, 'Ed25519']"]],
-    named: 'the forms of ECDSA',
+    named: 'refuses ECDSA formats, ECDSA message types and hash-sized messages before sending any',
   },
   {
     name: 'Ed25519 takes the claim for a part of the login',
@@ -134,14 +134,14 @@ export const mutants: readonly Mutant[] = [
     ...life,
     file: 'party/operations/import',
     edits: [['asked.isScalar !== true', 'false']],
-    named: 'an order to import',
+    named: 'an import call must declare its key as a scalar, and takes no chain code',
   },
   {
     name: 'a key on Ed25519 takes a chain code',
     ...life,
     file: 'party/operations/import',
     edits: [["name === 'Ed25519' && chainCode !== null", 'false']],
-    named: 'an order to import',
+    named: 'an import call must declare its key as a scalar, and takes no chain code',
   },
   {
     name: 'a key pair of Solana signs any bytes',
@@ -181,13 +181,13 @@ export const mutants: readonly Mutant[] = [
     file: 'party/operations/presign',
     edits: [['if (!isEcdsa(session.curve.name))', 'if (false)']],
     test: 'daemon/presignatures/schnorr',
-    named: 'the order of a peer to presign is refused',
+    named: ": refuses a peer's request for presignatures before opening a session",
   },
   {
     name: 'no presignatures: the pool wants some',
     file: 'party/signing/schnorr',
     edits: [['hasPresignatures: false', 'hasPresignatures: true']],
     test: 'daemon/presignatures/schnorr',
-    named: 'is set to keep presignatures makes none',
+    named: ': creates no presignatures even if the settings ask for a pool',
   },
 ];

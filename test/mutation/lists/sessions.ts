@@ -7,7 +7,7 @@ export const mutants: readonly Mutant[] = [
     file: 'core/codec',
     edits: [['misplacedBytes(schema, value)', 'undefined']],
     test: 'core/codec',
-    named: 'a byte string in the place of a map',
+    named: 'rejects a byte string in place of a map before zod treats its bytes as keys',
   },
   {
     name: 'the nonce of a hello is fixed',

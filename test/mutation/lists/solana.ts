@@ -36,13 +36,13 @@ export const mutants: readonly Mutant[] = [
   ]),
   ...of(
     'content/solana/instructions',
-    'instructions that are not known',
-    ['payments of others pass', 'payer !== place.own'],
+    'rejects unknown instructions, and known ones with unusual accounts or data',
+    ['payments of others pass', 'payer !== instructionContext.own'],
     ['a token may have other decimals', 'data[9] !== token.decimals'],
     ['tokens may leave any account', 'source !== associatedAccount(own, mint)'],
-    ['a nonce may be advanced later', 'place.index > 0'],
+    ['a nonce may be advanced later', 'instructionContext.index > 0'],
     ['any program may create an account', 'program !== TOKEN_PROGRAM'],
-    ['a memo may name any account', '!place.message.signers.includes(account)'],
+    ['a memo may name any account', '!instructionContext.message.signers.includes(account)'],
   ),
   ...of('content/solana/instructions', 'the owner of a token account', [
     'a creation may name any owner',
@@ -53,18 +53,18 @@ export const mutants: readonly Mutant[] = [
     'associatedAccount(owner, mint) === account',
     'true',
   ]),
-  ...of('content/solana/costs', 'instructions that are not known', [
+  ...of('content/solana/costs', 'rejects unknown instructions, and known ones with unusual accounts or data', [
     'a second price hides the first',
     'budget.size < settings.length',
   ]),
-  ...of('content/solana/costs', 'the fee has signatures', ['rent costs nothing', 'step.payer === own']),
+  ...of('content/solana/costs', 'the fee includes the signature fees, priority fee and rent that the key pays', ['rent costs nothing', 'step.payer === own']),
   ...of(
     'content/solana/decode',
-    'rules count all transfers',
+    'rules add up all transfers of an asset, and evaluate each asset separately',
     ['a durable nonce is not grave', "['durable-nonces']", '[]'],
-    ['the assets of a durable message are not grave', '({ facts, grave })', '({ facts, grave: [] })'],
+    ['the assets of a durable message are not grave', '({ facts, riskFlags })', '({ facts, riskFlags: [] })'],
   ),
-  ...of('content/outflows', 'a fee that is out of proportion', [
+  ...of('content/outflows', 'the summary begins with a warning if the fee is out of proportion', [
     'a summary hides a high fee of Solana',
     'fee >= high ||',
     '',
@@ -74,9 +74,9 @@ export const mutants: readonly Mutant[] = [
     'chain: SOLANA,',
     '',
   ]),
-  ...of('approvals/comparisons', 'addresses keep their case', [
+  ...of('approvals/comparisons', 'addresses are case-sensitive, and are not mistaken for Bitcoin addresses', [
     'an address in another case is the own one',
-    '(plainAddress(value) ?? value) === (plainAddress(own) ?? own)',
+    '(normalizedAddress(value) ?? value) === (normalizedAddress(own) ?? own)',
     'value.toLowerCase() === own.toLowerCase()',
   ]),
 ];
