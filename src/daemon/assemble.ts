@@ -186,13 +186,14 @@ export const recordsForInterruptedRequests = (
   self: PartyName,
   unfinished: ReadonlyMap<string, UnfinishedRequest>,
 ): AuditEvent[] =>
-  [...unfinished].flatMap(([id, { hasBegun, isCommitted, isDurable, request }]): AuditEvent[] => {
+  [...unfinished].flatMap(([id, { commitState, isDurable, request }]): AuditEvent[] => {
     if (isDurable) return [];
-    const others = hasBegun ? (request.receivers ?? []).filter((name) => name !== self) : [];
+    const others =
+      commitState === 'partial-released' ? (request.receivers ?? []).filter((name) => name !== self) : [];
     const reason = 'the daemon ended before the request was done';
     // Only this party's own request ends with an unknown outcome here. That state is final, and a peer must
     // remain able to send its request again and complete it in another attempt.
-    if (isCommitted && !hasBegun && request.from === self)
+    if (commitState === 'committed' && request.from === self)
       return [{ event: 'undecided', id, reason: `${reason}; the operation may still take effect` }];
     return others.length === 0
       ? [{ event: 'failed', id, code: 'INTERRUPTED', reason }]

@@ -7,6 +7,7 @@ import type { Daemon } from '../daemon/daemon.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import type { PeerRequest } from '../daemon/requests/peer-request.js';
 import type { ReceivedRequest, ValidRequest } from '../daemon/requests/validate-request.js';
+import type { CommitState } from '../storage/audit/commit-state.js';
 import type { RequestDescription } from './schemas.js';
 
 /** An open request. Nothing in it is formatted yet, so a list of thousands is cheap. */
@@ -20,8 +21,7 @@ export interface ListedRequest extends Pick<RequestDescription, 'state' | 'keyTa
   readonly until: Date | undefined;
   /** The parties that still need approvals, although other parties have already approved the request. */
   readonly approvalsWantedBy: readonly PartyName[];
-  /** Whether this party has passed the gate. */
-  readonly isCommitted: boolean;
+  readonly commitState: CommitState;
 }
 
 /** All open requests, the oldest first. */
@@ -94,7 +94,7 @@ function ofOwn(own: OwnRequest, initiator: Daemon['initiator']): ListedRequest {
     waitingFor,
     until: undefined,
     approvalsWantedBy: isApproved ? [] : own.approvalsWantedBy,
-    isCommitted: own.isCommitted,
+    commitState: own.commitState,
     keyTakenBy: state === 'approved' ? initiator.keyTakenBy(own) : undefined,
   };
 }
@@ -112,6 +112,6 @@ function ofPeer(open: PeerRequest, self: PartyName): ListedRequest {
     until: state === 'approved' ? until : undefined,
     keyTakenBy: undefined,
     approvalsWantedBy,
-    isCommitted: open.isCommitted,
+    commitState: open.commitState,
   };
 }

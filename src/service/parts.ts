@@ -88,7 +88,7 @@ export interface SubmittedRequest<N extends OperationName> {
  * The handle through which an endpoint follows a request that it has made, and can make the request durable.
  */
 export interface OpenCall {
-  readonly progress: Pick<OwnRequest, 'state' | 'isRefusedByRules' | 'isCommitted'>;
+  readonly progress: Pick<OwnRequest, 'state' | 'isRefusedByRules' | 'commitState'>;
   /** Makes the request durable. Returns whether the request is still open. */
   makeDurable(): boolean;
 }

@@ -124,7 +124,7 @@ export class Service implements PublicParts {
         // request that may take effect.
         idIfMayTakeEffect = () =>
           open === undefined ||
-          open.progress.isCommitted ||
+          open.progress.commitState !== 'uncommitted' ||
           ['done', 'undecided'].includes(open.progress.state) ||
           this.daemon.durable.entry(id)
             ? id

@@ -68,7 +68,10 @@ export class PolicyApprovals {
     if (this.file.policy !== undefined) this.people.applyPolicy(this.file.policy);
     this.#spending = new Spending(
       folder,
-      (id) => context.audit.unfinished().get(id)?.hasBegun === false,
+      (id) => {
+        const logged = context.audit.unfinished().get(id);
+        return logged !== undefined && logged.commitState !== 'partial-released';
+      },
       context.journal.table('replacements', storedGroupSchema),
     );
     this.#waiting = waiting;

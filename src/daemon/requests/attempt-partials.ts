@@ -60,9 +60,9 @@ export class AttemptPartials {
         const { self, partials, synced } = this.#context;
         // Only a participant stores the signatures here. The initiator stores its result elsewhere, and
         // repeats the attempt if it is killed before that.
-        if (this.#requests[0]!.from === self || !this.#owners.some(isGiven)) return undefined;
+        if (this.#requests[0]!.from === self || !this.#owners.some(hasReleasedCopy)) return undefined;
         for (const [i, part] of partsOf(this.#requests, signatures).entries())
-          if (isGiven(this.#owners[i]!)) partials.putSignatures(this.#requests[i]!.id, part);
+          if (hasReleasedCopy(this.#owners[i]!)) partials.putSignatures(this.#requests[i]!.id, part);
         return synced();
       },
     };
@@ -72,15 +72,15 @@ export class AttemptPartials {
    * Marks the stored partial signatures as released. Call this just before the `signing` records are written.
    */
   markReleased(): void {
-    this.#put('given');
+    this.#put('released');
   }
 
   /**
    * Whether the partial signature of request `id` is stored and marked as released. It can then be sent
    * again, so the amount of the request must stay in the spend totals.
    */
-  isGiven(id: string): boolean {
-    return this.#owners.some((owner, i) => isGiven(owner) && this.#requests[i]!.id === id);
+  canResend(id: string): boolean {
+    return this.#owners.some((owner, i) => hasReleasedCopy(owner) && this.#requests[i]!.id === id);
   }
 
   /**
@@ -90,9 +90,9 @@ export class AttemptPartials {
    */
   erase(): void {
     const { partials, sync } = this.#context;
-    if (!this.#owners.some(isGiven)) return;
+    if (!this.#owners.some(hasReleasedCopy)) return;
     for (const [i, owner] of this.#owners.entries()) {
-      if (isGiven(owner)) partials.giveUp(this.#requests[i]!.id);
+      if (hasReleasedCopy(owner)) partials.giveUp(this.#requests[i]!.id);
       owner.dropPartialSignature();
     }
     sync();
@@ -102,7 +102,7 @@ export class AttemptPartials {
    * Stores the partial signatures of the requests that are durable at this moment. Returns the number of
    * these requests.
    */
-  #put(partial: 'stored' | 'given'): number {
+  #put(partial: 'stored' | 'released'): number {
     const count = this.#owners.filter(({ isDurable }) => isDurable).length;
     if (count === 0) return 0;
     const signing = this.#signing;
@@ -118,11 +118,11 @@ export class AttemptPartials {
         presignatures: presignatures[i]!,
         partials: partials[i]!,
       };
-      this.#context.partials.put(this.#requests[i]!.id, own, partial === 'given');
+      this.#context.partials.put(this.#requests[i]!.id, own, partial);
       owner.storePartialSignature(partial);
     }
     return count;
   }
 }
 
-const isGiven = ({ partialSignature }: OpenRequest): boolean => partialSignature === 'given';
+const hasReleasedCopy = ({ partialSignature }: OpenRequest): boolean => partialSignature === 'released';

@@ -130,7 +130,8 @@ export class Chooser {
   #replaceStalledPeers(own: OwnRequest): void {
     const { disks, isUp } = this.#context;
     for (const peer of own.peers) {
-      if (!disks.isStalled(peer) || own.quorumTracker.withheld.has(peer) || own.isCommitted) continue;
+      if (!disks.isStalled(peer) || own.quorumTracker.withheld.has(peer) || own.commitState !== 'uncommitted')
+        continue;
       // If an attempt has stored partial signatures, its signers may have released theirs. They could not
       // sign again, so the other quorum must not include them.
       const used = own.partialSignature === 'none' ? [] : own.peers;
@@ -148,9 +149,9 @@ export class Chooser {
    * undefined if there is none. This excludes the signers of an interrupted attempt, because they may have
    * released their partial signatures.
    */
-  withoutCutOff({ quorumTracker, cutOff, isReleased, self }: OwnRequest): ValidRequest | undefined {
+  withoutCutOff({ quorumTracker, cutOff, commitState, self }: OwnRequest): ValidRequest | undefined {
     const signers = cutOff?.participants.parties.filter((name) => name !== self) ?? [];
-    return isReleased
+    return commitState === 'partial-released'
       ? undefined
       : quorumTracker.findQuorum((peer) => this.#context.isUp(peer) && !signers.includes(peer));
   }
@@ -279,7 +280,7 @@ export class Chooser {
     const { quorumTracker } = own;
     const { obstacle } = quorumTracker;
     if (obstacle === undefined) return true;
-    if (own.partialSignature === 'given') {
+    if (own.partialSignature === 'released') {
       own.end({ error: obstacle.error, state: 'undecided' });
       return false;
     }

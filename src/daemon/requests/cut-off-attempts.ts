@@ -36,7 +36,7 @@ export class CutOffAttempts {
   resume(own: OwnRequest): void {
     const stored = this.#context.partials.attemptOf(own.request.id);
     if (stored === undefined) return;
-    own.storePartialSignature(stored.isGiven ? 'given' : 'stored');
+    own.storePartialSignature(stored.commitState === 'partial-released' ? 'released' : 'stored');
     const signers = this.#requestOf(own, stored);
     own.resumeCutOff(signers);
     own.quorumTracker.propose(signers);
@@ -54,7 +54,7 @@ export class CutOffAttempts {
     const mayPass = error instanceof BusyError || error.code === 'PEER_LEFT' || error.code === 'TIMEOUT';
     const stored = partials.attemptOf(own.request.id);
     if (stored === undefined || (own.isAgain && !mayPass)) {
-      if (own.partialSignature === 'given') throw failure;
+      if (own.partialSignature === 'released') throw failure;
       this.#chooser.giveUpCutOff(own);
       return own.breaks < MAX_BREAKS ? 'now' : undefined;
     }
@@ -91,7 +91,7 @@ export class CutOffAttempts {
    * has overwritten the stored one.
    */
   #resumeStoredAttempt(own: OwnRequest, stored: StoredAttempt): void {
-    if (own.partialSignature !== 'none' || own.isReleased) return;
+    if (own.partialSignature !== 'none' || own.commitState === 'partial-released') return;
     try {
       const request = this.#requestOf(own, stored);
       own.storePartialSignature('stored');

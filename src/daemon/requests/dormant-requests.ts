@@ -54,10 +54,12 @@ export class DormantRequests implements Disposable {
     const logged = this.find(id);
     if (logged?.request.from !== from) return;
     const { state } = report;
-    if (logged.hasBegun) this.fail(id, reportedEnding(from, report).error, 'failed', report);
+    if (logged.commitState === 'partial-released')
+      this.fail(id, reportedEnding(from, report).error, 'failed', report);
     else if (state !== 'done' && state !== 'undecided')
       this.fail(id, reportedEnding(from, report).error, state);
-    else if (logged.isCommitted) this.fail(id, reportedEnding(from, report).error, 'undecided');
+    else if (logged.commitState === 'committed')
+      this.fail(id, reportedEnding(from, report).error, 'undecided');
     else if (!this.#mayBeUnneeded(logged, state)) this.fail(id, reportedEnding(from, report).error, 'failed');
     else {
       this.forget(id);
@@ -70,7 +72,11 @@ export class DormantRequests implements Disposable {
     const logged = this.find(id);
     this.forget(id);
     if (logged !== undefined)
-      record(logged.hasBegun ? partials.endRecord(id, report, error) : failureRecord(id, error, state));
+      record(
+        logged.commitState === 'partial-released'
+          ? partials.endRecord(id, report, error)
+          : failureRecord(id, error, state),
+      );
   }
 
   [Symbol.dispose](): void {

@@ -78,7 +78,7 @@ export class AttemptGate implements Disposable {
     this.#requests = requests;
     this.#options = options;
     this.partials = new AttemptPartials(context, requests, options.owners, options.isAgain);
-    this.#isRepeated = options.isAgain && this.partials.isGiven(requests[0]!.id);
+    this.#isRepeated = options.isAgain && this.partials.canResend(requests[0]!.id);
     this.#checkDecoding();
     this.checkKeys();
     this.#admit();
@@ -125,7 +125,7 @@ export class AttemptGate implements Disposable {
    */
   failed({ code }: MpcError): void {
     if (WRONG_PARTIAL.includes(code) && !this.#isRepeated) this.partials.erase();
-    if (code !== 'UNDECIDED' && code !== 'BUG') this.#counted?.takeBack((id) => this.partials.isGiven(id));
+    if (code !== 'UNDECIDED' && code !== 'BUG') this.#counted?.takeBack((id) => this.partials.canResend(id));
   }
 
   [Symbol.dispose](): void {

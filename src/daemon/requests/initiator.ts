@@ -174,7 +174,7 @@ export class Initiator {
       this.#emitToCallerAndOutput(own, requestEvent(self, request));
       if (caller.isResumed) this.#resume(own);
       const rejection = statements.decisions.rejectionOf(id)?.approval;
-      if (rejection && !own.ending && !own.isCommitted) this.refuse(id, rejection);
+      if (rejection && !own.ending && own.commitState === 'uncommitted') this.refuse(id, rejection);
       if (own.ending === undefined) this.#ask(own);
     } catch (cause) {
       // The audit log already has the request, so it also needs a record of the failure. `run` writes that
@@ -217,7 +217,7 @@ export class Initiator {
       this.#record(
         own,
         { state: 'done', outcome: {}, parties: participants.parties },
-        effectRecord(id, own.isCommitted),
+        effectRecord(id, own.commitState),
       );
       this.#reportEnd(own);
       return {};
@@ -233,7 +233,8 @@ export class Initiator {
   /** Cancels the request `id`. Returns whether it was open. Throws `USAGE` if it is too late to cancel. */
   cancel(id: string, reason = cancelled()): boolean {
     const own = this.#own.get(id);
-    if (own?.isCommitted || own?.state === 'done') throw tooLateTo('cancellation', id, own.isReleased);
+    if (own !== undefined && (own.commitState !== 'uncommitted' || own.state === 'done'))
+      throw tooLateTo('cancellation', id, own.commitState);
     own?.end(byCaller(reason));
     return own !== undefined;
   }
@@ -276,7 +277,8 @@ export class Initiator {
   refuse(id: string, rejection: PasskeyApproval): void {
     const own = this.#own.get(id);
     if (own === undefined) return;
-    if (own.isCommitted || own.state === 'done') throw tooLateTo('rejection', id, own.isReleased);
+    if (own.commitState !== 'uncommitted' || own.state === 'done')
+      throw tooLateTo('rejection', id, own.commitState);
     if (own.hasEnded) return;
     this.#decide(own, rejectionDecision('policy', approverRefusal(rejection)));
   }
@@ -291,7 +293,7 @@ export class Initiator {
     if (
       own?.step !== 'waiting' ||
       own.ending ||
-      own.isReleased ||
+      own.commitState === 'partial-released' ||
       (own.caller.runBatchOperation && own.isApproved)
     )
       return undefined;
@@ -345,8 +347,9 @@ export class Initiator {
       own.end(alreadyDone());
       return;
     }
-    if (logged.hasBegun && !own.isReleased) throw cutOffAfterPartial();
-    if (logged.isApproved && !logged.hasBegun)
+    if (logged.commitState === 'partial-released' && own.commitState !== 'partial-released')
+      throw cutOffAfterPartial();
+    if (logged.isApproved && logged.commitState !== 'partial-released')
       record({ event: 'proposed', id, quorum: facts.quorum, receivers: facts.receivers });
     const rejection = this.#context.statements.restore(logged);
     if (rejection === undefined) this.answers.recall(own);
@@ -361,7 +364,7 @@ export class Initiator {
     const { self, isUp, policyApprovals } = this.#context;
     const { quorumTracker } = own;
     const { id } = own.request;
-    if (own.isReleased) quorumTracker.approve(self, 'any');
+    if (own.commitState === 'partial-released') quorumTracker.approve(self, 'any');
     else this.#decideHere(own);
     if (policyApprovals.isWaiting(id)) quorumTracker.askAll(isUp);
     for (const peer of quorumTracker.asked.keys()) this.#announcer.announce(own, peer);
@@ -414,7 +417,7 @@ export class Initiator {
       const error = refusalError(self, refusal, own.request);
       // End the request without a `decided` record. The audit log accepts no second decision after an
       // approval, and after the gate the outcome is unknown.
-      if (own.isCommitted || this.#context.audit.unfinished().get(id)?.isApproved) {
+      if (own.commitState !== 'uncommitted' || this.#context.audit.unfinished().get(id)?.isApproved) {
         own.end({ error, state: 'rejected' });
         return;
       }
@@ -447,7 +450,7 @@ export class Initiator {
           isOfAttempt || own.ending?.state === 'expired' ? this.#chooser.blame(own, error, isOfAttempt) : [];
         // Try another quorum only if this party has not released its partial signature, because no signature
         // can exist without it. After the release, another quorum could create a second signature.
-        if (own.isReleased || !isOfAttempt || culprits.length === 0) throw error;
+        if (own.commitState === 'partial-released' || !isOfAttempt || culprits.length === 0) throw error;
         for (const peer of culprits) this.#chooser.exclude(own, peer, { error });
         this.#chooser.consider(own);
       }
@@ -463,10 +466,10 @@ export class Initiator {
       return asMpcError(afterStorageFailure(ending.error, own.request.id));
     // Any operation other than signing has an unknown outcome after the gate. Signing needs no such rule,
     // because its error already shows whether the partial signature was released.
-    const isUnknown = own.isCommitted && own.request.operation.name !== 'sign';
+    const isUnknown = own.commitState !== 'uncommitted' && own.request.operation.name !== 'sign';
     const failure = isUnknown
       ? mayHaveTakenEffect(thrown)
-      : own.partialSignature === 'given'
+      : own.partialSignature === 'released'
         ? unfinished(thrown)
         : thrown;
     const isByApprover = this.#context.statements.decisions.rejectionOf(own.request.id) !== undefined;

@@ -8,12 +8,14 @@
  *   only if it has not left this party.
  * - Only the first call of `end` has an effect, and no attempt begins after it.
  */
+
 import { anyOf, type CombinedSignal } from '../../core/abort-signal.js';
 import { fromHex } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { boundsOf } from '../../core/clock.js';
 import { Condition } from '../../core/condition.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
+import type { CommitState } from '../../storage/audit/commit-state.js';
 import type { UnfinishedRequest } from '../../storage/audit/request-tracker.js';
 import {
   type EndReason,
@@ -27,10 +29,10 @@ import {
 import type { ReceivedRequest } from './validate-request.js';
 
 /**
- * The state of this party's partial signature for a durable request. `given` means that it is stored and also
- * released: it may have left this party.
+ * The state of the journal's copy of this party's partial signature. Only durable requests have one. The copy
+ * is `stored` before the gate. At the gate it is marked as `released`, and from then on it can be sent again.
  */
-export type PartialSignatureState = 'none' | 'stored' | 'given';
+export type PartialSignatureState = 'none' | 'stored' | 'released';
 
 const NOBODY: readonly PartyName[] = [];
 
@@ -101,7 +103,7 @@ export class OpenRequest {
   }
 
   get state(): RequestState {
-    return this.isReleased ? 'running' : stateAt(this.#step);
+    return this.commitState === 'partial-released' ? 'running' : stateAt(this.#step);
   }
 
   get hasEnded(): boolean {
@@ -113,16 +115,13 @@ export class OpenRequest {
   }
 
   /**
-   * Whether this party has released its partial signature, which may therefore have left it. The party never
-   * creates a second one for this request.
+   * Whether this party has passed the gate. A partial signature counts as released from the moment that its
+   * copy in the journal is marked so, because that copy can be sent again after a restart.
    */
-  get isReleased(): boolean {
-    return this.#step === 'released' || (this.#partialSignature === 'given' && !this.hasEnded);
-  }
-
-  /** Whether this party has passed the gate, so that a rejection or cancellation is too late. */
-  get isCommitted(): boolean {
-    return this.#hasCommitRecord || this.isReleased;
+  get commitState(): CommitState {
+    if (this.#step === 'released' || (this.#partialSignature === 'released' && !this.hasEnded))
+      return 'partial-released';
+    return this.#hasCommitRecord ? 'committed' : 'uncommitted';
   }
 
   makeDurable(): void {
@@ -137,13 +136,13 @@ export class OpenRequest {
    * Restores from the audit log whether this party passed the gate before a restart. This applies only to
    * operations other than signing.
    */
-  restoreCommitment({ isCommitted, hasBegun }: UnfinishedRequest): void {
-    this.#hasCommitRecord ||= isCommitted && !hasBegun;
+  restoreCommitment({ commitState }: UnfinishedRequest): void {
+    this.#hasCommitRecord ||= commitState === 'committed';
   }
 
   storePartialSignature(state: Exclude<PartialSignatureState, 'none'>): void {
     invariant(
-      this.#partialSignature !== 'given' || state === 'given',
+      this.#partialSignature !== 'released' || state === 'released',
       'a second partial signature was stored',
     );
     this.#partialSignature = state;
@@ -172,7 +171,7 @@ export class OpenRequest {
    */
   leaveGroup(): void {
     this.#group = undefined;
-    if (!this.hasEnded && (this.#step !== 'released' || this.#partialSignature === 'given'))
+    if (!this.hasEnded && (this.#step !== 'released' || this.#partialSignature === 'released'))
       this.move('waiting');
   }
 
@@ -195,7 +194,7 @@ export class OpenRequest {
    * operation was rejected before this request passed the gate.
    */
   endWithBatchOperation(ending: EndReason): void {
-    if (ending.state === 'rejected' && !this.isCommitted) this.end(ending);
+    if (ending.state === 'rejected' && this.commitState === 'uncommitted') this.end(ending);
     else this.endAfterAttempt(ending.state === 'done' ? { error: ending.error, state: 'failed' } : ending);
   }
 
@@ -301,9 +300,13 @@ export class SessionGroup implements Disposable {
 }
 
 /** Returns the error for a rejection or cancellation that arrives after the request has passed the gate. */
-export function tooLateTo(what: 'rejection' | 'cancellation', id: string, isSigning: boolean): MpcError {
+export function tooLateTo(
+  what: 'rejection' | 'cancellation',
+  id: string,
+  commitState: CommitState,
+): MpcError {
   const see = `see \`ecdsa-mpc audit show --request ${id.slice(0, 16)}\``;
-  return isSigning
+  return commitState === 'partial-released'
     ? new MpcError('USAGE', `the ${what} is too late: this party has sent its partial signature`, {
         hint: `count the message as signed; ${see}`,
       })

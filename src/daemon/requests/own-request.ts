@@ -317,7 +317,10 @@ export class OwnRequest extends OpenRequest implements Disposable {
   }
 
   abandonCutOff(): void {
-    invariant(!this.isReleased, 'an attempt was abandoned after its partial signature had left');
+    invariant(
+      this.commitState !== 'partial-released',
+      'an attempt was abandoned after its partial signature had left',
+    );
     this.#cutOff = undefined;
     this.dropPartialSignature();
   }

@@ -3,11 +3,13 @@
  * initiator begins an attempt once enough parties have approved. A durable request stays open here while its
  * initiator is disconnected.
  */
+
 import type { PasskeyApproval } from '../../approvals/assertion.js';
 import { fromHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import type { FinalEnd } from '../../storage/audit/begun-requests.js';
+import { commitStateOf } from '../../storage/audit/commit-state.js';
 import {
   type Approval,
   type Decision,
@@ -189,10 +191,10 @@ export class Participant implements Disposable {
     // decoded again.
     const isUnread = open === undefined ? this.dormant.find(id) !== undefined : open.step === 'received';
     const logged = isUnread ? this.#context.audit.unfinished().get(id) : undefined;
-    if (!open?.isApproved && !open?.isCommitted && !logged?.isApproved) return false;
-    const isReleased = open?.isReleased || logged?.hasBegun === true;
-    if (open?.isCommitted || logged?.isCommitted || open?.state === 'done')
-      throw tooLateTo('rejection', id, isReleased);
+    if (!open?.isApproved && commitStateOf(open) === 'uncommitted' && !logged?.isApproved) return false;
+    const commitState = commitStateOf(open, logged);
+    if (commitState !== 'uncommitted' || open?.state === 'done')
+      throw tooLateTo('rejection', id, commitState);
     const why = legible(reason, MAX_REASON);
     const what = `the approval of the request was taken back here${why && `: ${why}`}`;
     const error = new MpcError('INTERRUPTED', what);
@@ -230,7 +232,13 @@ export class Participant implements Disposable {
     const open = this.find(id);
     // Wake the decoding of the request, which may be waiting for a missed change of the approval policy.
     open?.condition.changed();
-    if (open?.valid === undefined || open.ending || open.isRunning || open.isReleased || open.hasEnded)
+    if (
+      open?.valid === undefined ||
+      open.ending ||
+      open.isRunning ||
+      open.commitState === 'partial-released' ||
+      open.hasEnded
+    )
       return undefined;
     // A running batch operation is not reviewed as a whole, because the request for each of its keys is
     // evaluated separately.
@@ -324,7 +332,7 @@ export class Participant implements Disposable {
     this.dormant.forget(id);
     open.makeDurable();
     open.restoreCommitment(logged);
-    if (logged.hasBegun) open.storePartialSignature('given');
+    if (logged.commitState === 'partial-released') open.storePartialSignature('released');
     const rejection = this.#context.statements.restore(logged);
     this.#context.statements.sendApprovals(from, id);
     if (rejection === undefined) return open;
@@ -399,7 +407,7 @@ export class Participant implements Disposable {
       recordFacts(this.#context, valid);
       // A request whose partial signature is already released needs no new decision. It can be approved for
       // any quorum, because the stored partial signature can only be sent again to its own quorum.
-      if (open.isReleased) return this.#approved(open, true);
+      if (open.commitState === 'partial-released') return this.#approved(open, true);
       if (this.#rejectsAsSuccessor(open)) return;
       if (this.#keepsApproval(open)) return this.#approved(open, false);
       // The operator or the approval hook is asked only if the proposed quorum includes this party.
@@ -510,7 +518,7 @@ export class Participant implements Disposable {
     const { audit, record, emit, self } = this.#context;
     const { id } = open.request;
     const isApproved = decided.decision === 'approved';
-    if (open.isCommitted && !isApproved) {
+    if (open.commitState !== 'uncommitted' && !isApproved) {
       // After the gate, a refusal cannot undo the request. It only keeps this party out of further attempts.
       this.#requests.end(open, { error: new MpcError('REJECTED', decided.reason ?? ''), state: 'undecided' });
       this.#refuse(open.request, refusalOf(decided));

@@ -267,7 +267,7 @@ export class PeerAnswers {
     const { audit, record, post } = this.#context;
     const logged = audit.unfinished().get(id);
     if (logged === undefined) return;
-    const state = logged.isCommitted ? 'undecided' : stateAfter(error, ending);
+    const state = logged.commitState !== 'uncommitted' ? 'undecided' : stateAfter(error, ending);
     record(failureRecord(id, error, state));
     const report = { id: fromHex(id)!, state, code: error.code, reason: toldOf(error, MAX_REASON) };
     for (const peer of this.#peersUp()) post(peer, 'end', report);

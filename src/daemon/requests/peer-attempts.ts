@@ -82,8 +82,9 @@ export class PeerAttempts {
   reportReleasedPartial(from: PartyName, id: string): boolean {
     const { partials, post } = this.#context;
     const stored = partials.attemptOf(id);
-    if (stored?.isGiven) post(from, 'given', { id: fromHex(id)!, presignature: stored.name });
-    return stored?.isGiven === true;
+    if (stored?.commitState !== 'partial-released') return false;
+    post(from, 'given', { id: fromHex(id)!, presignature: stored.name });
+    return true;
   }
 
   /**
@@ -128,7 +129,7 @@ export class PeerAttempts {
     const { locks, signal, post, synced } = this.#context;
     const group = requests.map(({ id, attempt }) => this.#enter(from, toHex(id), attempt));
     for (const open of group) await open.condition.until(() => !open.isRunning, open.signal);
-    const given = again ? [] : group.filter((open) => open.partialSignature === 'given');
+    const given = again ? [] : group.filter((open) => open.partialSignature === 'released');
     for (const { request } of given) this.reportReleasedPartial(from, request.id);
     if (given.length > 0) throw tooLate();
     const valid = group.map((open, i) => this.#approvedFor(open, requests[i]!.attempt, parties));
@@ -168,7 +169,7 @@ export class PeerAttempts {
       const error = asMpcError(cause);
       // If a released partial signature is not stored, record the unknown outcome now. Whatever the initiator
       // reports later, this party's users must learn that somebody may have the signatures.
-      const unstored = group.filter((open) => open.partialSignature !== 'given');
+      const unstored = group.filter((open) => open.partialSignature !== 'released');
       if (error.code === 'UNDECIDED') for (const open of unstored) this.#requests.fail(open, error);
       // If a partial signature is stored, report the underlying error. The initiator uses it to decide
       // whether a session with the stored partial signatures could succeed.

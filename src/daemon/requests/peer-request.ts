@@ -102,7 +102,10 @@ export class PeerRequest extends OpenRequest implements Disposable {
 
   /** Discards the approval, so that this party decides again. */
   reopen(): void {
-    invariant(!this.isReleased, 'a request was reopened after its partial signature had left');
+    invariant(
+      this.commitState !== 'partial-released',
+      'a request was reopened after its partial signature had left',
+    );
     this.move('deciding');
     this.#approval = undefined;
   }
@@ -127,7 +130,7 @@ export class PeerRequest extends OpenRequest implements Disposable {
   }
 
   get #needsNext(): boolean {
-    return this.#next !== undefined && this.#approval !== 'any' && !this.isReleased;
+    return this.#next !== undefined && this.#approval !== 'any' && this.commitState !== 'partial-released';
   }
 
   wantKey(isWanted: boolean): void {

@@ -133,9 +133,13 @@ export class PeerRequests {
     else if (report?.state === 'done' && open.isApproved && isBatchOperation(request.operation.name))
       this.close(open, 'done', { event: 'done', id: request.id });
     else if (hasTakenEffect(this.#context, request.id, request.content))
-      this.close(open, 'done', effectRecord(request.id, open.isCommitted));
-    else if (open.partialSignature === 'given') this.#closeGiven(open, ending.error);
-    else if (report !== undefined && !open.isReleased && this.#wasNotNeeded(open, report))
+      this.close(open, 'done', effectRecord(request.id, open.commitState));
+    else if (open.partialSignature === 'released') this.#closeReleased(open, ending.error);
+    else if (
+      report !== undefined &&
+      open.commitState !== 'partial-released' &&
+      this.#wasNotNeeded(open, report)
+    )
       this.close(open, report.state, unneededRecord(request.id, report));
     else this.fail(open, ending.error);
   }
@@ -152,13 +156,13 @@ export class PeerRequests {
 
   /** Records that the request has ended without a result. */
   fail(open: PeerRequest, error: MpcError): void {
-    const { ending, isCommitted, isReleased, request } = open;
+    const { ending, commitState, request } = open;
     if (!this.has(open)) return;
     const after =
-      ending?.state === 'done' && isCommitted && !isReleased ? 'undecided' : stateAfter(error, ending);
+      ending?.state === 'done' && commitState === 'committed' ? 'undecided' : stateAfter(error, ending);
     // The outcome is not unknown unless this party has passed the gate, because before that it has
     // contributed nothing.
-    const state = after === 'undecided' && !isCommitted ? 'failed' : after;
+    const state = after === 'undecided' && commitState === 'uncommitted' ? 'failed' : after;
     const isFinal = state === 'undecided' || ending?.state !== undefined;
     this.close(open, state, failureRecord(request.id, error, isFinal ? state : undefined), error);
   }
@@ -212,7 +216,7 @@ export class PeerRequests {
   }
 
   /** Ends a request that was kept open to send its stored partial signature again. */
-  #closeGiven(open: PeerRequest, error: MpcError): void {
+  #closeReleased(open: PeerRequest, error: MpcError): void {
     const event = this.#context.partials.endRecord(open.request.id, open.reportedEnd, error);
     if (event.event === 'done') this.close(open, 'done', event);
     else this.close(open, 'undecided', event, unfinished(error));

@@ -1,9 +1,11 @@
 /** Writes the audit records that describe a request, before anybody decides on it. */
+
 import { namesOf } from '../../approvals/key-names.js';
 import { pathText } from '../../approvals/paths.js';
 import { fromHex } from '../../core/bytes.js';
 import type { Path } from '../../crypto/curve/derivation.js';
 import type { DecodedItem } from '../../party/operations/operation.js';
+import type { CommitState } from '../../storage/audit/commit-state.js';
 import {
   boundedFacts,
   type MessageFacts,
@@ -70,10 +72,10 @@ export function recordFacts(
  * Returns the last audit record of a policy change, or of the lifting of a freeze, that took effect at this
  * party outside of an attempt.
  */
-export const effectRecord = (id: string, isCommitted: boolean): AuditEventOf<'done'> => ({
+export const effectRecord = (id: string, commitState: CommitState): AuditEventOf<'done'> => ({
   event: 'done',
   id,
-  unneeded: !isCommitted || undefined,
+  unneeded: commitState === 'uncommitted' || undefined,
 });
 
 const textOf = ({ facts, readings: decodings, factsHash }: AuditEventOf<'facts'>): string =>

@@ -143,7 +143,7 @@ export async function runOperation(
     const signatures = outcome.signatures && partsOf(requests, outcome.signatures);
     return requests.map((request, i) => {
       const own = { ...outcome, signatures: signatures?.[i] };
-      if (request.from !== self && gate.partials.isGiven(request.id)) return own;
+      if (request.from !== self && gate.partials.canResend(request.id)) return own;
       done(i, own);
       record(doneRecord(request.id, own));
       return own;

@@ -166,7 +166,7 @@ export class Scheduler {
       } catch (error) {
         // A party never creates a second partial signature for a request. If the released one is not stored,
         // it cannot be sent again either, so no retry is possible.
-        if (own.isReleased && own.partialSignature !== 'given') throw error;
+        if (own.commitState === 'partial-released' && own.partialSignature !== 'released') throw error;
         if (own.ending !== undefined) throw own.ending.error;
         if (own.attempts >= MAX_ATTEMPTS) {
           own.end({ error: asMpcError(error), state: 'failed' });
@@ -183,7 +183,7 @@ export class Scheduler {
         if (
           isStalled &&
           own.isDurable &&
-          !own.isCommitted &&
+          own.commitState === 'uncommitted' &&
           ['TIMEOUT', 'PEER_ABORTED'].includes(asMpcError(error).code)
         )
           continue;

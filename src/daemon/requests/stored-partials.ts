@@ -4,6 +4,7 @@
  * are stored for each request. A later attempt may replace them only as long as the audit log has no
  * `signing` record for the request.
  */
+
 import { z } from 'zod';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
@@ -16,6 +17,7 @@ import { CURVE_NAMES } from '../../crypto/curve/names.js';
 import type { StoredSigning } from '../../party/operations/operation.js';
 import { printId } from '../../protocol/key-share.js';
 import { fromStoredPartial, storedPartialField, toStoredPartial } from '../../protocol/partial-signature.js';
+import { type CommitState, commitStateOf } from '../../storage/audit/commit-state.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import type { ControlBody } from '../control-messages.js';
@@ -62,8 +64,8 @@ export interface StoredAttempt {
   /** The name of the request's first presignature, which identifies the attempt. */
   readonly name: Uint8Array;
   readonly quorum: readonly PartyName[];
-  /** Whether the partial signature has been released, and so may have left this party. */
-  readonly isGiven: boolean;
+  /** The state of the request according to the audit log. */
+  readonly commitState: CommitState;
 }
 
 interface StoredPartialsContext extends Pick<Recording, 'audit' | 'synced'> {
@@ -88,7 +90,7 @@ export class StoredPartials {
   /** Returns the stored attempt of the request `id`, if there is one that can be finished. */
   attemptOf(id: string): StoredAttempt | undefined {
     const entry = this.#entryOf(id);
-    return entry && { name: nameOf(entry), quorum: entry.quorum, isGiven: this.#hasBegun(id) };
+    return entry && { name: nameOf(entry), quorum: entry.quorum, commitState: this.#commitState(id) };
   }
 
   /** Returns the stored partial signatures of the request `id`, if there are any. */
@@ -106,21 +108,32 @@ export class StoredPartials {
   }
 
   /**
-   * Stores the partial signatures of an attempt. Pass true for `isGiven` if the `signing` record is written
+   * Stores the partial signatures of an attempt. `state` is `released` if the `signing` record is written
    * next.
    */
-  put(id: string, signing: StoredSigning, isGiven: boolean): void {
-    invariant(!this.#hasBegun(id), 'a second share of a signature was made for one request');
+  put(id: string, signing: StoredSigning, state: 'stored' | 'released'): void {
+    invariant(
+      this.#commitState(id) !== 'partial-released',
+      'a second share of a signature was made for one request',
+    );
     const { keyId, epoch, digests, presignatures, partials } = signing;
     const quorum = [...signing.quorum];
-    if (!isGiven && this.#isOwn(id)) this.#noteGivenUp(id, quorum);
+    if (state === 'stored' && this.#isOwn(id)) this.#noteGivenUp(id, quorum);
     const items = partials.map((partial, b) => ({
       digest: digests[b]!,
       presignature: presignatures[b]!,
       ...toStoredPartial(partial),
     }));
     const curve = partials[0]!.R.curve.name;
-    this.#entries.put(id, { curve, keyId, epoch, quorum, receivers: [...signing.receivers], items, isGiven });
+    this.#entries.put(id, {
+      curve,
+      keyId,
+      epoch,
+      quorum,
+      receivers: [...signing.receivers],
+      items,
+      isGiven: state === 'released',
+    });
   }
 
   /** Stores the complete signatures until the initiator reports the final state of the request. */
@@ -214,7 +227,7 @@ export class StoredPartials {
    */
   #entryOf(id: string): StoredPartialsEntry | undefined {
     const entry = this.#isOpen(id) ? this.#entries.getIfIntact(id) : undefined;
-    return entry?.isGiven || !this.#hasBegun(id) ? entry : undefined;
+    return entry?.isGiven || this.#commitState(id) !== 'partial-released' ? entry : undefined;
   }
 
   #isOpen(id: string): boolean {
@@ -225,8 +238,8 @@ export class StoredPartials {
     return this.#context.audit.unfinished().get(id)?.request.from === this.#context.self;
   }
 
-  #hasBegun(id: string): boolean {
-    return this.#context.audit.unfinished().get(id)?.hasBegun === true;
+  #commitState(id: string): CommitState {
+    return commitStateOf(this.#context.audit.unfinished().get(id));
   }
 }
 

@@ -20,6 +20,7 @@ import { boundsOf } from '../../core/clock.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { partiesField } from '../../party/operations/fields.js';
 import type { RequestSummaryFields } from '../../party/operations/operation.js';
+import { commitStateOf } from '../../storage/audit/commit-state.js';
 import { creationTimeOf, requestId } from '../../storage/audit/request-id.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 import { MAX_APPROVALS } from '../control-messages.js';
@@ -116,7 +117,7 @@ export class Decisions {
       const rejection = isNew ? approval : this.rejectionOf(id)?.approval;
       if (rejection === undefined) return;
       for (const successor of this.#successorsOf(id))
-        if (!this.#context.audit.unfinished().get(successor)?.isCommitted)
+        if (commitStateOf(this.#context.audit.unfinished().get(successor)) === 'uncommitted')
           this.#requests.refuse(successor, rejection);
       this.#requests.refuse(id, rejection);
     },

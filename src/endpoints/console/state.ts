@@ -169,7 +169,7 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
     isSpelt: listed.valid?.messages.some((each) => hasOwnEscapes(each)) ?? false,
     warnings: riskFlagWords(described.grave),
     isAnyQuorum: receiver !== undefined,
-    isCommitted: listed.isCommitted,
+    isCommitted: listed.commitState !== 'uncommitted',
     explanation,
     progress:
       policy && listed.valid && explanation?.decision === 'waiting'

@@ -3,8 +3,10 @@
  * request is made once, is decided once for each proposal, and ends once. Its signing begins at most once,
  * with presignatures that no other request has used. The writer and the verifier both apply these rules.
  */
+
 import type { PartyName } from '../../core/errors.js';
 import { BegunRequests, type FinalEnd } from './begun-requests.js';
+import type { CommitState } from './commit-state.js';
 import { type AuditEvent, type AuditEventOf, FORMAT_VERSION } from './record.js';
 
 /**
@@ -72,10 +74,7 @@ export interface UnfinishedRequest {
   readonly isDurable: boolean;
   /** The approvals and rejections by approvers. */
   readonly approvals: readonly AuditEventOf<'approval'>[];
-  /** Whether this party may have released its partial signature. */
-  readonly hasBegun: boolean;
-  /** Whether this party has passed the gate, for signing or for any other operation. */
-  readonly isCommitted: boolean;
+  readonly commitState: CommitState;
 }
 
 interface TrackedRequest extends UnfinishedRequest {
@@ -86,8 +85,7 @@ interface TrackedRequest extends UnfinishedRequest {
   rules?: string[] | undefined;
   read?: UnfinishedRequest['read'];
   isDurable: boolean;
-  isCommitted: boolean;
-  hasBegun: boolean;
+  commitState: CommitState;
   readonly facts: ComparedFields;
   readonly approvals: AuditEventOf<'approval'>[];
 }
@@ -169,28 +167,17 @@ export class RequestTracker {
    */
   continued(party: PartyName): AuditEvent[] {
     const carried = [...this.#unfinished.values()].flatMap(
-      ({
-        request,
-        isApproved,
-        hasBegun,
-        isCommitted,
-        by,
-        rule,
-        rules,
-        read,
-        isDurable,
-        approvals,
-      }): AuditEvent[] => [
+      ({ request, isApproved, commitState, by, rule, rules, read, isDurable, approvals }): AuditEvent[] => [
         {
           ...request,
           event: 'carried',
           approved: isApproved,
-          signing: hasBegun,
+          signing: commitState === 'partial-released',
           by,
           rule,
           rules,
           lasts: isDurable || undefined,
-          committed: (isCommitted && !hasBegun) || undefined,
+          committed: commitState === 'committed' || undefined,
         },
         ...(read === undefined ? [] : [read]),
         ...approvals,
@@ -248,7 +235,7 @@ export class RequestTracker {
     const { operation } = open.request;
     if (AT_ANY_TIME.has(event.event)) return undefined;
     if (event.event === 'proposed' || ('unneeded' in event && event.unneeded))
-      return open.hasBegun || 'signatures' in event
+      return open.commitState === 'partial-released' || 'signatures' in event
         ? `is ${event.event}, and this party takes part in the signing of ${id}`
         : undefined;
     if (event.event === 'decided') return open.isApproved ? `decides on ${id} a second time` : undefined;
@@ -257,21 +244,29 @@ export class RequestTracker {
     // A durable request may have an unknown outcome even without a `signing` record. If the initiator's state
     // folder was restored from an old image, a peer may report that the initiator already released its
     // partial signature.
-    if (event.event === 'undecided' && (open.isDurable || open.isCommitted)) return undefined;
+    if (event.event === 'undecided' && (open.isDurable || open.commitState !== 'uncommitted'))
+      return undefined;
     if (event.event === 'committed' && operation === SIGN) return `is committed, and ${id} asks for ${SIGN}`;
-    if (event.event === 'done' && open.isCommitted && operation !== SIGN && event.signatures === undefined)
+    if (
+      event.event === 'done' &&
+      open.commitState !== 'uncommitted' &&
+      operation !== SIGN &&
+      event.signatures === undefined
+    )
       return undefined;
     if (!open.isApproved) return `is ${event.event}, and ${id} is not approved`;
     if (event.event === 'signing') return this.#problemOfSigning(event, open);
     if (operation === SIGN)
-      return open.hasBegun ? undefined : `is ${event.event}, and the signing of ${id} has not begun`;
+      return open.commitState === 'partial-released'
+        ? undefined
+        : `is ${event.event}, and the signing of ${id} has not begun`;
     return 'signatures' in event && event.signatures !== undefined
       ? `has a signature, and ${id} asks for ${operation}`
       : undefined;
   }
 
-  #problemOfSigning(event: AuditEventOf<'signing'>, { hasBegun }: TrackedRequest): string | undefined {
-    if (hasBegun) return `begins the signing of ${event.id} a second time`;
+  #problemOfSigning(event: AuditEventOf<'signing'>, { commitState }: TrackedRequest): string | undefined {
+    if (commitState === 'partial-released') return `begins the signing of ${event.id} a second time`;
     const used = presignaturesOf(event);
     const again = used.find((name, at) => this.#presignatures.has(name) || used.indexOf(name) !== at);
     return again === undefined ? undefined : `uses the presignature ${again} a second time`;
@@ -318,7 +313,6 @@ export class RequestTracker {
     } else if (event.event === 'signing') {
       this.#neverAgain(open.request, 'signing');
       takeQuorum(event, open);
-      open.hasBegun = true;
       takeGate(event, open);
       Object.assign(open.facts, comparedFieldsOf(event));
     } else if (event.event === 'decided' && event.decision === 'approved') {
@@ -327,7 +321,8 @@ export class RequestTracker {
       open.rule = event.rule;
       open.rules = event.rules;
     } else {
-      if (['done', 'signed'].includes(event.event) && open.hasBegun) this.#signatures += 1;
+      if (['done', 'signed'].includes(event.event) && open.commitState === 'partial-released')
+        this.#signatures += 1;
       // Requests before format 4, which have no nonce, have no final state: the initiator could always send
       // them again.
       const end = open.request.nonce === undefined ? undefined : finalEndOf(event);
@@ -364,8 +359,7 @@ export class RequestTracker {
       rule: carried?.rule,
       rules: carried?.rules,
       isDurable: carried?.lasts ?? false,
-      hasBegun: carried?.signing ?? false,
-      isCommitted: carried?.committed ?? carried?.signing ?? false,
+      commitState: carried?.signing ? 'partial-released' : carried?.committed ? 'committed' : 'uncommitted',
       approvals: [],
     });
   }
@@ -394,8 +388,9 @@ function bindingFacts({ event }: AuditEvent, { request, facts, by }: TrackedRequ
   return request.receiver === 'all' ? others : { ...others, receivers: request.receiver };
 }
 
-function takeGate({ rule, rules }: AuditEventOf<'signing' | 'committed'>, open: TrackedRequest): void {
-  open.isCommitted = true;
+function takeGate({ event, rule, rules }: AuditEventOf<'signing' | 'committed'>, open: TrackedRequest): void {
+  if (event === 'signing') open.commitState = 'partial-released';
+  else if (open.commitState === 'uncommitted') open.commitState = 'committed';
   if (rule === undefined) return;
   open.rule = rule;
   open.rules = rules;

@@ -315,7 +315,7 @@ class LogFileVerifier {
     for (const { line, id, approved, signing, by, rule, rules } of this.#carried.splice(0)) {
       if (this.faults.length >= MAX_PROBLEMS) break;
       const open = earlier?.leftOpen?.get(id);
-      const isSame = open?.isApproved === approved && open.hasBegun === signing;
+      const isSame = open?.isApproved === approved && (open.commitState === 'partial-released') === signing;
       const isSameDecider =
         JSON.stringify([by, rule, rules]) === JSON.stringify([open?.by, open?.rule, open?.rules]);
       // Compare the decider only for requests with a nonce, because formats 2 and 3 do not carry the decider

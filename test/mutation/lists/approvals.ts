@@ -145,7 +145,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'an approval is taken back after the share has left',
     file: 'daemon/requests/participant',
-    edits: [['open?.isCommitted || logged?.isCommitted ||', '']],
+    edits: [["commitState !== 'uncommitted' ||", '']],
     test: 'daemon/requests/unruly-peers',
     named: 'cannot be rejected after the partial signature has been released',
   },

@@ -12,14 +12,14 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a committed request can be cancelled',
     file: 'daemon/requests/initiator',
-    edits: [['own?.isCommitted ||', '']],
+    edits: [["undefined && (own.commitState !== 'uncommitted' ||", 'undefined && (']],
     test: 'daemon/requests/gate',
     named: 'too late to cancel or reject',
   },
   {
     name: 'a committed operation is reported as failed',
     file: 'daemon/requests/initiator',
-    edits: [['const isUnknown = own.isCommitted', 'const isUnknown = false']],
+    edits: [["const isUnknown = own.commitState !== 'uncommitted'", 'const isUnknown = false']],
     test: 'daemon/requests/gate',
     named: 'unknown outcome',
   },

@@ -83,7 +83,7 @@ export const mutants: readonly Mutant[] = [
     file: 'party/backups/manifest-rank',
     edits: [['|| lacksChainCodeOf(manifest.sharing, own.sharing)', '']],
     test: forgeries,
-    named: 'a filled store…earlier import',
+    named: 'a store that has the key…earlier import',
   },
   {
     name: 'the manifest of an import with the same chain code erases a share',

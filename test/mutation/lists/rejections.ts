@@ -26,21 +26,33 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a participant ends what is done',
     file: 'daemon/requests/participant',
-    edits: [["open?.isCommitted || logged?.isCommitted || open?.state === 'done'", 'isReleased']],
+    edits: [
+      ["commitState !== 'uncommitted' || open?.state === 'done'", "commitState === 'partial-released'"],
+    ],
     test: 'daemon/approvals/last-checks',
     named: 'a completed change cannot be rejected while its session is closing',
   },
   {
     name: 'the initiator hides that its share has left',
     file: 'daemon/requests/initiator',
-    edits: [["if (own.isCommitted || own.state === 'done') throw", "if (own.state === 'done') throw"]],
+    edits: [
+      [
+        "if (own.commitState !== 'uncommitted' || own.state === 'done') throw",
+        "if (own.state === 'done') throw",
+      ],
+    ],
     test: 'daemon/approvals/rejections',
     named: 'a rejection at … after the audit record … fails as too late',
   },
   {
     name: 'the initiator ends what is done',
     file: 'daemon/requests/initiator',
-    edits: [["if (own.isCommitted || own.state === 'done') throw", 'if (own.isReleased) throw']],
+    edits: [
+      [
+        "if (own.commitState !== 'uncommitted' || own.state === 'done') throw",
+        "if (own.commitState === 'partial-released') throw",
+      ],
+    ],
     test: 'daemon/approvals/last-checks',
     named: 'a completed change cannot be rejected while its session is closing',
   },

@@ -101,7 +101,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a failed request stays counted',
     file: 'daemon/requests/gate',
-    edits: [['this.#counted?.takeBack((id) => this.partials.isGiven(id));', ';']],
+    edits: [['this.#counted?.takeBack((id) => this.partials.canResend(id));', ';']],
     test: 'daemon/approvals/spend-totals',
     named: 'the only receiver counts',
   },

@@ -42,7 +42,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'an older journal gives another share than the log names',
     file: 'daemon/requests/stored-partials',
-    edits: [['entry?.isGiven || !this.#hasBegun(id)', 'true']],
+    edits: [["entry?.isGiven || this.#commitState(id) !== 'partial-released'", 'true']],
     test,
     named: 'a stored partial signature is sent only for the quorum, receivers and digests of its',
   },
@@ -63,7 +63,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'an initiator whose share has left asks another quorum',
     file: 'daemon/requests/chooser',
-    edits: [['return isReleased ? undefined', 'return false ? undefined']],
+    edits: [["return commitState === 'partial-released' ? undefined", 'return false ? undefined']],
     test,
     named: 'if all parties are receivers, an initiator that has released its partial signature keeps',
   },
@@ -91,14 +91,14 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a share that can be sent again is not counted',
     file: 'daemon/requests/gate',
-    edits: [['(id) => this.partials.isGiven(id)', '']],
+    edits: [['(id) => this.partials.canResend(id)', '']],
     test,
     named: 'in a session with durable and other requests, the durable one is finished and stays',
   },
   {
     name: 'a request that a kill has cut off counts twice',
     file: 'daemon/approvals/policy-approvals',
-    edits: [['?.hasBegun === false', '=== null']],
+    edits: [['return logged !== undefined &&', 'return false &&']],
     test,
     named: 'a request is counted once if … is killed between the spend totals and the audit record',
   },

@@ -139,7 +139,10 @@ test('a reopened log continues at its end, and remembers begun and unfinished re
   {
     using log = AuditLog.open(folder, 'alice');
     const [[id, request] = []] = [...log.unfinished()];
-    assert.deepEqual([id, request?.isApproved, request?.hasBegun], [requestId(2), true, true]);
+    assert.deepEqual(
+      [id, request?.isApproved, request?.commitState],
+      [requestId(2), true, 'partial-released'],
+    );
     assert.deepEqual(request?.request, { ...log.unfinished().get(requestId(2))?.request });
     log.append(opened('alice'));
     log.append(asksToSign(3));
@@ -151,7 +154,7 @@ test('a reopened log continues at its end, and remembers begun and unfinished re
         log.begun('alice').has(requestId(2)) &&
         !log.begun('alice').has(requestId(3)),
     );
-    assert.equal(log.unfinished().get(requestId(3))?.hasBegun, false);
+    assert.equal(log.unfinished().get(requestId(3))?.commitState, 'uncommitted');
     assert.equal(log.unfinished().get(requestId(3))?.request.from, 'alice');
   }
   const { head, ...rest } = stateOf(folder);
@@ -640,7 +643,11 @@ test('archives a full file, and carries the open and begun requests over to the 
       `${number}`,
     );
   assert.deepEqual(
-    [...log.unfinished()].map(([id, { isApproved, hasBegun }]) => [id, isApproved, hasBegun]),
+    [...log.unfinished()].map(([id, { isApproved, commitState }]) => [
+      id,
+      isApproved,
+      commitState === 'partial-released',
+    ]),
     [
       [requestId(5), true, true],
       [requestId(6), true, false],

@@ -15,6 +15,7 @@ import { asMpcError, invariant, MpcError } from '../../../core/errors.js';
 import type { ResourceUsage } from '../../../core/usage.js';
 import type { NewKeyListener } from '../../../party/operations/operation.js';
 import { type OperationName, operationOf } from '../../../party/operations/table.js';
+import { commitStateOf } from '../../../storage/audit/commit-state.js';
 import { riskFlagsIn } from '../../approvals/approval-request.js';
 import type { DaemonContext } from '../../context.js';
 import { encodeRequest } from '../../control-messages.js';
@@ -157,7 +158,7 @@ export class DurableRequests {
       this.#add(own.request, durableOptions);
     } catch (error) {
       if (!(error instanceof MpcError && error.code === 'UNREACHABLE')) throw error;
-      if (!own.isCommitted) initiator.giveUp(id, error);
+      if (own.commitState === 'uncommitted') initiator.giveUp(id, error);
       return false;
     }
     initiator.makeDurable(id);
@@ -277,7 +278,8 @@ export class DurableRequests {
     if (own !== undefined) initiator.cancel(id, cancelled(reason));
     else if (this.isOpen(id)) {
       const logged = this.#context.audit.unfinished().get(id);
-      if (logged?.isCommitted) throw tooLateTo('cancellation', id, logged.hasBegun);
+      const commitState = commitStateOf(logged);
+      if (commitState !== 'uncommitted') throw tooLateTo('cancellation', id, commitState);
       this.#end(id, { state: 'cancelled', error: cancelled(reason) });
     }
     if (own?.hasEnded === false) await this.#untilEnded(id, {});
@@ -358,11 +360,13 @@ export class DurableRequests {
     if (!this.isOpen(id)) return;
     if (initiator.find(id) === undefined) {
       const logged = this.#context.audit.unfinished().get(id);
-      if (logged?.isCommitted)
+      if (logged !== undefined && logged.commitState !== 'uncommitted')
         this.#storeEnd(
           id,
           'undecided',
-          failedEnd(logged.hasBegun ? afterPartial(error) : mayHaveTakenEffect(error)),
+          failedEnd(
+            logged.commitState === 'partial-released' ? afterPartial(error) : mayHaveTakenEffect(error),
+          ),
         );
       else this.#storeEnd(id, state, failedEnd(error));
       this.#wake(id);

@@ -54,14 +54,18 @@ export function missingRecord(
 ): AuditEvent {
   const isSigning = logged.request.operation === 'sign';
   const result = stored?.end?.result;
-  if (result !== undefined && logged.isApproved && logged.hasBegun === isSigning) {
+  if (
+    result !== undefined &&
+    logged.isApproved &&
+    (logged.commitState === 'partial-released') === isSigning
+  ) {
     const { keyId, epoch, signatures } = jsonOf(result, 'a stored result', 'FILE') as Partial<
       ResultFieldsOf<'sign'>
     >;
     return { event: 'done', id, key: keyId, epoch, signatures: signatures?.map(usualHex) };
   }
   const { state, error } = failureOf(stored);
-  return failureRecord(id, error, logged.isCommitted ? 'undecided' : state);
+  return failureRecord(id, error, logged.commitState !== 'uncommitted' ? 'undecided' : state);
 }
 
 function failureOf(stored: DurableRequest | undefined): RequestFailure {

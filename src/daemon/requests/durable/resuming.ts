@@ -154,7 +154,7 @@ export class RequestResumer {
     };
     // Ignore the caller's time limit if the partial signature has been released. The signature may still be
     // completed, and giving up would only leave the outcome unknown.
-    if (timeout === undefined || context.audit.unfinished().get(id)?.hasBegun)
+    if (timeout === undefined || context.audit.unfinished().get(id)?.commitState === 'partial-released')
       return { content, caller, deadline: undefined };
     const error = (): MpcError => notDone(formatDuration(timeout), daemon.initiator.find(id), context);
     const limit = facts.since + timeout;
