@@ -1,4 +1,5 @@
 /** Turns what one party records and stores into observations for the model. It judges nothing. */
+
 import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { freezesOf } from '#src/party/freezes/freezes.js';
 import { describeKeys } from '#src/service/describe.js';
@@ -6,6 +7,7 @@ import { type AuditEvent, type AuditEventOf, recordLine, startOf } from '#src/st
 import type { Machine } from '../machine.js';
 import { standing } from './approvers.js';
 import type { Cluster } from './cluster.js';
+import type { Fact } from './model/trace.js';
 
 /** After these records, keys or the approval policy may have changed. */
 const CHANGES: ReadonlySet<AuditEvent['event']> = new Set([
@@ -77,7 +79,14 @@ export class Observer {
       cluster.note({ type: 'frozen', party, key: cluster.nameOf(event.key) });
     if (event.event === 'suspension' && event.suspended) {
       const author = /^relayed for (\w+)/.exec(event.reason ?? '')?.[1] ?? event.by;
-      this.#heard(cluster.trace.last('prohibited', { subject: event.person, party: author })?.name);
+      // After the loss of its machine, an author gets back only a suspension that had reached a peer.
+      const { trace } = cluster;
+      const lost = trace.last('lost', { party })?.n ?? -1;
+      const mayArrive = ({ name, n }: Fact<'prohibited'>): boolean =>
+        author !== party || n > lost || trace.all('heard', { name }).some((each) => each.party !== party);
+      this.#heard(
+        trace.all('prohibited', { subject: event.person, party: author }).findLast(mayArrive)?.name,
+      );
     }
     if (event.event === 'unfreeze' && event.request !== undefined) {
       this.#whenStored(() => this.#effect(event.request));

@@ -274,10 +274,12 @@ export const CHECKS = {
   *'G5 permanence'(trace) {
     for (const status of trace.honest('status'))
       for (const prohibition of trace.all('prohibited')) {
-        const { what, subject, by, n } = prohibition;
+        const { what, subject, by, time } = prohibition;
         // An approver who has been removed can still freeze at a party that is on an older approval policy.
-        // A party that knew of the removal at that time does not have to take the freeze.
-        const policy = trace.last('policy', { party: status.party }, n);
+        // A party that knows of the removal when the freeze arrives, within a second, need not take it.
+        const policy = trace
+          .all('policy', { party: status.party })
+          .findLast((each) => each.time <= time + 1000);
         const wasRemoved = what === 'freeze' && by !== undefined && policy && !(by in policy.file.people);
         if (wasRemoved && !knows(trace, status, prohibition)) continue;
         if (

@@ -253,8 +253,16 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       !wrong && policy({ party: 'bob', file: { ...FILE, people: { ann: {} } } }),
       prohibited(),
       heard(),
+      2000,
       policy({ party: 'bob', file: { ...FILE, people: { ann: {} } } }),
       status({ party: 'bob' }),
+    ],
+    'a freeze whose only witness has left the key': (wrong) => [
+      prohibited(),
+      heard({ party: 'bob' }),
+      key({ epoch: 1, policy: WITHOUT_BOB }),
+      !wrong && erased({ party: 'bob', why: 'left' }),
+      status({ party: 'carol' }),
     ],
     'a suspension whose party has left': (wrong) => [
       ...suspended,

@@ -43,12 +43,18 @@ export const quorumOf = (
  * signature can be checked.
  */
 export function isRemembered(trace: Trace, { n }: Moment, prohibition: Fact<'prohibited'>): boolean {
-  const { name, what, party } = prohibition;
+  const { name, what, party, subject } = prohibition;
   const isUncheckable = trace.last('left', { party }, n) ?? trace.last('new-ca', {}, n);
   const hasDropped = (witness: string): unknown =>
     isUncheckable && trace.last('lifted', { name, party: witness, isLocal: true }, n);
+  // Only holders relay a freeze. A party that leaves the key hands its freezes over in the resharing.
+  const hasLeftKey = (heard: Fact<'heard'>, at: number): boolean =>
+    what === 'freeze' &&
+    (trace.last('erased', { party: heard.party, key: subject, why: 'left' }, at)?.n ?? -1) > heard.n;
   const hasWitness = (at: number): boolean =>
-    trace.honest('heard', { name }, at).some((each) => trace.survives(each, at) && !hasDropped(each.party));
+    trace
+      .honest('heard', { name }, at)
+      .some((each) => trace.survives(each, at) && !hasDropped(each.party) && !hasLeftKey(each, at));
   // A party takes its former freeze only while it recovers. A dishonest party that alone has kept it can
   // withhold it until later.
   const recoveries =
