@@ -9,6 +9,7 @@ import { MpcError } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
 import type { ServiceControl } from '../endpoints/serve.js';
 import type { Multiplication } from '../protocol/multiplication/multiplication.js';
+import type { Permission } from '../service/clients/clients.js';
 import type { SubmitFlags } from './submit-flags.js';
 
 export const LOG_LEVELS = ['silent', 'error', 'warn', 'info', 'debug', 'trace'] as const;
@@ -244,3 +245,18 @@ export function parseJson(text: string): unknown {
     hint: `write for example --policy '{"threshold":2,"of":["alice","bob","charlie"]}'`,
   });
 }
+
+/**
+ * The names of all client permissions. They are repeated here so that the help can list them without loading
+ * the daemon's code.
+ */
+export const PERMISSIONS: readonly string[] = Object.keys({
+  sign: true,
+  keygen: true,
+  refresh: true,
+  backup: true,
+  status: true,
+  requests: true,
+  approve: true,
+  reject: true,
+} satisfies Record<Permission, true>);

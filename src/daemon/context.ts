@@ -8,7 +8,7 @@ import type { ClusterConfig } from '../config/cluster.js';
 import type { Settings } from '../config/settings.js';
 import type { Random } from '../core/bytes.js';
 import type { Clock } from '../core/clock.js';
-import type { PartyName } from '../core/errors.js';
+import type { MpcError, PartyName } from '../core/errors.js';
 import type { PartyIdentity } from '../network/party-signature.js';
 import type { EventSink } from '../party/events.js';
 import type { KeyRing } from '../party/key-ring.js';
@@ -112,3 +112,6 @@ type EndpointTable =
   | 'key labels'
   | 'ethereum transactions'
   | 'ethereum outcomes';
+
+/** Called when an operation that a peer asked for fails here. */
+export type FailureListener = (initiator: PartyName, error: MpcError) => void;

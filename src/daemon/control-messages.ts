@@ -26,8 +26,8 @@ import { FINAL_ENDS } from '../storage/audit/begun-requests.js';
 import { attributesSchema } from '../storage/keystore/attributes.js';
 import { refusalSchema } from './approvals/refusal.js';
 import { SURVEY_SCHEMAS } from './batch-operations/survey-messages.js';
+import { BusyError } from './busy-error.js';
 import { RECOVERY_SCHEMAS } from './keys/recovery-messages.js';
-import { BusyError } from './requests/key-lock.js';
 import { END_STATES } from './requests/states.js';
 import { STATEMENT_SCHEMAS } from './statements/statement.js';
 

@@ -31,7 +31,7 @@ import { unlessFileFails } from './approvals/policy-file.js';
 import { Holdings } from './batch-operations/holdings.js';
 import { RefreshPreviews } from './batch-operations/refresh-previews.js';
 import { ClockReports } from './clock-reports.js';
-import type { DaemonContext } from './context.js';
+import type { DaemonContext, FailureListener } from './context.js';
 import {
   type ControlBody,
   type ControlMessage,
@@ -49,7 +49,7 @@ import { PoolRefiller } from './presignatures/refiller.js';
 import { DurableRequests } from './requests/durable/durable-requests.js';
 import { Initiator } from './requests/initiator.js';
 import type { OwnRequest, RequestCaller } from './requests/own-request.js';
-import { type FailureListener, Participant } from './requests/participant.js';
+import { Participant } from './requests/participant.js';
 import { Reviews } from './requests/reviews.js';
 import type { ValidRequest } from './requests/validate-request.js';
 

@@ -12,6 +12,7 @@
 
 import { isBatchOperation } from '../config/operations.js';
 import { asMpcError } from '../core/errors.js';
+import type { SentTransaction } from '../core/sent-transaction.js';
 import { afterStorageFailure } from '../daemon/requests/request-errors.js';
 import type { ValidRequest } from '../daemon/requests/validate-request.js';
 import type { AutoBackup } from '../party/backups/auto-backup.js';
@@ -23,6 +24,7 @@ import { askDurable, wantsDurableRequest } from './ask-durable.js';
 import { runCommand } from './commands.js';
 import { noDurableRequestError, rethrowAsUndecided } from './durable.js';
 import type { DetachedResponse } from './durable-schemas.js';
+import { transactionsOf } from './ethereum/transaction-store.js';
 import { handleBatchOperation } from './handle-batch-operation.js';
 import { handleRequest, requesterContextOf } from './handle-request.js';
 import { parse } from './parse.js';
@@ -96,6 +98,11 @@ export class Service implements PublicParts {
     await this.context.synced().catch(rethrowAsUndecided(id));
     if (state === undefined) throw noDurableRequestError();
     return { event: 'detached', party: this.context.self, id, state };
+  }
+
+  /** Returns the state of the Ethereum transaction that the daemon sends for the request, if there is one. */
+  transactionOf(id: string): SentTransaction | undefined {
+    return transactionsOf(this.context).describe(id);
   }
 
   /** Decodes the signing request that `params` would create, without opening it. */

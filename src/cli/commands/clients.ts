@@ -3,7 +3,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import type { Permission } from '../../service/clients/clients.js';
 import { addExamples } from '../help.js';
-import { type CommandContext, kindsOption, namesOption } from '../options.js';
+import { type CommandContext, kindsOption, namesOption, PERMISSIONS } from '../options.js';
 
 const actions = () => import('../actions/clients.js');
 
@@ -13,21 +13,6 @@ const EXAMPLES = `  $ ecdsa-mpc clients add shop --self alice --keys treasury --
   $ ecdsa-mpc clients list --self alice
   shop      MPCK…  may sign ethereum with treasury
   $ ecdsa-mpc clients remove shop --self alice`;
-
-/**
- * The names of all client permissions. They are repeated here so that the help can list them without loading
- * the daemon's code.
- */
-export const PERMISSIONS: readonly string[] = Object.keys({
-  sign: true,
-  keygen: true,
-  refresh: true,
-  backup: true,
-  status: true,
-  requests: true,
-  approve: true,
-  reject: true,
-} satisfies Record<Permission, true>);
 
 function permissionsArgument(text: string): Permission[] {
   const names = [...new Set(namesOption(text))];

@@ -4,8 +4,7 @@
 import type { Argument, Command, Option } from 'commander';
 import { MESSAGE_TYPE_NAMES } from '../../content/message-type-names.js';
 import { pathOf, sharedOptionsOf, treeOf } from '../command-tree.js';
-import { PERMISSIONS } from '../commands/clients.js';
-import { NETWORK_NAMES } from '../options.js';
+import { NETWORK_NAMES, PERMISSIONS } from '../options.js';
 import { TOPIC_NAMES } from '../program-help.js';
 import { STATE_NAMES } from '../state-option.js';
 

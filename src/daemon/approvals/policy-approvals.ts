@@ -20,7 +20,7 @@ import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { refused } from '../../party/operations/fields.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
-import { BusyError } from '../requests/key-lock.js';
+import { BusyError } from '../busy-error.js';
 import { type ApprovalRequest, type Decision, rejectionDecision } from './approval-request.js';
 import type { ManualApprovals } from './manual-approvals.js';
 import { PolicyChanges } from './policy-changes.js';

@@ -8,15 +8,9 @@ import type { PartyName } from '../../core/errors.js';
 import { inForce } from '../../party/sharings.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
+import type { RefreshPreview } from '../keys/refresh-schedule.js';
 import { Survey } from './survey.js';
 import type { PreviewVerdict } from './survey-messages.js';
-
-export interface RefreshPreview {
-  /** The prediction for each key, in the order in which the keys were given. */
-  readonly keys: readonly { readonly deniedBy: readonly PartyName[]; readonly needsApprovers: boolean }[];
-  /** The holders whose approval hooks decide on whole batches. */
-  readonly batchHooks: readonly PartyName[];
-}
 
 const VERDICTS = { approved: 'allow', waiting: 'wait', rejected: 'deny' } as const;
 

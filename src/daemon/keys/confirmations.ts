@@ -14,9 +14,9 @@ import { inForce } from '../../party/sharings.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { verifyConfirmation } from '../../protocol/share-proof.js';
 import type { ConfirmedSharing, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
+import { BusyError } from '../busy-error.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
-import { BusyError } from '../requests/key-lock.js';
 
 type ConfirmationsContext = Pick<
   DaemonContext,

@@ -13,9 +13,9 @@ import { inForce } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
 import { isDeletionDue, nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
+import { BusyError } from '../busy-error.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
-import { BusyError } from '../requests/key-lock.js';
 
 const CHECK_EVERY_MILLIS = 3_600_000;
 

@@ -16,7 +16,6 @@ import { inForce, isPending } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
 import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
-import type { RefreshPreview } from '../batch-operations/refresh-previews.js';
 import type { PublicContext } from '../context.js';
 
 const DAY_MILLIS = 86_400_000;
@@ -382,3 +381,10 @@ const namesOf = (keys: readonly ListedKey[]): string =>
 
 /** Whether the request was rejected, or timed out because nobody decided on it. */
 const isRefusal = ({ code }: MpcError): boolean => code === 'REJECTED' || code === 'TIMEOUT';
+
+export interface RefreshPreview {
+  /** The prediction for each key, in the order in which the keys were given. */
+  readonly keys: readonly { readonly deniedBy: readonly PartyName[]; readonly needsApprovers: boolean }[];
+  /** The holders whose approval hooks decide on whole batches. */
+  readonly batchHooks: readonly PartyName[];
+}

@@ -7,8 +7,8 @@
  */
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
+import { BusyError } from '../busy-error.js';
 import type { Chooser } from './chooser.js';
-import { BusyError } from './key-lock.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
 import { mayBeSigned } from './request-errors.js';
 import type { StoredAttempt } from './stored-partials.js';

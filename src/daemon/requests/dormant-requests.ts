@@ -10,8 +10,8 @@ import type { ControlBody } from '../control-messages.js';
 import { callAtTime, expiryOf } from './open-request.js';
 import type { ParticipantContext } from './peer-request.js';
 import { reportedEnding, unneededRecord } from './peer-requests.js';
+import { failureRecord } from './request-records.js';
 import type { FailedState } from './states.js';
-import { failureRecord } from './validate-request.js';
 
 type DormantRequestsContext = Pick<
   ParticipantContext,

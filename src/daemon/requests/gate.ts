@@ -13,9 +13,9 @@ import type { SigningDetails } from '../../party/operations/gate.js';
 import { printId } from '../../protocol/key-share.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import type { Admission } from '../approvals/policy-approvals.js';
+import { BusyError } from '../busy-error.js';
 import type { DaemonContext } from '../context.js';
 import { AttemptPartials } from './attempt-partials.js';
-import { BusyError } from './key-lock.js';
 import type { OpenRequest } from './open-request.js';
 import { approvalRequest, isOutdated, partsOf, type ValidRequest } from './validate-request.js';
 

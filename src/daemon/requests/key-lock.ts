@@ -15,17 +15,8 @@
 
 import type { Clock } from '../../core/clock.js';
 import { Condition } from '../../core/condition.js';
-import { MpcError, type PartyName } from '../../core/errors.js';
-
-/**
- * A temporary failure: the key is locked, a daily limit is reserved by another session, or the verdict has
- * changed. The request can be retried later.
- */
-export class BusyError extends MpcError {
-  constructor(what: string, culprits: readonly PartyName[] = []) {
-    super('DISAGREEMENT', what, { culprits, hint: 'ask again when the other operation has ended' });
-  }
-}
+import type { PartyName } from '../../core/errors.js';
+import { BusyError } from '../busy-error.js';
 
 /**
  * The reservation of a key for a request. It also stays in place while that request uses the key exclusively.

@@ -19,6 +19,7 @@ import {
 } from '../approvals/approval-request.js';
 import { APPROVAL_MODE_CHANGED } from '../approvals/manual-approvals.js';
 import { approverRefusal, type Refusal, reasonOf, rejectionReason } from '../approvals/refusal.js';
+import type { FailureListener } from '../context.js';
 import {
   type ControlBody,
   failureForPeer,
@@ -44,9 +45,6 @@ import {
   type ValidRequest,
   validateRequest,
 } from './validate-request.js';
-
-/** Called when an operation that a peer asked for fails here. */
-export type FailureListener = (initiator: PartyName, error: MpcError) => void;
 
 export interface ParticipantOptions {
   readonly approval: Approval;

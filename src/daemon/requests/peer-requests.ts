@@ -15,9 +15,9 @@ import { callAtTime, expiryOf } from './open-request.js';
 import { PeerPacing } from './peer-pacing.js';
 import { type ParticipantContext, PeerRequest } from './peer-request.js';
 import { unfinished } from './request-errors.js';
-import { effectRecord, recordRequested } from './request-records.js';
+import { effectRecord, failureRecord, recordRequested } from './request-records.js';
 import { type EndReason, type EndState, stateAfter } from './states.js';
-import { failureRecord, type ReceivedRequest, requestEvent } from './validate-request.js';
+import { type ReceivedRequest, requestEvent } from './validate-request.js';
 
 export class PeerRequests {
   readonly pacing: PeerPacing;

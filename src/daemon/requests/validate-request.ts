@@ -3,8 +3,7 @@
  * Every participant does this for itself.
  */
 import { toHex } from '../../core/bytes.js';
-import type { MpcError, PartyName } from '../../core/errors.js';
-import { legible } from '../../core/untrusted.js';
+import type { PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import { checkNotOnHold, recoveryStateOf } from '../../party/backups/losses.js';
 import type { BatchEntry } from '../../party/batch-operations/entry.js';
@@ -21,11 +20,10 @@ import type {
 } from '../../party/operations/operation.js';
 import { type OperationRequest, operationOf } from '../../party/operations/table.js';
 import { newestOf } from '../../party/sharings.js';
-import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
+import type { AuditEventOf } from '../../storage/audit/record.js';
 import { hashOfContent, type RequestIdInputs, requestId } from '../../storage/audit/request-id.js';
 import type { ApprovalRequest } from '../approvals/approval-request.js';
-import { encodeRequest, MAX_REASON } from '../control-messages.js';
-import type { EndState } from './states.js';
+import { encodeRequest } from '../control-messages.js';
 
 /** A request as it was received, before any validation. */
 export interface ReceivedRequest {
@@ -264,21 +262,6 @@ export function approvalRequest(request: ValidRequest): ApprovalRequest {
     receivers,
     messages,
   };
-}
-
-/**
- * Returns the audit record of a request that ends without a result at this party. If `state` is given, the
- * end is final, and the request can never be sent again.
- */
-export function failureRecord(
-  id: string,
-  { code, message }: MpcError,
-  state?: Exclude<EndState, 'done'>,
-): AuditEvent {
-  const reason = legible(message, MAX_REASON);
-  return state === 'undecided'
-    ? { event: 'undecided', id, reason }
-    : { event: 'failed', id, code, reason, state };
 }
 
 /** Returns the event that reports a request to the user. */

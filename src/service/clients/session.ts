@@ -18,7 +18,6 @@ import type { ListedKey, PublicStore, StoredKey } from '../../storage/keystore/k
 import { splitParams } from '../call-fields.js';
 import { describeFrozen } from '../describe-frozen.js';
 import { recentDurable, rethrowAsUndecided } from '../durable.js';
-import { transactionsOf } from '../ethereum/transaction-store.js';
 import { sorted } from '../idempotency.js';
 import { parse } from '../parse.js';
 import type { Requester, SubmittedRequest, User } from '../parts.js';
@@ -216,7 +215,7 @@ export class ClientSession {
   }
 
   transactionOf({ id }: Pick<ClientRequest, 'id'>): SentTransaction | undefined {
-    return transactionsOf(this.#context.service.context).describe(id);
+    return this.#context.service.transactionOf(id);
   }
 
   /**

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { systemClock } from '#src/core/clock.js';
-import { BusyError, KeyLock, KeyLocks } from '#src/daemon/requests/key-lock.js';
+import { BusyError } from '#src/daemon/busy-error.js';
+import { KeyLock, KeyLocks } from '#src/daemon/requests/key-lock.js';
 import { TestClock } from '../../support/daemons/clock.js';
 
 const never = new AbortController().signal;

@@ -3,9 +3,9 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
+import { BusyError } from '#src/daemon/busy-error.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
 import { AttemptGate } from '#src/daemon/requests/gate.js';
-import { BusyError } from '#src/daemon/requests/key-lock.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { reshare } from '#src/party/operations/reshare.js';
 import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';

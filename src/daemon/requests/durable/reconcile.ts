@@ -9,8 +9,8 @@ import type { ResultFieldsOf } from '../../../party/operations/table.js';
 import type { FinalEnd } from '../../../storage/audit/begun-requests.js';
 import type { AuditEvent } from '../../../storage/audit/record.js';
 import type { UnfinishedRequest } from '../../../storage/audit/request-tracker.js';
+import { failureRecord } from '../request-records.js';
 import type { EndState } from '../states.js';
-import { failureRecord } from '../validate-request.js';
 import { type DurableRequest, errorOf } from './store.js';
 
 /** The final state and error of a request that has no result. */
