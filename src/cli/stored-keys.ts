@@ -13,7 +13,7 @@ import { checkDeletionDue, chooseKey } from '../party/choose-key.js';
 import { CommandLog } from '../party/key-log.js';
 import { KeyRing } from '../party/key-ring.js';
 import type { BatchOperationParams } from '../party/operations/batch-operation.js';
-import { needsDaemon } from '../party/operations/fields.js';
+import { needsDaemon } from '../party/request-fields.js';
 import { fingerprint } from '../protocol/backup/recipient.js';
 import { recipientFromText } from '../protocol/backup/trustees-file.js';
 import { WorkerPool } from '../protocol/compute/pool.js';

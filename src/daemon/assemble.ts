@@ -24,10 +24,10 @@ import { Backups } from './keys/backups.js';
 import { type PeerLatencies, PipelineDepth } from './presignatures/pipeline-depth.js';
 import { PresignaturePool } from './presignatures/pool.js';
 import type { Recorder } from './recorder.js';
+import { decidedRequests } from './requests/decided-requests.js';
 import { KeyLocks } from './requests/key-lock.js';
 import { RunningOperations } from './requests/running-operations.js';
 import { StoredPartials } from './requests/stored-partials.js';
-import { decidedRequests } from './statements/requests.js';
 import { Statements } from './statements/statements.js';
 
 /** A party's connections to its peers, and the protocol sessions that run over them. */

@@ -22,7 +22,7 @@ import { asMpcError, type ErrorCode, MpcError, type PartyName } from '../core/er
 import { withHint } from '../core/with-hint.js';
 import type { TransportLogger } from '../network/log.js';
 import { recoveryStateOf } from '../party/backups/losses.js';
-import type { OperationOutcome } from '../party/operations/operation.js';
+import type { OperationOutcome } from '../party/operation.js';
 import { type OperationRequest, operationOf } from '../party/operations/table.js';
 import { isTransient } from '../storage/files/files.js';
 import type { Approval } from './approvals/approval-request.js';
@@ -51,7 +51,7 @@ import { Initiator } from './requests/initiator.js';
 import type { OwnRequest, RequestCaller } from './requests/own-request.js';
 import { Participant } from './requests/participant.js';
 import { Reviews } from './requests/reviews.js';
-import type { ValidRequest } from './requests/validate-request.js';
+import type { ValidRequest } from './validate-request.js';
 
 export interface DaemonOptions {
   readonly context: DaemonContext;

@@ -6,9 +6,9 @@ import type { OperationName } from '../config/operations.js';
 import { toHex } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
+import type { Gate } from './gate.js';
 import type { KeyLog } from './key-log.js';
-import type { Gate } from './operations/gate.js';
-import type { OperationOutcome, RequestSummaryFields } from './operations/operation.js';
+import type { OperationOutcome, RequestSummaryFields } from './operation.js';
 
 interface GatedCommand extends Pick<RequestSummaryFields, 'key' | 'items'> {
   readonly operation: OperationName;

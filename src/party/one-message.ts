@@ -12,7 +12,7 @@ import { toHex } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
 import { messageDigest } from '../crypto/curve/digest.js';
 import type { EventSink, PartyEvent } from './events.js';
-import type { DecodedItem } from './operations/operation.js';
+import type { DecodedItem } from './operation.js';
 
 type MessageWithPath = Pick<DecodedItem, 'kind' | 'path' | 'message'>;
 

@@ -18,7 +18,7 @@ import type { PartyEvent } from './events.js';
 import { CommandLog } from './key-log.js';
 import { KeyRing } from './key-ring.js';
 import { hashFields } from './one-message.js';
-import type { OperationOutcome, Participants, RequestSummaryFields } from './operations/operation.js';
+import type { OperationOutcome, Participants, RequestSummaryFields } from './operation.js';
 import { type OperationName, operationOf, type ParamsOf } from './operations/table.js';
 import { type PartyOptions, withParty } from './party.js';
 import { withOtherQuorum } from './quorum.js';

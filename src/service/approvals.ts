@@ -8,7 +8,7 @@ import { quoted } from '../core/untrusted.js';
 import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
 import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
-import { approvalRequest } from '../daemon/requests/validate-request.js';
+import { approvalRequest } from '../daemon/validate-request.js';
 import { clampedDate } from '../storage/audit/fields.js';
 import { findRequest, notOpen } from './open-requests.js';
 import type { CommandParams, CommandResult } from './schemas.js';

@@ -22,7 +22,7 @@ import { recoveryStateOf } from '../party/backups/losses.js';
 import type { WrittenBackup } from '../party/backups/stored-backup.js';
 import { checkComplete, storedName } from '../party/choose-key.js';
 import { isForBitcoin, networkOfSharing } from '../party/key-network.js';
-import type { OperationOutcome } from '../party/operations/operation.js';
+import type { OperationOutcome } from '../party/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
 import type { Party } from '../party/party.js';
 import { rootKeyOf } from '../party/root-key.js';

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { REQUEST_STATES } from '../daemon/requests/states.js';
-import { noteField } from '../party/operations/fields.js';
+import { noteField } from '../party/request-fields.js';
 import { transactionField } from '../storage/audit/fields.js';
 
 /** Require the full id: an attacker can craft two requests whose ids share a prefix. */

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { approverFreezeSchema } from '../approvals/freeze.js';
-import { keyField } from '../party/operations/fields.js';
+import { keyField } from '../party/request-fields.js';
 
 const party = z.string();
 const parties = z.array(party);

@@ -4,7 +4,7 @@
  */
 import { compiled } from '../core/codec.js';
 import { commandEvent } from '../party/one-shot.js';
-import type { RequesterContext } from '../party/operations/operation.js';
+import type { RequesterContext } from '../party/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
 import { durableOptionsOf, openCall, splitParams } from './call-fields.js';
 import { describeOutcome } from './describe.js';

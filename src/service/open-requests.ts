@@ -6,7 +6,7 @@ import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import type { PeerRequest } from '../daemon/requests/peer-request.js';
-import type { ReceivedRequest, ValidRequest } from '../daemon/requests/validate-request.js';
+import type { ReceivedRequest, ValidRequest } from '../daemon/validate-request.js';
 import type { CommitState } from '../storage/audit/commit-state.js';
 import type { RequestDescription } from './schemas.js';
 

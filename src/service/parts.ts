@@ -6,7 +6,7 @@ import type { DaemonContext, PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { RepetitionKey } from '../daemon/requests/durable/store.js';
 import type { OwnRequest, RequestCaller } from '../daemon/requests/own-request.js';
-import type { DecodedItem } from '../party/operations/operation.js';
+import type { DecodedItem } from '../party/operation.js';
 import type { OperationName } from '../party/operations/table.js';
 import type { CallParams, Clients } from './clients/clients.js';
 import type { OperationResult, Status } from './schemas.js';

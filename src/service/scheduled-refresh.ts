@@ -5,7 +5,7 @@
 
 import { fromHex, toHex } from '../core/bytes.js';
 import { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
-import { entriesOf, type ReceivedRequest } from '../daemon/requests/validate-request.js';
+import { entriesOf, type ReceivedRequest } from '../daemon/validate-request.js';
 import type { EventSink } from '../party/events.js';
 import { inForce } from '../party/sharings.js';
 import { listRequests } from './open-requests.js';

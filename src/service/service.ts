@@ -14,7 +14,7 @@ import { isBatchOperation } from '../config/operations.js';
 import { asMpcError } from '../core/errors.js';
 import type { SentTransaction } from '../core/sent-transaction.js';
 import { afterStorageFailure } from '../daemon/requests/request-errors.js';
-import type { ValidRequest } from '../daemon/requests/validate-request.js';
+import type { ValidRequest } from '../daemon/validate-request.js';
 import type { AutoBackup } from '../party/backups/auto-backup.js';
 import type { EventSink } from '../party/events.js';
 import { sign } from '../party/operations/sign.js';

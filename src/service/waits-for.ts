@@ -3,7 +3,7 @@
  */
 import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
-import { approvalRequest } from '../daemon/requests/validate-request.js';
+import { approvalRequest } from '../daemon/validate-request.js';
 import { findRequest, notOpen } from './open-requests.js';
 import type { CommandParams, CommandResult } from './schemas.js';
 

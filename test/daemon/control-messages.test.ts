@@ -12,7 +12,7 @@ import {
   MAX_BACKED_UP,
   MAX_REQUEST_BYTES,
 } from '#src/daemon/control-messages.js';
-import { describeRequest } from '#src/daemon/requests/validate-request.js';
+import { describeRequest } from '#src/daemon/validate-request.js';
 import type { RequestItem } from '#src/party/operations/sign.js';
 import type { OperationRequest } from '#src/party/operations/table.js';
 import { MESSAGES, REQUESTS } from '../support/daemons/control-messages.js';

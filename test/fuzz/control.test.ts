@@ -12,8 +12,8 @@ import {
   decodeControl,
   encodeControl,
 } from '#src/daemon/control-messages.js';
-import { describeRequest } from '#src/daemon/requests/validate-request.js';
-import { newNonce } from '#src/party/operations/fields.js';
+import { describeRequest } from '#src/daemon/validate-request.js';
+import { newNonce } from '#src/party/request-fields.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { BODIES, MESSAGES, SUBJECTS } from '../support/daemons/control-messages.js';
 import { DaemonsWithKey, nobody, refreshContent, signContent } from '../support/daemons/daemons.js';

@@ -11,7 +11,7 @@ import { messageDigest } from '#src/crypto/curve/digest.js';
 
 import type { Presignature } from '#src/protocol/presign.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
-import type { SigningDetails } from '../../src/party/operations/gate.js';
+import type { SigningDetails } from '../../src/party/gate.js';
 import { errorAt, type Intercept, outcomeOf, valuesOf } from '../support/protocol/memory-network.js';
 import { assertSignature } from '../support/protocol/signatures.js';
 import { type Home, Homes, type SigningRequest } from '../support/storage/stores.js';

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { bigintToBytes, randomBytes, toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { deriveKey } from '#src/crypto/curve/derivation.js';
-import type { DecodedItem, KeyHolder } from '#src/party/operations/operation.js';
+import type { DecodedItem, KeyHolder } from '#src/party/operation.js';
 import { type RequestItem, sign } from '#src/party/operations/sign.js';
 import { rootKeyOf } from '#src/party/root-key.js';
 import type { KeyShare } from '#src/protocol/key-share.js';

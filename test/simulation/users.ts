@@ -7,7 +7,7 @@ import { toHex } from '#src/core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '#src/core/errors.js';
 import type { DurableRequest } from '#src/daemon/requests/durable/store.js';
 import type { OwnRequest } from '#src/daemon/requests/own-request.js';
-import type { OperationOutcome } from '#src/party/operations/operation.js';
+import type { OperationOutcome } from '#src/party/operation.js';
 import { operationOf } from '#src/party/operations/table.js';
 import { type Life, type Machine, unlessEnded } from './machine.js';
 import type { Manner, OperationName } from './plan.js';

@@ -7,7 +7,7 @@ import { MpcError } from '../../core/errors.js';
 import type { CurveName } from '../../crypto/curve/curve.js';
 import { groupNameOf } from '../../crypto/curve/pem.js';
 import { reducedScalar, scalarOfSeed } from '../../crypto/schnorr/seed.js';
-import { parseNetwork } from '../../party/operations/fields.js';
+import { parseNetwork } from '../../party/request-fields.js';
 import { requireDaemon } from '../daemon.js';
 import { runOperation } from '../daemon-or-store.js';
 import { type CommandContext, parseJson, type SharedOptions } from '../options.js';

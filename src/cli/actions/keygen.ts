@@ -5,7 +5,7 @@
 
 import type { MessageTypeName } from '../../content/content.js';
 import type { CurveName } from '../../crypto/curve/curve.js';
-import { parseNetwork } from '../../party/operations/fields.js';
+import { parseNetwork } from '../../party/request-fields.js';
 import { runOperation } from '../daemon-or-store.js';
 import { type CommandContext, parseJson, type SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';

@@ -6,7 +6,7 @@ import type { OperationName } from '../../config/operations.js';
 import { type RiskFlag, riskFlagsOf } from '../../content/risk-flags.js';
 import type { PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
-import type { DecodedItem } from '../../party/operations/operation.js';
+import type { DecodedItem } from '../../party/operation.js';
 import { type Refusal, reasonOf } from './refusal.js';
 
 /** A request in the form in which the operator, the approval hook or the approval policy decides on it. */

@@ -5,7 +5,7 @@ import { toHex } from '../../core/bytes.js';
 import { asMpcError } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
 import type { OperationRequest } from '../../party/operations/table.js';
-import { describeRequest } from '../requests/validate-request.js';
+import { describeRequest } from '../validate-request.js';
 import type { PolicyChange } from './stored-changes.js';
 
 /**

@@ -8,13 +8,13 @@ import { gateDigest } from '../../approvals/gate-records.js';
 import { toHex } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
-import type { MajorityInputs } from '../../party/operations/operation.js';
+import type { MajorityInputs } from '../../party/operation.js';
 import type { OperationRequest } from '../../party/operations/table.js';
 import { freezeOf } from '../../party/operations/unfreeze.js';
 import { hashOfContent } from '../../storage/audit/request-id.js';
 import type { DaemonContext } from '../context.js';
 import { encodeRequest } from '../control-messages.js';
-import { approvalRequest, type ValidRequest } from '../requests/validate-request.js';
+import { approvalRequest, type ValidRequest } from '../validate-request.js';
 import { unlessFileFails } from './policy-file.js';
 
 export function majorityInputs(

@@ -18,7 +18,7 @@ import { fromHex } from '../../core/bytes.js';
 import { boundsOf } from '../../core/clock.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
-import { refused } from '../../party/operations/fields.js';
+import { refused } from '../../party/request-fields.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import { BusyError } from '../busy-error.js';
 import { type ApprovalRequest, type Decision, rejectionDecision } from './approval-request.js';

@@ -9,8 +9,8 @@ import { gateDigest, genuineRecords, isCommittedByMajority } from '../../approva
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { evaluatePolicy } from '../../approvals/rules.js';
 import type { PartyName } from '../../core/errors.js';
-import { refused, timeOf } from '../../party/operations/fields.js';
-import { describeRequest } from '../requests/validate-request.js';
+import { refused, timeOf } from '../../party/request-fields.js';
+import { describeRequest } from '../validate-request.js';
 import { idOfChange } from './change-id.js';
 import type { PolicyContext, PolicyState } from './policy-state.js';
 import { whyNot } from './refusal.js';

@@ -21,7 +21,7 @@ import type { AuditEventOf } from '../../storage/audit/record.js';
 import { isTransient } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import type { Recording } from '../recorder.js';
-import { describeRequest, identityOf } from '../requests/validate-request.js';
+import { describeRequest, identityOf } from '../validate-request.js';
 import {
   changeFile,
   contentOf,

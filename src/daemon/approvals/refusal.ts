@@ -11,7 +11,7 @@ import type { ConditionFailure } from '../../approvals/refusals.js';
 import type { PolicyEvaluation } from '../../approvals/rules.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { legible, quotedText } from '../../core/untrusted.js';
-import type { DecodedItem } from '../../party/operations/operation.js';
+import type { DecodedItem } from '../../party/operation.js';
 
 const MAX_TEXT = 300;
 const MAX_RULES = 3;

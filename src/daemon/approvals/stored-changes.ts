@@ -12,7 +12,7 @@ import { requestSchema } from '../../party/operations/table.js';
 import { digest } from '../../storage/audit/fields.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import { CONTROL_SCHEMAS, type ControlBody, MAX_APPROVALS } from '../control-messages.js';
-import { describeRequest } from '../requests/validate-request.js';
+import { describeRequest } from '../validate-request.js';
 
 const MAX_CHANGE_BYTES = 2 * 1024 * 1024;
 export const MAX_APPLIED = 256;

@@ -12,8 +12,8 @@ import {
   type RuleRequest,
   type VerifiedApproval,
 } from '../../approvals/rules.js';
-import { judgeBatchOperation } from '../batch-operations/judge.js';
 import type { ApprovalRequest } from './approval-request.js';
+import { evaluateBatchOperation } from './evaluate-batch.js';
 import { approverRefusal, policyRefusal, type Refusal } from './refusal.js';
 
 export interface VerdictInputs {
@@ -59,7 +59,7 @@ export function verdictOf(inputs: VerdictInputs): Verdict {
   const judgeWith = (circumstances: EvaluationInputs): PolicyEvaluation => {
     const judgeOne = (one: RuleRequest): PolicyEvaluation =>
       evaluatePolicy(policy, one, approvals, circumstances);
-    return request.keys ? judgeBatchOperation(request, judgeOne) : judgeOne({ ...request, ...key });
+    return request.keys ? evaluateBatchOperation(request, judgeOne) : judgeOne({ ...request, ...key });
   };
   const strict = judgeWith({ now, replaced, suspended, spent: spentOrReserved ?? spent });
   if (rejection !== undefined) return { is: 'deny', refusal: approverRefusal(rejection), judgement: strict };

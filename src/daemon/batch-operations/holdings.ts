@@ -17,7 +17,7 @@ import type { ControlBody } from '../control-messages.js';
 import type { Epochs } from '../keys/epochs.js';
 import type { Initiator } from '../requests/initiator.js';
 import type { Participant } from '../requests/participant.js';
-import { entriesOf } from '../requests/validate-request.js';
+import { entriesOf } from '../validate-request.js';
 import { Survey } from './survey.js';
 import { MAX_HOLDINGS, PREFIX_BYTES, prefixOf } from './survey-messages.js';
 

@@ -4,7 +4,7 @@
  *
  * This folder contains the daemon's side of batch operations. At the initiator, this file plans a batch,
  * `run.ts` runs it, and `unprocessed-keys.ts` reports the keys that it cannot process. At a participant,
- * `peer-batch-operations.ts` tracks the approved batches. `judge.ts` applies the approval policy to a batch.
+ * `peer-batch-operations.ts` tracks the approved batches. `evaluate-batch.ts` applies the approval policy to a batch.
  * `holdings.ts` and `refresh-previews.ts` query the peers before a batch starts.
  */
 import { setImmediate } from 'node:timers/promises';
@@ -16,17 +16,17 @@ import {
   lostOf,
   whyUnchanged,
 } from '../../party/batch-operations/choose-keys.js';
+import { type BatchKey, batchKeyOf, type KeyTally } from '../../party/batch-operations/tally.js';
+import type { UnfinishedBatchOperation } from '../../party/batch-operations/unfinished.js';
+import type { RequesterContext } from '../../party/operation.js';
 import {
   type BatchEntry,
   entryBytes,
   MAX_BATCH_OPERATION_BYTES,
   MAX_BATCH_OPERATION_KEYS,
-} from '../../party/batch-operations/entry.js';
-import { type BatchKey, batchKeyOf, type KeyTally } from '../../party/batch-operations/tally.js';
-import type { UnfinishedBatchOperation } from '../../party/batch-operations/unfinished.js';
+} from '../../party/operations/batch-entry.js';
 import type { BatchOperationName, BatchOperationParams } from '../../party/operations/batch-operation.js';
 import { changesAmong, removedBy } from '../../party/operations/holder-changes.js';
-import type { RequesterContext } from '../../party/operations/operation.js';
 import { refresh } from '../../party/operations/refresh.js';
 import { reshare } from '../../party/operations/reshare.js';
 import type { OperationRequest } from '../../party/operations/table.js';
@@ -36,7 +36,7 @@ import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import type { Daemon } from '../daemon.js';
-import { entryOf } from './expected-entry.js';
+import { entryOf } from '../requests/expected-batch-entry.js';
 import type { PartyRemoval } from './holdings.js';
 
 export interface PlannedKey {

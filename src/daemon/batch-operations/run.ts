@@ -2,12 +2,12 @@
 import { whenAborted } from '../../core/abort-signal.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import type { KeyTally } from '../../party/batch-operations/tally.js';
+import type { BackupInputs, BackupOutcome } from '../../party/operation.js';
 import { treeOf } from '../../party/operations/batch-operation.js';
-import type { BackupInputs, BackupOutcome } from '../../party/operations/operation.js';
 import type { DaemonContext } from '../context.js';
 import type { Daemon } from '../daemon.js';
 import type { OwnRequest } from '../requests/own-request.js';
-import { inBatchOperation, type ValidRequest } from '../requests/validate-request.js';
+import { inBatchOperation, type ValidRequest } from '../validate-request.js';
 import type { PlannedKey } from './plan.js';
 
 export interface BatchOperationRun extends Pick<BackupInputs, 'backupTarget'> {

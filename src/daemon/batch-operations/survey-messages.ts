@@ -4,8 +4,8 @@
  */
 import { z } from 'zod';
 import { bytesField } from '../../core/codec.js';
-import { MAX_BATCH_OPERATION_KEYS } from '../../party/batch-operations/entry.js';
-import { anyPartiesField, keyIdField } from '../../party/operations/fields.js';
+import { MAX_BATCH_OPERATION_KEYS } from '../../party/operations/batch-entry.js';
+import { anyPartiesField, keyIdField } from '../../party/request-fields.js';
 
 /**
  * Answers identify a key by the first half of its id. With the whole id, a party that is not a holder could

@@ -9,7 +9,7 @@ import type { Clock } from '../../core/clock.js';
 import { boundsOf } from '../../core/clock.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import { describeDecoded } from '../approvals/approval-request.js';
-import type { ValidRequest } from '../requests/validate-request.js';
+import type { ValidRequest } from '../validate-request.js';
 
 const facts = z.record(z.string(), z.unknown());
 

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { entrySchema } from '../../approvals/spend-entries.js';
 import { bytesField } from '../../core/codec.js';
 import { dateField, timeField } from '../../core/time-fields.js';
-import { keyIdField } from '../../party/operations/fields.js';
+import { keyIdField } from '../../party/request-fields.js';
 import { epochField } from '../../protocol/stored-sharing.js';
 import { attributesSchema } from '../../storage/keystore/attributes.js';
 

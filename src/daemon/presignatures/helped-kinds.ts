@@ -3,7 +3,7 @@
  * presignatures. The pairwise setup for each of them stays loaded in memory.
  */
 import type { Clock } from '../../core/clock.js';
-import type { PresignatureTarget } from '../../party/operations/operation.js';
+import type { PresignatureTarget } from '../../party/operation.js';
 import { kindName } from './pool.js';
 
 /**

@@ -12,7 +12,7 @@ import { equalBytes } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { Condition, Semaphore } from '../../core/condition.js';
 import { invariant, type PartyName } from '../../core/errors.js';
-import type { PresignatureTarget } from '../../party/operations/operation.js';
+import type { PresignatureTarget } from '../../party/operation.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';

@@ -3,13 +3,13 @@
  * sign requests that are not durable.
  */
 import { invariant, MpcError } from '../../core/errors.js';
-import type { SigningDetails } from '../../party/operations/gate.js';
-import type { StoredSigning } from '../../party/operations/operation.js';
+import type { SigningDetails } from '../../party/gate.js';
+import type { StoredSigning } from '../../party/operation.js';
 import type { PartialKeeper } from '../../protocol/deliver-partials.js';
 import type { PartialSignature } from '../../protocol/partial-signature.js';
 import type { DaemonContext } from '../context.js';
+import { partsOf, type ValidRequest } from '../validate-request.js';
 import type { OpenRequest } from './open-request.js';
-import { partsOf, type ValidRequest } from './validate-request.js';
 
 type AttemptPartialsContext = Pick<DaemonContext, 'self' | 'partials' | 'synced' | 'sync'>;
 

@@ -4,10 +4,10 @@
  */
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { withOtherQuorum } from '../../party/quorum.js';
+import { requestEvent, type ValidRequest } from '../validate-request.js';
 import type { Announcer } from './announcer.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
 import { type PeerExclusion, QuorumTracker, type QuorumTrackerContext } from './quorum-tracker.js';
-import { requestEvent, type ValidRequest } from './validate-request.js';
 
 /** How long a request waits for a lost peer to reconnect before another peer is asked instead. */
 export const ABSENT_MILLIS = 15_000;

@@ -8,11 +8,11 @@
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { BusyError } from '../busy-error.js';
+import { type ValidRequest, withParties } from '../validate-request.js';
 import type { Chooser } from './chooser.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
 import { mayBeSigned } from './request-errors.js';
 import type { StoredAttempt } from './stored-partials.js';
-import { type ValidRequest, withParties } from './validate-request.js';
 
 /**
  * How many attempts may be interrupted for a reason other than a lost or busy party, and still be retried

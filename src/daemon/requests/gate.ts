@@ -7,17 +7,17 @@ import type { CountedSpend } from '../../approvals/spending.js';
 import { toHex } from '../../core/bytes.js';
 import type { ErrorCode, MpcError } from '../../core/errors.js';
 import { checkUnfrozen } from '../../party/freezes/check.js';
-import { refused } from '../../party/operations/fields.js';
-import type { SigningDetails } from '../../party/operations/gate.js';
+import type { SigningDetails } from '../../party/gate.js';
+import { refused } from '../../party/request-fields.js';
 
 import { printId } from '../../protocol/key-share.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import type { Admission } from '../approvals/policy-approvals.js';
 import { BusyError } from '../busy-error.js';
 import type { DaemonContext } from '../context.js';
+import { approvalRequest, isOutdated, partsOf, type ValidRequest } from '../validate-request.js';
 import { AttemptPartials } from './attempt-partials.js';
 import type { OpenRequest } from './open-request.js';
-import { approvalRequest, isOutdated, partsOf, type ValidRequest } from './validate-request.js';
 
 type GateContext = Pick<
   DaemonContext,
@@ -93,7 +93,7 @@ export class AttemptGate implements Disposable {
   }
 
   /**
-   * Passes the gate, or throws. See `Gate` in party/operations/gate.ts. The checks and the audit records run
+   * Passes the gate, or throws. See `Gate` in party/gate.ts. The checks and the audit records run
    * without an `await` between them, so that no state can change in between.
    */
   async pass(signing?: SigningDetails): Promise<void> {

@@ -8,11 +8,11 @@
 import { whenAborted } from '../../core/abort-signal.js';
 import { Condition } from '../../core/condition.js';
 import { MpcError } from '../../core/errors.js';
-import type { OperationOutcome } from '../../party/operations/operation.js';
+import type { OperationOutcome } from '../../party/operation.js';
 import type { DaemonContext } from '../context.js';
 import { failureForPeer } from '../control-messages.js';
+import type { ValidRequest } from '../validate-request.js';
 import { type OpenRequest, SessionGroup } from './open-request.js';
-import type { ValidRequest } from './validate-request.js';
 
 /** An approval counts as immediate if it arrives within this time. */
 export const AT_ONCE_MILLIS = 500;

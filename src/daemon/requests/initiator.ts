@@ -23,7 +23,7 @@ import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import type { ResourceUsage } from '../../core/usage.js';
 import type { PartyEvent } from '../../party/events.js';
-import type { OperationOutcome } from '../../party/operations/operation.js';
+import type { OperationOutcome } from '../../party/operation.js';
 import type { OperationRequest } from '../../party/operations/table.js';
 import { toldOf } from '../../protocol/session/blame.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
@@ -36,6 +36,15 @@ import {
 import { hasTakenEffect } from '../approvals/majority-inputs.js';
 import { approverRefusal, isByRules, refusalError } from '../approvals/refusal.js';
 import { MAX_REASON, MAX_REQUEST_BYTES } from '../control-messages.js';
+import {
+  approvalRequest,
+  describeRequest,
+  hasOtherHolders,
+  isOutdated,
+  requestEvent,
+  type ValidRequest,
+  validateRequest,
+} from '../validate-request.js';
 import { Announcer } from './announcer.js';
 import { Chooser } from './chooser.js';
 import { CutOffAttempts } from './cut-off-attempts.js';
@@ -47,15 +56,6 @@ import { effectRecord, failureRecord, recordFacts, recordRequested } from './req
 import type { ReviewableRequest } from './reviews.js';
 import { Scheduler, type SchedulerListeners } from './scheduler.js';
 import { alreadyDone, byCaller, mayHaveTakenEffect, stateAfter } from './states.js';
-import {
-  approvalRequest,
-  describeRequest,
-  hasOtherHolders,
-  isOutdated,
-  requestEvent,
-  type ValidRequest,
-  validateRequest,
-} from './validate-request.js';
 
 export class Initiator {
   /** Handles the messages that peers send about this party's requests. */

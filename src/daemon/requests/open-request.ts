@@ -17,6 +17,7 @@ import { Condition } from '../../core/condition.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import type { CommitState } from '../../storage/audit/commit-state.js';
 import type { UnfinishedRequest } from '../../storage/audit/request-tracker.js';
+import type { ReceivedRequest } from '../validate-request.js';
 import {
   type EndReason,
   type EndState,
@@ -26,7 +27,6 @@ import {
   type RequestStep,
   stateAt,
 } from './states.js';
-import type { ReceivedRequest } from './validate-request.js';
 
 /**
  * The state of the journal's copy of this party's partial signature. Only durable requests have one. The copy

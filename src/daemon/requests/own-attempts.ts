@@ -1,13 +1,13 @@
 /** Begins an attempt for requests that this party has initiated. */
 import { setImmediate } from 'node:timers/promises';
-import type { OperationOutcome } from '../../party/operations/operation.js';
+import type { OperationOutcome } from '../../party/operation.js';
 import type { ControlBody } from '../control-messages.js';
+import { countSignatures } from '../validate-request.js';
 import { AttemptGate } from './gate.js';
 import type { HeadStart } from './head-start.js';
 import { SessionGroup } from './open-request.js';
 import type { AttemptMode, InitiatorContext, OwnRequest } from './own-request.js';
 import { runOperation } from './run-operation.js';
-import { countSignatures } from './validate-request.js';
 
 interface AttemptOptions {
   /** Called when the session has created its own presignatures. */

@@ -13,17 +13,17 @@ import { whenAborted } from '../../core/abort-signal.js';
 import type { MpcError, PartyName } from '../../core/errors.js';
 import { invariant } from '../../core/errors.js';
 import type { EventSink } from '../../party/events.js';
-import type { OperationOutcome, RunContext } from '../../party/operations/operation.js';
+import type { OperationOutcome, RunContext } from '../../party/operation.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import type { DaemonContext } from '../context.js';
+import type { ValidRequest } from '../validate-request.js';
+import { withDecoding } from '../validate-request.js';
 import type { HeadStart } from './head-start.js';
 import { OpenRequest } from './open-request.js';
 import type { QuorumTracker } from './quorum-tracker.js';
 import type { RequestQueue } from './request-queue.js';
 import type { EndReason, EndState } from './states.js';
 import { byCaller } from './states.js';
-import type { ValidRequest } from './validate-request.js';
-import { withDecoding } from './validate-request.js';
 
 /** The final state of a request of this party, with its outcome or error. */
 export type RequestEnd =

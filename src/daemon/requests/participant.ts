@@ -27,6 +27,14 @@ import {
   MAX_PENDING,
   MAX_REASON,
 } from '../control-messages.js';
+import {
+  approvalRequest,
+  describeRequest,
+  isOutdated,
+  type ReceivedRequest,
+  type ValidRequest,
+  validateRequest,
+} from '../validate-request.js';
 import { DormantRequests } from './dormant-requests.js';
 import { expiryOf, isPastInDoubt, tooLateTo } from './open-request.js';
 import { PeerAttempts } from './peer-attempts.js';
@@ -37,14 +45,6 @@ import { recordFacts } from './request-records.js';
 import { failedCheck, type ReviewableRequest } from './reviews.js';
 import { alreadyDone } from './states.js';
 import { UnloggedCancellations } from './unlogged-cancellations.js';
-import {
-  approvalRequest,
-  describeRequest,
-  isOutdated,
-  type ReceivedRequest,
-  type ValidRequest,
-  validateRequest,
-} from './validate-request.js';
 
 export interface ParticipantOptions {
   readonly approval: Approval;

@@ -12,6 +12,7 @@ import type { FinalEnd } from '../../storage/audit/begun-requests.js';
 import { isByRules, reasonOf, refusalError } from '../approvals/refusal.js';
 import { BusyError } from '../busy-error.js';
 import { type ControlBody, errorFromPeer, MAX_ATTEMPTS, MAX_REASON } from '../control-messages.js';
+import { holdersOf } from '../validate-request.js';
 import type { Announcer } from './announcer.js';
 import { ABSENT_MILLIS, type Chooser } from './chooser.js';
 import { AT_ONCE_MILLIS } from './head-start.js';
@@ -19,7 +20,6 @@ import type { InitiatorContext, OwnRequest } from './own-request.js';
 import { mayBeSigned, oldCopyHint } from './request-errors.js';
 import { failureRecord } from './request-records.js';
 import { type EndReason, type EndState, isEnd, stateAfter } from './states.js';
-import { holdersOf } from './validate-request.js';
 
 export class PeerAnswers {
   readonly #context: InitiatorContext;

@@ -9,6 +9,7 @@ import type { Presignature } from '../../protocol/presign.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import { BusyError } from '../busy-error.js';
 import { type ControlBody, errorFromPeer, failureForPeer } from '../control-messages.js';
+import { countSignatures, sessionKindOf, type ValidRequest, withParties } from '../validate-request.js';
 import { causeOf } from './cut-off-attempts.js';
 import { AttemptGate } from './gate.js';
 import { HEAD_START_MILLIS } from './head-start.js';
@@ -16,7 +17,6 @@ import { isPastInDoubt, SessionGroup } from './open-request.js';
 import type { ParticipantContext, PeerRequest } from './peer-request.js';
 import { notBegunInTime, type PeerRequests } from './peer-requests.js';
 import { runOperation } from './run-operation.js';
-import { countSignatures, sessionKindOf, type ValidRequest, withParties } from './validate-request.js';
 
 export class PeerAttempts {
   readonly #context: ParticipantContext;

@@ -10,7 +10,7 @@
 import { whenAborted } from '../../core/abort-signal.js';
 import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
-import type { ReceivedRequest } from './validate-request.js';
+import type { ReceivedRequest } from '../validate-request.js';
 
 /**
  * How many requests of one peer may be written to the audit log without having succeeded. One unit is given

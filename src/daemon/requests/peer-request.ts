@@ -6,9 +6,9 @@ import { invariant } from '../../core/errors.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
 import { MAX_ATTEMPTS } from '../control-messages.js';
+import type { ReceivedRequest, ValidRequest } from '../validate-request.js';
 import { OpenRequest } from './open-request.js';
 import type { ApprovalScope } from './quorum-tracker.js';
-import type { ReceivedRequest, ValidRequest } from './validate-request.js';
 
 /** The part of the daemon's context that is needed to handle the requests of peers. */
 export type ParticipantContext = Omit<DaemonContext, 'compute' | 'kept' | 'earlierRejections'>;

@@ -9,15 +9,15 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import { hasTakenEffect } from '../approvals/majority-inputs.js';
-import { PeerBatchOperations } from '../batch-operations/peer-batch-operations.js';
 import { type ControlBody, fitsQuota, MAX_REASON, type RequestLoad } from '../control-messages.js';
+import { type ReceivedRequest, requestEvent } from '../validate-request.js';
 import { callAtTime, expiryOf } from './open-request.js';
+import { PeerBatchOperations } from './peer-batch-operations.js';
 import { PeerPacing } from './peer-pacing.js';
 import { type ParticipantContext, PeerRequest } from './peer-request.js';
 import { unfinished } from './request-errors.js';
 import { effectRecord, failureRecord, recordRequested } from './request-records.js';
 import { type EndReason, type EndState, stateAfter } from './states.js';
-import { type ReceivedRequest, requestEvent } from './validate-request.js';
 
 export class PeerRequests {
   readonly pacing: PeerPacing;

@@ -5,8 +5,8 @@
  */
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
-import type { KeyHolder } from '../../party/operations/operation.js';
-import { holdersOf, type ValidRequest, withDecoding, withParties } from './validate-request.js';
+import type { KeyHolder } from '../../party/operation.js';
+import { holdersOf, type ValidRequest, withDecoding, withParties } from '../validate-request.js';
 
 /** The quorum for which a party has approved a request. */
 export type ApprovalScope = readonly PartyName[] | 'any';

@@ -6,7 +6,7 @@ import { fromHex } from '../../core/bytes.js';
 import type { MpcError } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import type { Path } from '../../crypto/curve/derivation.js';
-import type { DecodedItem } from '../../party/operations/operation.js';
+import type { DecodedItem } from '../../party/operation.js';
 import type { CommitState } from '../../storage/audit/commit-state.js';
 import {
   boundedFacts,
@@ -17,8 +17,8 @@ import {
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
 import { MAX_REASON } from '../control-messages.js';
+import { identityOf, type ReceivedRequest, type ValidRequest } from '../validate-request.js';
 import type { EndState } from './states.js';
-import { identityOf, type ReceivedRequest, type ValidRequest } from './validate-request.js';
 
 /** Records a new request, with the name of its key at this party. */
 export function recordRequested(

@@ -4,13 +4,12 @@
  * slices. Safety never depends on a review, because the gate computes the verdict itself.
  */
 import { asMpcError, type MpcError } from '../../core/errors.js';
-import { NotHolderError, refused } from '../../party/operations/fields.js';
+import { NotHolderError, refused } from '../../party/request-fields.js';
 import { toldOf } from '../../protocol/session/blame.js';
 import { type Decision, rejectionDecision } from '../approvals/approval-request.js';
 import { hasTakenEffect } from '../approvals/majority-inputs.js';
 import type { DaemonContext } from '../context.js';
 import { MAX_REASON } from '../control-messages.js';
-import { recordFacts } from './request-records.js';
 import {
   approvalRequest,
   decodeAgain,
@@ -19,7 +18,8 @@ import {
   isOutdated,
   type ReceivedRequest,
   type ValidRequest,
-} from './validate-request.js';
+} from '../validate-request.js';
+import { recordFacts } from './request-records.js';
 
 /**
  * How often all requests are reviewed. Time alone can change a verdict: approvals expire, and rules depend on

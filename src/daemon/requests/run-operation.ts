@@ -6,15 +6,15 @@
 import { toHex } from '../../core/bytes.js';
 import { asMpcError, invariant } from '../../core/errors.js';
 import type { EventSink, PartyEvent } from '../../party/events.js';
-import type { OperationOutcome, RunContext } from '../../party/operations/operation.js';
+import type { OperationOutcome, RunContext } from '../../party/operation.js';
 import { reportsNewShares } from '../../party/operations/table.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import { majorityInputs } from '../approvals/majority-inputs.js';
 import type { DaemonContext } from '../context.js';
+import { partsOf, type ValidRequest } from '../validate-request.js';
 import type { AttemptGate } from './gate.js';
-import { partsOf, type ValidRequest } from './validate-request.js';
 
 /**
  * Whether the event is about new shares or their backups. Every participant reports such events to its own

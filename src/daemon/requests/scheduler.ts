@@ -7,11 +7,12 @@
 import { pause } from '../../core/clock.js';
 import { Condition, Semaphore } from '../../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
-import type { OperationOutcome, PresignatureTarget } from '../../party/operations/operation.js';
+import type { OperationOutcome, PresignatureTarget } from '../../party/operation.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import { BusyError } from '../busy-error.js';
 import { MAX_ATTEMPTS } from '../control-messages.js';
 import { BATCH } from '../presignatures/pipeline-depth.js';
+import { countSignatures, sessionKindOf, signaturesOf, type ValidRequest } from '../validate-request.js';
 import type { CutOffAttempts } from './cut-off-attempts.js';
 import { AT_ONCE_MILLIS, HeadStart } from './head-start.js';
 import type { KeyLock } from './key-lock.js';
@@ -19,7 +20,6 @@ import { SessionGroup } from './open-request.js';
 import { beginAttempt } from './own-attempts.js';
 import type { AttemptMode, InitiatorContext, OwnRequest, SessionQueue } from './own-request.js';
 import { RequestQueue } from './request-queue.js';
-import { countSignatures, sessionKindOf, signaturesOf, type ValidRequest } from './validate-request.js';
 
 /**
  * The maximum number of concurrent sessions for this party's own requests. Further requests wait, and are

@@ -14,7 +14,7 @@ import { invariant, type MpcError, type PartyName } from '../../core/errors.js';
 import { curveByName } from '../../crypto/curve/curve.js';
 import type { Signature } from '../../crypto/curve/ecdsa.js';
 import { CURVE_NAMES } from '../../crypto/curve/names.js';
-import type { StoredSigning } from '../../party/operations/operation.js';
+import type { StoredSigning } from '../../party/operation.js';
 import { printId } from '../../protocol/key-share.js';
 import { fromStoredPartial, storedPartialField, toStoredPartial } from '../../protocol/partial-signature.js';
 import { type CommitState, commitStateOf } from '../../storage/audit/commit-state.js';

@@ -8,7 +8,7 @@ import type { ApprovalPolicy } from '../../approvals/policy.js';
 import type { PolicyEvaluation } from '../../approvals/rules.js';
 import { asMpcError } from '../../core/errors.js';
 import type { PublicContext } from '../../daemon/context.js';
-import { approvalRequest, type ValidRequest } from '../../daemon/requests/validate-request.js';
+import { approvalRequest, type ValidRequest } from '../../daemon/validate-request.js';
 import type { ListedRequest } from '../../service/open-requests.js';
 import { awaitsApprovers } from '../../service/open-requests.js';
 

@@ -3,7 +3,7 @@
  * cannot hide the requests of another by making many.
  */
 
-import type { ReceivedRequest } from '../../daemon/requests/validate-request.js';
+import type { ReceivedRequest } from '../../daemon/validate-request.js';
 import type { ListedRequest } from '../../service/open-requests.js';
 import { searchForm } from './escapes.js';
 

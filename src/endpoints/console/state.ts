@@ -9,7 +9,7 @@ import { type Mark, summaryMarks } from '../../content/marks.js';
 import { riskFlagWords } from '../../content/risk-flag-words.js';
 import { asMpcError } from '../../core/errors.js';
 import { legible, legibleLines } from '../../core/untrusted.js';
-import { approvalRequest } from '../../daemon/requests/validate-request.js';
+import { approvalRequest } from '../../daemon/validate-request.js';
 import { operationOf } from '../../party/operations/table.js';
 import { describeApprovalPolicy, explain } from '../../service/approvals.js';
 import { describeForApprovers } from '../../service/describe.js';

@@ -9,7 +9,7 @@
 import { quoted } from '../../core/untrusted.js';
 import { usualHex } from '../../crypto/signatures/described.js';
 import { MAX_REQUEST_BYTES } from '../../daemon/control-messages.js';
-import type { ReceivedRequest } from '../../daemon/requests/validate-request.js';
+import type { ReceivedRequest } from '../../daemon/validate-request.js';
 import { hashFields, messageFields, SignatureEventBuilder } from '../../party/one-message.js';
 import { isOperation, type OperationName } from '../../party/operations/table.js';
 import { isCommand } from '../../service/commands.js';

@@ -2,9 +2,9 @@
 
 import { z } from 'zod';
 import { REQUEST_STATES } from '../../daemon/requests/states.js';
-import { keyField } from '../../party/operations/fields.js';
 import { itemParams } from '../../party/operations/sign.js';
 import { operationOf } from '../../party/operations/table.js';
+import { keyField } from '../../party/request-fields.js';
 import { clientBackupField, clientBackupParams } from '../../service/clients/backups.js';
 import { commonCallFieldsSchema, idempotencyKeyField } from '../../service/durable-schemas.js';
 import { operationResult } from '../../service/operation-result.js';

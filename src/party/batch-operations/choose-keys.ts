@@ -9,12 +9,12 @@ import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { backupStem } from '../backups/auto-backup.js';
 import { type BackupTarget, newTarget } from '../backups/stored-backup.js';
 import { chooseKey } from '../choose-key.js';
+import type { BackupInputs, KeyHolder } from '../operation.js';
+import { unlessDamaged } from '../operations/batch-entry.js';
 import type { BatchOperationParams } from '../operations/batch-operation.js';
 import { checkChanges, lostBy, policyAfter } from '../operations/holder-changes.js';
-import type { BackupInputs, KeyHolder } from '../operations/operation.js';
 import { knownOf, outsidersOf, possibleHolders } from '../operations/reshare.js';
 import { inForce } from '../sharings.js';
-import { unlessDamaged } from './entry.js';
 import { batchKeyOf, type KeyTally } from './tally.js';
 import { UnfinishedBatchOperation } from './unfinished.js';
 

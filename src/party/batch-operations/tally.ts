@@ -3,8 +3,8 @@ import { countOf } from '../../content/message-type.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
+import type { BackupOutcome } from '../operation.js';
 import type { BatchOperationOutcome } from '../operations/batch-operation.js';
-import type { BackupOutcome } from '../operations/operation.js';
 import type { BatchKeyEvent } from './batch-key.js';
 
 export interface BatchKey {

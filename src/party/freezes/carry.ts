@@ -9,7 +9,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { directRound, type PeerMap, toEach } from '../../protocol/session/run.js';
-import type { KeyContext } from '../operations/operation.js';
+import type { KeyContext } from '../operation.js';
 import { openSession } from '../session.js';
 import { FREEZE_LIMITS, freezesOf, MAX_REPORTED_FREEZES } from './freezes.js';
 

@@ -8,8 +8,9 @@ import { z } from 'zod';
 import { MpcError } from '../../core/errors.js';
 import { allOf } from '../../crypto/access/policy.js';
 import { curveByName } from '../../crypto/curve/curve.js';
-import { commonFieldsFor, commonRequestFields, partiesField } from './fields.js';
-import { gated } from './gate.js';
+import { gated } from '../gate.js';
+import type { CallableOperation, ChangeablePolicy, KeyHolder, PolicyInputs } from '../operation.js';
+import { commonFieldsFor, commonRequestFields, partiesField } from '../request-fields.js';
 import {
   anyMajority,
   BEFORE_GATE_RECORD,
@@ -17,7 +18,6 @@ import {
   commitByMajority,
   reachableMajority,
 } from './majority.js';
-import type { CallableOperation, ChangeablePolicy, KeyHolder, PolicyInputs } from './operation.js';
 import { resultOf } from './results.js';
 
 const textField = z.string().max(128 * 1024);

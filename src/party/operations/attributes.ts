@@ -14,8 +14,8 @@ import { highestNumber, type KeyAttributes, nameOf, numberOf } from '../../stora
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { recoveryStateOf } from '../backups/losses.js';
 import { checkParties, chooseKey } from '../choose-key.js';
-import { openSession } from '../session.js';
-import { newestOf } from '../sharings.js';
+import { gated } from '../gate.js';
+import type { CallableOperation, KeyContext, KeyHolder, KeyOutcome, Participants } from '../operation.js';
 import {
   commonFieldsFor,
   commonRequestFields,
@@ -26,10 +26,10 @@ import {
   NotHolderError,
   nameTaken,
   refused,
-} from './fields.js';
-import { gated } from './gate.js';
+} from '../request-fields.js';
+import { openSession } from '../session.js';
+import { newestOf } from '../sharings.js';
 import { attributesText } from './keygen.js';
-import type { CallableOperation, KeyContext, KeyHolder, KeyOutcome, Participants } from './operation.js';
 import { keyResult } from './results.js';
 
 /**

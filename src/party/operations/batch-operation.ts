@@ -12,22 +12,17 @@ import { allOf } from '../../crypto/access/policy.js';
 import { curveByName } from '../../crypto/curve/curve.js';
 import { BatchMerkleTree } from '../../storage/audit/batch-merkle-tree.js';
 import { backupField } from '../backups/backup-field.js';
-import {
-  type BatchEntry,
-  describeEntries,
-  entryField,
-  MAX_BATCH_OPERATION_KEYS,
-} from '../batch-operations/entry.js';
-import { commonRequestFields, keyField, refused } from './fields.js';
-import { gated } from './gate.js';
-import { holderFields } from './holder-changes.js';
+import { gated } from '../gate.js';
 import type {
   CallableOperation,
   DecodedItem,
   KeyHolder,
   OperationOutcome,
   Participants,
-} from './operation.js';
+} from '../operation.js';
+import { commonRequestFields, keyField, refused } from '../request-fields.js';
+import { type BatchEntry, describeEntries, entryField, MAX_BATCH_OPERATION_KEYS } from './batch-entry.js';
+import { holderFields } from './holder-changes.js';
 import { resultOf } from './results.js';
 
 const keysField = z.array(keyField.unwrap()).max(MAX_BATCH_OPERATION_KEYS).optional();

@@ -10,11 +10,11 @@ import { equalBytes } from '../../core/bytes.js';
 import { printId } from '../../protocol/key-share.js';
 import { nameOf, numberOf } from '../../storage/keystore/attributes.js';
 import { checkParties, chooseKey } from '../choose-key.js';
+import { gated } from '../gate.js';
+import type { CallableOperation } from '../operation.js';
+import { commonFieldsFor, keyField } from '../request-fields.js';
 import { inForce, newestOf } from '../sharings.js';
 import { BEFORE_STORING, changeAttributes, changeFields, holdersOf } from './attributes.js';
-import { commonFieldsFor, keyField } from './fields.js';
-import { gated } from './gate.js';
-import type { CallableOperation } from './operation.js';
 import { keyResult } from './results.js';
 
 const DAY_MILLIS = 24 * 3_600_000;

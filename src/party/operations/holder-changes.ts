@@ -10,7 +10,7 @@ import {
   type PolicyNode,
   parsePolicy,
 } from '../../crypto/access/policy.js';
-import { anyPartiesField, partyField } from './fields.js';
+import { anyPartiesField, partyField } from '../request-fields.js';
 
 /** The fields of an API call that specify the new holders of a key. */
 export const holderFields = {

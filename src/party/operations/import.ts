@@ -20,10 +20,9 @@ import { importRounds, importKey as importSession } from '../../protocol/import.
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { policyField } from '../../protocol/stored-sharing.js';
 import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '../../storage/keystore/attributes.js';
+import { gated } from '../gate.js';
 import { checkNetwork, networkText } from '../key-network.js';
-import { openSession } from '../session.js';
-import { describeSharing } from '../sharing-facts.js';
-import { inForce, isPending } from '../sharings.js';
+import type { CallableOperation, ImportInputs, KeyContext, KeyHolder } from '../operation.js';
 import {
   commonFieldsFor,
   commonRequestFields,
@@ -35,11 +34,12 @@ import {
   parseNetwork,
   refused,
   testNetworkField,
-} from './fields.js';
-import { gated } from './gate.js';
+} from '../request-fields.js';
+import { openSession } from '../session.js';
+import { describeSharing } from '../sharing-facts.js';
+import { inForce, isPending } from '../sharings.js';
 import { attributesText, completePendingKey, partiesUnder, setUpKey } from './keygen.js';
 import { backUpNewShare } from './new-share.js';
-import type { CallableOperation, ImportInputs, KeyContext, KeyHolder } from './operation.js';
 import { keyResult } from './results.js';
 
 /** A private key: 32 bytes, in JSON as hex. */

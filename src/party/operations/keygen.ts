@@ -18,10 +18,9 @@ import { completePending, pendingRounds } from '../../protocol/pending.js';
 import { policyField } from '../../protocol/stored-sharing.js';
 import { DEFAULT_ATTRIBUTES, type KeyAttributes } from '../../storage/keystore/attributes.js';
 import type { ListedKey, ListedSharing, SharingInfo } from '../../storage/keystore/keystore.js';
+import { gated } from '../gate.js';
 import { checkNetwork, networkText } from '../key-network.js';
-import { listOf, openSession, type SessionContext } from '../session.js';
-import { describeSharing } from '../sharing-facts.js';
-import { isPending, newestOf } from '../sharings.js';
+import type { CallableOperation, KeyContext, KeygenInputs } from '../operation.js';
 import {
   commonFieldsFor,
   commonRequestFields,
@@ -32,10 +31,11 @@ import {
   parseNetwork,
   refused,
   testNetworkField,
-} from './fields.js';
-import { gated } from './gate.js';
+} from '../request-fields.js';
+import { listOf, openSession, type SessionContext } from '../session.js';
+import { describeSharing } from '../sharing-facts.js';
+import { isPending, newestOf } from '../sharings.js';
 import { backUpNewShare } from './new-share.js';
-import type { CallableOperation, KeyContext, KeygenInputs } from './operation.js';
 import { keyResult } from './results.js';
 
 const params = z.strictObject({

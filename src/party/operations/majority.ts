@@ -6,9 +6,9 @@ import { partiesOf } from '../../config/cluster.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { partySignatureSchema } from '../../network/party-signature.js';
 import { directRound, toEach } from '../../protocol/session/run.js';
+import type { KeyContext, KeyHolder, PartyChoice, PolicyInputs } from '../operation.js';
+import { refused } from '../request-fields.js';
 import { openSession, type SessionPlan } from '../session.js';
-import { refused } from './fields.js';
-import type { KeyContext, KeyHolder, PartyChoice, PolicyInputs } from './operation.js';
 
 const isMajority = (parties: readonly PartyName[], all: readonly PartyName[]): boolean =>
   2 * parties.length > all.length;

@@ -4,7 +4,7 @@
  */
 import type { KeyShare } from '../../protocol/key-share.js';
 import { backUpStored, type WrittenBackup } from '../backups/stored-backup.js';
-import type { BackupInputs, KeyContext } from './operation.js';
+import type { BackupInputs, KeyContext } from '../operation.js';
 
 /**
  * Creates the backup that the user requested, and the automatic backup. A failure of the requested backup

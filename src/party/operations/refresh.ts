@@ -11,10 +11,9 @@ import { refreshRounds, refresh as refreshSession, type SharingState } from '../
 import { backupField } from '../backups/backup-field.js';
 import { newTarget, type WrittenBackup } from '../backups/stored-backup.js';
 import { checkParties, chooseKey } from '../choose-key.js';
+import { gated } from '../gate.js';
 import { agreedEvent, toStore } from '../key-ring.js';
-import { openSession } from '../session.js';
-import { describeSharing } from '../sharing-facts.js';
-import { newestOf } from '../sharings.js';
+import type { BackupInputs, BackupOutcome, CallableOperation, KeyContext } from '../operation.js';
 import {
   commonFieldsFor,
   commonRequestFields,
@@ -22,10 +21,11 @@ import {
   keyIdField,
   NotHolderError,
   refused,
-} from './fields.js';
-import { gated } from './gate.js';
+} from '../request-fields.js';
+import { openSession } from '../session.js';
+import { describeSharing } from '../sharing-facts.js';
+import { newestOf } from '../sharings.js';
 import { backUpNewShare } from './new-share.js';
-import type { BackupInputs, BackupOutcome, CallableOperation, KeyContext } from './operation.js';
 import { knownOf, outsidersOf } from './reshare.js';
 import { madeBackupField, resultOf, sharingFields } from './results.js';
 

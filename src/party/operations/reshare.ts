@@ -27,11 +27,9 @@ import { newTarget, type WrittenBackup } from '../backups/stored-backup.js';
 import { checkComplete, chooseKey } from '../choose-key.js';
 import { carryFreezes } from '../freezes/carry.js';
 import { checkResharing } from '../freezes/check.js';
+import { gated } from '../gate.js';
 import { networkOfSharing, otherNetwork } from '../key-network.js';
-import { listOf, openSession } from '../session.js';
-import { describeSharing } from '../sharing-facts.js';
-import { inForce } from '../sharings.js';
-import { keptState, stateField, textOf } from './attributes.js';
+import type { BackupInputs, BackupOutcome, CallableOperation, KeyContext, KeyHolder } from '../operation.js';
 import {
   anyPartiesField,
   commonFieldsFor,
@@ -40,12 +38,14 @@ import {
   needsDaemon,
   partiesField,
   refused,
-} from './fields.js';
-import { gated } from './gate.js';
+} from '../request-fields.js';
+import { listOf, openSession } from '../session.js';
+import { describeSharing } from '../sharing-facts.js';
+import { inForce } from '../sharings.js';
+import { keptState, stateField, textOf } from './attributes.js';
 import { checkChanges, checkHeld, holderFields, lostBy, policyAfter } from './holder-changes.js';
 import { setUpKey } from './keygen.js';
 import { backUpNewShare } from './new-share.js';
-import type { BackupInputs, BackupOutcome, CallableOperation, KeyContext, KeyHolder } from './operation.js';
 import { madeBackupField, resultOf, sharingFields } from './results.js';
 
 const params = z.strictObject({

@@ -2,8 +2,8 @@
  * Building blocks for the results of operations: the JSON fields that callers get for the outcome of a run.
  */
 import { z } from 'zod';
+import type { KeyOutcome, OperationOutcome, ResultFormat } from '../operation.js';
 import { describeSharing } from '../sharing-facts.js';
-import type { KeyOutcome, OperationOutcome, ResultFormat } from './operation.js';
 
 /**
  * The fields of a result. Every field of the shape must be present. An optional one may be undefined, and is

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { MAX_ITEMS, signatureField } from '../../crypto/signatures/fields.js';
-import { base64Field, keyField, kindField } from './fields.js';
+import { base64Field, keyField, kindField } from '../request-fields.js';
 import { resultHead, sharingFields } from './results.js';
 
 /** A message to sign, as it appears in an API call. */

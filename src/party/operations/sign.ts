@@ -24,13 +24,9 @@ import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { checkNoPayment } from '../backups/recovered-attributes.js';
 import { checkComplete, checkEnabled, checkParties, chooseKey } from '../choose-key.js';
 import { checkUnfrozen, frozenLast } from '../freezes/check.js';
+import { gated } from '../gate.js';
+import type { CallableOperation, DecodedItem, SignInputs } from '../operation.js';
 import { chooseQuorum, resolveQuorum } from '../quorum.js';
-import { describeSharing } from '../sharing-facts.js';
-import { inForce, newestOf } from '../sharings.js';
-import { decodeItem, decodeItems, type RequestItem } from '../signing/messages.js';
-import type { SignOutcome } from '../signing/scheme.js';
-import { schemeFor } from '../signing/schemes.js';
-import { signStored } from '../signing/stored.js';
 import {
   commonFieldsFor,
   commonRequestFields,
@@ -39,10 +35,14 @@ import {
   partiesField,
   partyField,
   refused,
-} from './fields.js';
-import { gated } from './gate.js';
-import type { CallableOperation, DecodedItem, SignInputs } from './operation.js';
-import { signersOf } from './presign.js';
+} from '../request-fields.js';
+import { describeSharing } from '../sharing-facts.js';
+import { inForce, newestOf } from '../sharings.js';
+import { decodeItem, decodeItems, type RequestItem } from '../signing/messages.js';
+import { signersOf } from '../signing/presign.js';
+import type { SignOutcome } from '../signing/scheme.js';
+import { schemeFor } from '../signing/schemes.js';
+import { signStored } from '../signing/stored.js';
 import { resultOf } from './results.js';
 import { itemParams, signParams as order, signedFields } from './sign-schemas.js';
 

@@ -3,13 +3,13 @@
 import { z } from 'zod';
 import type { OperationName } from '../../config/operations.js';
 import type { PartyEvent } from '../events.js';
+import type { CallableOperation, OperationOutcome, ResultFormat, RunContext } from '../operation.js';
 import { approvals } from './approvals.js';
 import { attributes } from './attributes.js';
 import { refreshAll, reshareAll } from './batch-operation.js';
 import { deletion } from './delete.js';
 import { importKey } from './import.js';
 import { keygen } from './keygen.js';
-import type { CallableOperation, OperationOutcome, ResultFormat, RunContext } from './operation.js';
 import { refresh } from './refresh.js';
 import { reshare } from './reshare.js';
 import { sign } from './sign.js';

@@ -14,6 +14,8 @@ import { nameOf } from '../../storage/keystore/attributes.js';
 import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
 import { chooseKey } from '../choose-key.js';
 import { freezesOf } from '../freezes/freezes.js';
+import { gated } from '../gate.js';
+import type { CallableOperation, PolicyInputs } from '../operation.js';
 import {
   commonFieldsFor,
   commonRequestFields,
@@ -21,8 +23,7 @@ import {
   keyIdField,
   needsDaemon,
   partiesField,
-} from './fields.js';
-import { gated } from './gate.js';
+} from '../request-fields.js';
 import {
   anyMajority,
   BEFORE_GATE_RECORD,
@@ -30,7 +31,6 @@ import {
   commitByMajority,
   reachableMajority,
 } from './majority.js';
-import type { CallableOperation, PolicyInputs } from './operation.js';
 import { resultOf } from './results.js';
 
 const params = z.strictObject({

@@ -14,10 +14,10 @@ import {
   sign as signSession,
   storedDescriptor,
 } from '../../protocol/sign.js';
-import type { KeyContext, SignInputs } from '../operations/operation.js';
-import { presignBatch } from '../operations/presign.js';
+import type { KeyContext, SignInputs } from '../operation.js';
 import { listOf, openSession } from '../session.js';
 import { decodeItems } from './messages.js';
+import { presignBatch } from './presign.js';
 import {
   descriptorOf,
   keyAt,

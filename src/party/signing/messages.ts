@@ -10,7 +10,7 @@ import { MpcError } from '../../core/errors.js';
 import { deriveKey } from '../../crypto/curve/derivation.js';
 import type { Sharing } from '../../protocol/key-share.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
-import type { DecodedItem } from '../operations/operation.js';
+import type { DecodedItem } from '../operation.js';
 import { rootKeyOf } from '../root-key.js';
 import { countRefusal } from './refusals.js';
 

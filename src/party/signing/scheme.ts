@@ -15,13 +15,7 @@ import type { Sharing } from '../../protocol/key-share.js';
 import type { PartialSignature } from '../../protocol/partial-signature.js';
 import type { AnyRound, Run } from '../../protocol/session/run.js';
 import type { Descriptor } from '../../protocol/session/session.js';
-import type {
-  DecodedItem,
-  KeyContext,
-  KeyOutcome,
-  SignInputs,
-  StoredSigning,
-} from '../operations/operation.js';
+import type { DecodedItem, KeyContext, KeyOutcome, SignInputs, StoredSigning } from '../operation.js';
 import { rootKeyOf } from '../root-key.js';
 import { listOf } from '../session.js';
 import type { RequestItem } from './messages.js';

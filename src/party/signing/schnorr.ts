@@ -14,7 +14,7 @@ import {
   signSchnorrAgain,
   storedSchnorrDescriptor,
 } from '../../protocol/sign-schnorr.js';
-import type { DecodedItem, KeyContext } from '../operations/operation.js';
+import type { DecodedItem, KeyContext } from '../operation.js';
 import { openSession } from '../session.js';
 import { usableOf } from '../sharings.js';
 import { decodeItems } from './messages.js';

@@ -3,8 +3,8 @@
  * partial signatures).
  */
 import { toHex } from '../../core/bytes.js';
-import { refused } from '../operations/fields.js';
-import type { KeyContext, SignInputs, StoredSigning } from '../operations/operation.js';
+import type { KeyContext, SignInputs, StoredSigning } from '../operation.js';
+import { refused } from '../request-fields.js';
 import { listOf, openSession } from '../session.js';
 import { inForce } from '../sharings.js';
 import {

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { MpcError } from '../../core/errors.js';
 import { backupField } from '../../party/backups/backup-field.js';
 import { confirmedOf } from '../../party/backups/stored-backup.js';
-import { keyField } from '../../party/operations/fields.js';
+import { keyField } from '../../party/request-fields.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { recipientFromText } from '../../protocol/backup/trustees-file.js';
 import { describeBackup } from '../describe.js';

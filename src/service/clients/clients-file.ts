@@ -8,7 +8,7 @@ import { pathPattern } from '../../approvals/paths.js';
 import { Secret } from '../../core/bytes.js';
 import { bytesField, decodeAs, encodeAs } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
-import { clientNameField, kindsField } from '../../party/operations/fields.js';
+import { clientNameField, kindsField } from '../../party/request-fields.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import { CONTENT_MAX_BYTES } from '../../storage/keystore/sealed.js';
 import { webhookFields, webhookSchema } from './webhook.js';

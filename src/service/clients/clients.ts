@@ -19,7 +19,7 @@ import { equalBytes, fromHex, randomBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { didYouMean } from '../../core/similar.js';
 import { chooseKey } from '../../party/choose-key.js';
-import type { NewKeyListener } from '../../party/operations/operation.js';
+import type { NewKeyListener } from '../../party/operation.js';
 import { printId } from '../../protocol/key-share.js';
 import { isKeyName } from '../../storage/keystore/attributes.js';
 import type { Keystore, ListedKey, PublicStore, StoredKey } from '../../storage/keystore/keystore.js';

@@ -4,7 +4,7 @@
  */
 import { MpcError } from '../../core/errors.js';
 import { whyNot } from '../../daemon/approvals/refusal.js';
-import { approvalRequest } from '../../daemon/requests/validate-request.js';
+import { approvalRequest } from '../../daemon/validate-request.js';
 import type { Service } from '../service.js';
 import type { CallParams, Client } from './clients.js';
 import { checkPaths } from './paths.js';

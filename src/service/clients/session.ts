@@ -9,7 +9,7 @@ import { memoized } from '../../core/memoized.js';
 import type { SentTransaction } from '../../core/sent-transaction.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
 import { KeyDates } from '../../party/key-dates.js';
-import type { DecodedItem } from '../../party/operations/operation.js';
+import type { DecodedItem } from '../../party/operation.js';
 import { decodeCallItem, itemParams } from '../../party/operations/sign.js';
 import type { OperationName } from '../../party/operations/table.js';
 import { countRefusal } from '../../party/signing/refusals.js';

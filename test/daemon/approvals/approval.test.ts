@@ -21,7 +21,7 @@ import { type ApprovalOptions, approvalOf } from '#src/daemon/approvals/approval
 import type { ApprovalRequest, Decision } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { FirstLine } from '#src/daemon/approvals/program.js';
-import type { DecodedItem } from '#src/party/operations/operation.js';
+import type { DecodedItem } from '#src/party/operation.js';
 import { displayPath } from '#src/storage/files/files.js';
 import { PASSPHRASE_VARIABLE } from '#src/storage/keystore/passphrase.js';
 

@@ -11,7 +11,7 @@ import { APPROVALS_FILE } from '#src/approvals/policy.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import { decodeAs } from '#src/core/codec.js';
 import { encodeRequest } from '#src/daemon/control-messages.js';
-import { describeRequest } from '#src/daemon/requests/validate-request.js';
+import { describeRequest } from '#src/daemon/validate-request.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { requestSchema } from '#src/party/operations/table.js';
 import { describeApprovalPolicy } from '#src/service/approvals.js';

@@ -8,7 +8,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import { hasTakenEffect } from '#src/daemon/approvals/majority-inputs.js';
 import { encodeControl, encodeRequest } from '#src/daemon/control-messages.js';
-import { describeRequest } from '#src/daemon/requests/validate-request.js';
+import { describeRequest } from '#src/daemon/validate-request.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { attributes } from '#src/party/operations/attributes.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';

@@ -8,7 +8,7 @@ import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import { decodeAs } from '#src/core/codec.js';
 import { readChange } from '#src/daemon/approvals/stored-changes.js';
 import { encodeControl, encodeRequest } from '#src/daemon/control-messages.js';
-import { describeRequest } from '#src/daemon/requests/validate-request.js';
+import { describeRequest } from '#src/daemon/validate-request.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { requestSchema } from '#src/party/operations/table.js';
 import { Authenticator, policyFile } from '../../support/approvals/approvals.js';

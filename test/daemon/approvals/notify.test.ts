@@ -8,7 +8,7 @@ import { after, test } from 'node:test';
 import type { UserProgram } from '#src/config/settings.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { Notifier } from '#src/daemon/approvals/notify.js';
-import type { DecodedItem } from '#src/party/operations/operation.js';
+import type { DecodedItem } from '#src/party/operation.js';
 import { countHeld } from '../../support/secrets/collected.js';
 import { until } from '../../support/until.js';
 

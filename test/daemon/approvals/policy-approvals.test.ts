@@ -6,7 +6,7 @@ import { after, test } from 'node:test';
 import { fromHex, randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
-import { describeRequest } from '#src/daemon/requests/validate-request.js';
+import { describeRequest } from '#src/daemon/validate-request.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import { relayDecisions } from '../../support/approvals/statements.js';

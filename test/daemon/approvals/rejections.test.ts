@@ -13,7 +13,7 @@ import {
   MAX_APPROVALS,
 } from '#src/daemon/control-messages.js';
 import { AttemptGate } from '#src/daemon/requests/gate.js';
-import { describeRequest } from '#src/daemon/requests/validate-request.js';
+import { describeRequest } from '#src/daemon/validate-request.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { explain, giveApproval } from '#src/service/approvals.js';

@@ -6,7 +6,7 @@ import type { Clock } from '#src/core/clock.js';
 import type { PartyName } from '#src/core/errors.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import type { RefreshSchedule } from '#src/daemon/keys/refresh-schedule.js';
-import { newNonce } from '#src/party/operations/fields.js';
+import { newNonce } from '#src/party/request-fields.js';
 import { inForce } from '#src/party/sharings.js';
 import { scheduleOf } from '#src/service/scheduled-refresh.js';
 import { Service } from '#src/service/service.js';

@@ -3,7 +3,7 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import type { RunContext } from '#src/party/operations/operation.js';
+import type { RunContext } from '#src/party/operation.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';
 import {
   ask,

@@ -4,7 +4,7 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { recordsForInterruptedRequests } from '#src/daemon/assemble.js';
-import { gated } from '#src/party/operations/gate.js';
+import { gated } from '#src/party/gate.js';
 import { type OperationRequest, operationOf } from '#src/party/operations/table.js';
 import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import {

@@ -14,7 +14,7 @@ import {
   MAX_OPEN_BYTES,
 } from '#src/daemon/control-messages.js';
 import { PeerRequests } from '#src/daemon/requests/peer-requests.js';
-import { describeRequest } from '#src/daemon/requests/validate-request.js';
+import { describeRequest } from '#src/daemon/validate-request.js';
 import type { OperationRequest } from '#src/party/operations/table.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import { relayDecisions } from '../../support/approvals/statements.js';

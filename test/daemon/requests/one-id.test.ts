@@ -8,11 +8,11 @@ import { systemClock } from '#src/core/clock.js';
 import type { PartyName } from '#src/core/errors.js';
 import type { Approval, ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
 import { type ControlBody, type ControlSubject, encodeControl } from '#src/daemon/control-messages.js';
-import { describeRequest } from '#src/daemon/requests/validate-request.js';
+import { describeRequest } from '#src/daemon/validate-request.js';
 import type { PartyEvent } from '#src/party/events.js';
 import { approvals } from '#src/party/operations/approvals.js';
-import { newNonce } from '#src/party/operations/fields.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';
+import { newNonce } from '#src/party/request-fields.js';
 import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import {
   always,

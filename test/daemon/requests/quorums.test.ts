@@ -6,7 +6,7 @@ import type { Clock } from '#src/core/clock.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import type { RunContext } from '#src/party/operations/operation.js';
+import type { RunContext } from '#src/party/operation.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';
 import type { Status } from '#src/service/schemas.js';
 import { TestClock } from '../../support/daemons/clock.js';

@@ -8,7 +8,7 @@ import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
 import { expiryOf } from '#src/daemon/requests/open-request.js';
-import { newNonce } from '#src/party/operations/fields.js';
+import { newNonce } from '#src/party/request-fields.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {

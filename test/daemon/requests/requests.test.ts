@@ -11,8 +11,8 @@ import { MpcError } from '#src/core/errors.js';
 import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
 import { type ControlBody, type ControlSubject, encodeControl } from '#src/daemon/control-messages.js';
 import type { PeerRequest } from '#src/daemon/requests/peer-request.js';
-import { describeRequest } from '#src/daemon/requests/validate-request.js';
-import type { DecodedItem } from '#src/party/operations/operation.js';
+import { describeRequest } from '#src/daemon/validate-request.js';
+import type { DecodedItem } from '#src/party/operation.js';
 import type { OperationRequest } from '#src/party/operations/table.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {

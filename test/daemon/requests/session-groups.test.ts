@@ -6,7 +6,7 @@ import { after, test } from 'node:test';
 import { fromHex, randomBytes, toHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import type { RequestCaller } from '#src/daemon/requests/own-request.js';
-import type { RunContext } from '#src/party/operations/operation.js';
+import type { RunContext } from '#src/party/operation.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';
 import { printId, type Sharing } from '#src/protocol/key-share.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';

@@ -15,12 +15,12 @@ import {
   MAX_OPEN,
 } from '#src/daemon/control-messages.js';
 import type { PeerRequest } from '#src/daemon/requests/peer-request.js';
-import { describeRequest } from '#src/daemon/requests/validate-request.js';
-import { newNonce } from '#src/party/operations/fields.js';
-import type { PresignatureTarget, RunContext } from '#src/party/operations/operation.js';
-import { makePresignatures } from '#src/party/operations/presign.js';
+import { describeRequest } from '#src/daemon/validate-request.js';
+import type { PresignatureTarget, RunContext } from '#src/party/operation.js';
 import { type SignRequest, sign } from '#src/party/operations/sign.js';
 import type { OperationRequest } from '#src/party/operations/table.js';
+import { newNonce } from '#src/party/request-fields.js';
+import { makePresignatures } from '#src/party/signing/presign.js';
 import { printId, type Sharing } from '#src/protocol/key-share.js';
 import { Presignature } from '#src/protocol/presign.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';

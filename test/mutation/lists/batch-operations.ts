@@ -1,7 +1,7 @@
 /** The approval of a lot serves only the requests that it has shown, and only while the lot stands. */
 import type { Edit, Mutant } from '../mutant.js';
 
-const PEER_BATCH_OPERATIONS = 'daemon/batch-operations/peer-batch-operations';
+const PEER_BATCH_OPERATIONS = 'daemon/requests/peer-batch-operations';
 const CHECKER = 'approvals/recorded-approvals';
 
 const ROWS: readonly (readonly [name: string, file: string, edit: Edit, named: string])[] = [
@@ -31,7 +31,7 @@ const ROWS: readonly (readonly [name: string, file: string, edit: Edit, named: s
   ],
   [
     'a lot is allowed although one of its keys is not',
-    'daemon/batch-operations/judge',
+    'daemon/approvals/evaluate-batch',
     [
       'judged.filter(({ decision }) => decision !== ',
       'judged.filter(({ decision }) => false && decision !== ',

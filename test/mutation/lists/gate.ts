@@ -4,7 +4,7 @@ import type { Mutant } from '../mutant.js';
 export const mutants: readonly Mutant[] = [
   {
     name: 'an operation may skip its gate',
-    file: 'party/operations/gate',
+    file: 'party/gate',
     edits: [['invariant(hasPassed,', 'invariant(true,']],
     test: 'daemon/requests/gate',
     named: 'skips its gate',

@@ -39,7 +39,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'an unknown network passes for the main one',
-    file: 'party/operations/fields',
+    file: 'party/request-fields',
     edits: [['if (network !== undefined)', 'if (true)']],
     test: 'daemon/keys/network',
     named: 'over HTTPS',

@@ -23,7 +23,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a quorum lacks the initiator',
-    file: 'daemon/requests/validate-request',
+    file: 'daemon/validate-request',
     edits: [
       [
         'if (!parties.includes(from)) throw new NotHolderError(takesNoPart(from, parties)); const {',

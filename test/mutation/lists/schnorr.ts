@@ -5,7 +5,10 @@ const session = { file: 'protocol/sign-schnorr', test: 'protocol/sign-schnorr' }
 const known = { ...session, test: 'protocol/known-answers/schnorr', named: 'the program gives' };
 const vectors = { file: 'crypto/schnorr/frost', test: 'crypto/schnorr/frost', named: 'RFC 9591' };
 const group = { file: 'crypto/curve/ed25519', test: 'crypto/curve/ed25519' };
-const recovered = { test: 'daemon/keys/recovery', named: 'an Ed25519 key that all holders recovered from single backups signs bytes, but no payment' };
+const recovered = {
+  test: 'daemon/keys/recovery',
+  named: 'an Ed25519 key that all holders recovered from single backups signs bytes, but no payment',
+};
 const life = { test: 'cli/ed25519' };
 
 export const mutants: readonly Mutant[] = [
@@ -178,7 +181,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'no presignatures: the order of a peer is followed',
-    file: 'party/operations/presign',
+    file: 'party/signing/presign',
     edits: [['if (!isEcdsa(session.curve.name))', 'if (false)']],
     test: 'daemon/presignatures/schnorr',
     named: ": refuses a peer's request for presignatures before opening a session",

@@ -13,7 +13,7 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { CONTROL_SCHEMAS, type ControlSubject, encodeRequest } from '#src/daemon/control-messages.js';
 import { AttemptGate } from '#src/daemon/requests/gate.js';
 import { runOperation } from '#src/daemon/requests/run-operation.js';
-import { describeRequest } from '#src/daemon/requests/validate-request.js';
+import { describeRequest } from '#src/daemon/validate-request.js';
 import { type OperationRequest, operationOf, requestSchema } from '#src/party/operations/table.js';
 import { agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
 import { decodeFrame, encodeFrame, header } from '#src/protocol/session/frames.js';

@@ -7,9 +7,9 @@ import { z } from 'zod';
 import { encode, type PlainData } from '#src/core/codec.js';
 import { CONTROL_SCHEMAS, type ControlSubject } from '#src/daemon/control-messages.js';
 import { Recorder } from '#src/daemon/recorder.js';
-import { refused } from '#src/party/operations/fields.js';
 import { reshare } from '#src/party/operations/reshare.js';
 import { unfreeze } from '#src/party/operations/unfreeze.js';
+import { refused } from '#src/party/request-fields.js';
 
 import { either, TORTURE } from '../../support/torture.js';
 import { FORGING, reportOf } from '../simulate.js';

@@ -7,7 +7,7 @@ import { share } from '#src/crypto/access/sharing.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import type { OperationOutcome } from '#src/party/operations/operation.js';
+import type { OperationOutcome } from '#src/party/operation.js';
 import { type OperationRequest, operationOf, type ParamsOf } from '#src/party/operations/table.js';
 import { makeKeyShare, makeSharing, printId, type Sharing } from '#src/protocol/key-share.js';
 import type { StoredKey } from '#src/storage/keystore/keystore.js';

@@ -7,8 +7,8 @@
 import { gateDigest } from '#src/approvals/gate-records.js';
 import { toHex } from '#src/core/bytes.js';
 import { type ControlBody, type ControlMessage, encodeRequest } from '#src/daemon/control-messages.js';
-import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { Statement } from '#src/daemon/statements/statement.js';
+import { describeRequest } from '#src/daemon/validate-request.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { signedBy } from '../../support/approvals/statements.js';
 import { credentialsOf } from '../certificates.js';

@@ -11,7 +11,7 @@ import {
 import { randomBytes, toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { freezesOf } from '#src/party/freezes/freezes.js';
-import { newNonce } from '#src/party/operations/fields.js';
+import { newNonce } from '#src/party/request-fields.js';
 import type { TestDaemon } from '../daemons/daemons.js';
 import { gateRecordsOf } from '../daemons/identity.js';
 import { PEOPLE } from './approvals.js';

@@ -1,13 +1,13 @@
 /** Lots at daemons in memory: as the operator orders them, and as a dishonest initiator might use them. */
 import { join } from 'node:path';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
-import { entryOf } from '#src/daemon/batch-operations/expected-entry.js';
+import { entryOf } from '#src/daemon/requests/expected-batch-entry.js';
 import type { OwnRequest } from '#src/daemon/requests/own-request.js';
-import type { BatchEntry } from '#src/party/batch-operations/entry.js';
 import type { PartyEvent } from '#src/party/events.js';
+import type { BatchEntry } from '#src/party/operations/batch-entry.js';
 import type { BatchOperationName, BatchOperationParams } from '#src/party/operations/batch-operation.js';
-import { commonFieldsFor } from '#src/party/operations/fields.js';
 import type { OperationRequest } from '#src/party/operations/table.js';
+import { commonFieldsFor } from '#src/party/request-fields.js';
 import { handleBatchOperation } from '#src/service/handle-batch-operation.js';
 import type { ServiceParts } from '#src/service/parts.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';

@@ -6,7 +6,7 @@ import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import type { OperationOutcome } from '#src/party/operations/operation.js';
+import type { OperationOutcome } from '#src/party/operation.js';
 import {
   type OperationName,
   type OperationRequest,

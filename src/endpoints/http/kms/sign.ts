@@ -7,7 +7,7 @@ import { isSignature } from '../../../crypto/curve/ecdsa.js';
 import { isEcdsa } from '../../../crypto/curve/names.js';
 import { suiteOf } from '../../../crypto/schnorr/suites.js';
 import { usualHex } from '../../../crypto/signatures/described.js';
-import { base64Field } from '../../../party/operations/fields.js';
+import { base64Field } from '../../../party/request-fields.js';
 import { inForce } from '../../../party/sharings.js';
 import type { ClientSession } from '../../../service/clients/session.js';
 import type { ListedKey } from '../../../storage/keystore/keystore.js';

@@ -8,26 +8,26 @@
  * request an operation until service/clients/permissions.ts lists it.
  */
 import type { z } from 'zod';
-import type { ClusterConfig } from '../../config/cluster.js';
-import type { OperationName, OperationRowOf } from '../../config/operations.js';
-import type { DecodedMessage } from '../../content/message-type.js';
-import type { Random, Secret } from '../../core/bytes.js';
-import type { Clock } from '../../core/clock.js';
-import type { PartyName } from '../../core/errors.js';
-import type { Signature } from '../../crypto/curve/ecdsa.js';
-import type { PartySignature } from '../../network/party-signature.js';
-import type { PartialKeeper } from '../../protocol/deliver-partials.js';
-import type { KeyShare, Sharing } from '../../protocol/key-share.js';
-import type { PartialSignature } from '../../protocol/partial-signature.js';
-import type { Presignature } from '../../protocol/presign.js';
-import type { Keystore } from '../../storage/keystore/keystore.js';
-import type { AutoBackup } from '../backups/auto-backup.js';
-import type { BackupContext, BackupTarget, WrittenBackup } from '../backups/stored-backup.js';
-import type { PartyEvent } from '../events.js';
-import type { KeyRing, OperationContext } from '../key-ring.js';
-import type { PeerState } from '../quorum.js';
-import type { CurveAndPolicy } from '../session.js';
+import type { ClusterConfig } from '../config/cluster.js';
+import type { OperationName, OperationRowOf } from '../config/operations.js';
+import type { DecodedMessage } from '../content/message-type.js';
+import type { Random, Secret } from '../core/bytes.js';
+import type { Clock } from '../core/clock.js';
+import type { PartyName } from '../core/errors.js';
+import type { Signature } from '../crypto/curve/ecdsa.js';
+import type { PartySignature } from '../network/party-signature.js';
+import type { PartialKeeper } from '../protocol/deliver-partials.js';
+import type { KeyShare, Sharing } from '../protocol/key-share.js';
+import type { PartialSignature } from '../protocol/partial-signature.js';
+import type { Presignature } from '../protocol/presign.js';
+import type { Keystore } from '../storage/keystore/keystore.js';
+import type { AutoBackup } from './backups/auto-backup.js';
+import type { BackupContext, BackupTarget, WrittenBackup } from './backups/stored-backup.js';
+import type { PartyEvent } from './events.js';
 import type { Gate, GatedRun, SigningDetails } from './gate.js';
+import type { KeyRing, OperationContext } from './key-ring.js';
+import type { PeerState } from './quorum.js';
+import type { CurveAndPolicy } from './session.js';
 
 /** The base type of a request, which the initiator sends to all participants for approval. */
 interface NamedRequest {

@@ -1,7 +1,7 @@
 /** Fields and errors that the requests and API calls of several operations share. */
 
 import { z } from 'zod';
-import { isMessageTypeName } from '../../content/message-type-names.js';
+import { isMessageTypeName } from '../content/message-type-names.js';
 import {
   MAIN_NETWORK,
   NETWORK_NAMES,
@@ -9,14 +9,14 @@ import {
   type OnNetwork,
   onNetwork,
   TEST_NETWORKS,
-} from '../../core/bitcoin-networks.js';
-import { bigintToBytes, bytesToBigint, concatBytes } from '../../core/bytes.js';
-import { bytesField } from '../../core/codec.js';
-import { MpcError, type PartyName } from '../../core/errors.js';
-import { didYouMean } from '../../core/similar.js';
-import { quoted } from '../../core/untrusted.js';
-import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
-import { isKeyName } from '../../storage/keystore/attributes.js';
+} from '../core/bitcoin-networks.js';
+import { bigintToBytes, bytesToBigint, concatBytes } from '../core/bytes.js';
+import { bytesField } from '../core/codec.js';
+import { MpcError, type PartyName } from '../core/errors.js';
+import { didYouMean } from '../core/similar.js';
+import { quoted } from '../core/untrusted.js';
+import { isPartyName, MAX_PARTIES } from '../crypto/access/policy.js';
+import { isKeyName } from '../storage/keystore/attributes.js';
 import type { RequesterContext } from './operation.js';
 
 /**

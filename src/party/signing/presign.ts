@@ -11,10 +11,10 @@ import { presign, presignRounds } from '../../protocol/presign.js';
 import type { SharingState } from '../../protocol/refresh.js';
 import { checkEnabled, checkParties } from '../choose-key.js';
 import { isSetupUsableFor } from '../loaded-setups.js';
+import type { KeyContext, KeyHolder, Participants, PresignatureTarget } from '../operation.js';
+import { NotHolderError, refused } from '../request-fields.js';
 import { listOf, openSession, type SessionContext } from '../session.js';
 import { isPending, newestOf } from '../sharings.js';
-import { NotHolderError, refused } from './fields.js';
-import type { KeyContext, KeyHolder, Participants, PresignatureTarget } from './operation.js';
 
 /**
  * Returns the participants of a signing or presigning. Throws `DISAGREEMENT` or `CONFIG` unless `quorum` is a

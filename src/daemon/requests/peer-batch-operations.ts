@@ -3,19 +3,14 @@
  * each request that the batch lists. It covers each request only once, and only while the batch is open.
  */
 import { toHex } from '../../core/bytes.js';
-import { type BatchEntry, isSameEntry } from '../../party/batch-operations/entry.js';
+import { type BatchEntry, isSameEntry } from '../../party/operations/batch-entry.js';
 import { treeOf } from '../../party/operations/batch-operation.js';
-import { refused } from '../../party/operations/fields.js';
+import { refused } from '../../party/request-fields.js';
 import type { BatchMerkleTree } from '../../storage/audit/batch-merkle-tree.js';
 import type { Decision } from '../approvals/approval-request.js';
-import type { ParticipantContext } from '../requests/peer-request.js';
-import {
-  entriesOf,
-  inBatchOperation,
-  type ReceivedRequest,
-  type ValidRequest,
-} from '../requests/validate-request.js';
-import { entryOf } from './expected-entry.js';
+import { entriesOf, inBatchOperation, type ReceivedRequest, type ValidRequest } from '../validate-request.js';
+import { entryOf } from './expected-batch-entry.js';
+import type { ParticipantContext } from './peer-request.js';
 
 interface CoveredRequest {
   readonly batchOperation: string;

@@ -4,10 +4,10 @@
  */
 import { namesOf } from '../../approvals/key-names.js';
 import { fromHex } from '../../core/bytes.js';
-import type { BatchEntry } from '../../party/batch-operations/entry.js';
-import { refused } from '../../party/operations/fields.js';
+import type { BatchEntry } from '../../party/operations/batch-entry.js';
+import { refused } from '../../party/request-fields.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
-import type { ValidRequest } from '../requests/validate-request.js';
+import type { ValidRequest } from '../validate-request.js';
 
 /**
  * `claimedName` is the key name that the batch operation claims. It is used only if neither this party's

@@ -7,8 +7,8 @@ import { MpcError } from '../../core/errors.js';
 import { rejectionReason } from '../approvals/refusal.js';
 import type { DaemonContext } from '../context.js';
 import type { Daemon } from '../daemon.js';
-import { holdersOf, identityOf } from '../requests/validate-request.js';
-import { type DecidedRequests, peersIn, type RequestIdentity } from './context.js';
+import { type DecidedRequests, peersIn, type RequestIdentity } from '../statements/context.js';
+import { holdersOf, identityOf } from '../validate-request.js';
 
 export const decidedRequests = (
   context: Omit<DaemonContext, 'statements'>,

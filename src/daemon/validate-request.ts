@@ -2,14 +2,12 @@
  * Computes the id of a request, decodes its messages, and checks whether this party can take part in it.
  * Every participant does this for itself.
  */
-import { toHex } from '../../core/bytes.js';
-import type { PartyName } from '../../core/errors.js';
-import { formatPolicy } from '../../crypto/access/policy.js';
-import { checkNotOnHold, recoveryStateOf } from '../../party/backups/losses.js';
-import type { BatchEntry } from '../../party/batch-operations/entry.js';
-import type { PartyEvent } from '../../party/events.js';
-import { hashFields } from '../../party/one-message.js';
-import { NotHolderError, refused, timeOf } from '../../party/operations/fields.js';
+import { toHex } from '../core/bytes.js';
+import type { PartyName } from '../core/errors.js';
+import { formatPolicy } from '../crypto/access/policy.js';
+import { checkNotOnHold, recoveryStateOf } from '../party/backups/losses.js';
+import type { PartyEvent } from '../party/events.js';
+import { hashFields } from '../party/one-message.js';
 import type {
   DecodedItem,
   KeyHolder,
@@ -17,13 +15,15 @@ import type {
   OperationOutcome,
   Participants,
   RequestSummaryFields,
-} from '../../party/operations/operation.js';
-import { type OperationRequest, operationOf } from '../../party/operations/table.js';
-import { newestOf } from '../../party/sharings.js';
-import type { AuditEventOf } from '../../storage/audit/record.js';
-import { hashOfContent, type RequestIdInputs, requestId } from '../../storage/audit/request-id.js';
-import type { ApprovalRequest } from '../approvals/approval-request.js';
-import { encodeRequest } from '../control-messages.js';
+} from '../party/operation.js';
+import type { BatchEntry } from '../party/operations/batch-entry.js';
+import { type OperationRequest, operationOf } from '../party/operations/table.js';
+import { NotHolderError, refused, timeOf } from '../party/request-fields.js';
+import { newestOf } from '../party/sharings.js';
+import type { AuditEventOf } from '../storage/audit/record.js';
+import { hashOfContent, type RequestIdInputs, requestId } from '../storage/audit/request-id.js';
+import type { ApprovalRequest } from './approvals/approval-request.js';
+import { encodeRequest } from './control-messages.js';
 
 /** A request as it was received, before any validation. */
 export interface ReceivedRequest {

@@ -5,8 +5,8 @@
  * supply their own gate.
  */
 
-import type { PartyName } from '../../core/errors.js';
-import { invariant } from '../../core/errors.js';
+import type { PartyName } from '../core/errors.js';
+import { invariant } from '../core/errors.js';
 
 /** Describes the partial signatures that this party is about to release. */
 export interface SigningDetails {

@@ -4,13 +4,13 @@
  */
 import type { PolicyEvaluation, RuleRequest } from '../../approvals/rules.js';
 import { ruleOperationOf } from '../../config/operations.js';
-import type { ApprovalRequest } from '../approvals/approval-request.js';
+import type { ApprovalRequest } from './approval-request.js';
 
 /**
  * Uses the key names that the batch operation claims. This is safe because, before processing a key, each
  * holder compares the name with its own and evaluates the request again.
  */
-export function judgeBatchOperation(
+export function evaluateBatchOperation(
   { from, client, operation, parties, keys = [] }: ApprovalRequest,
   judge: (request: RuleRequest) => PolicyEvaluation,
 ): PolicyEvaluation {

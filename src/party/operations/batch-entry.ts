@@ -17,8 +17,8 @@ import { policyWords } from '../../crypto/access/policy-words.js';
 import { printId } from '../../protocol/key-share.js';
 import { decodedField, epochField, policyField } from '../../protocol/stored-sharing.js';
 import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
-import { keyIdField, keyNameField, partiesField } from '../operations/fields.js';
-import { holderRows, outsidersOf, resharingFields } from '../operations/reshare.js';
+import { keyIdField, keyNameField, partiesField } from '../request-fields.js';
+import { holderRows, outsidersOf, resharingFields } from './reshare.js';
 
 /** The maximum number of keys in one batch operation, and the maximum total size of their entries. */
 export const MAX_BATCH_OPERATION_KEYS = 1_000;
