@@ -70,7 +70,10 @@ export function checkReplacement(
   isCancellation: boolean,
   rivals: readonly TrackedTransaction[],
 ): void {
-  const holders = rivals.filter((each) => holdsNonce(each) && !each.head.stopped);
+  // A transaction that has lost the nonce to another one is not its holder. If a reorganisation frees the
+  // nonce again, the winner is back in the mempool, and a retry of the loser must not replace it.
+  const hasLost = ({ state }: TransactionHead): boolean => state === 'refused' || state === 'replaced';
+  const holders = rivals.filter((each) => holdsNonce(each) && !each.head.stopped && !hasLost(each.head));
   const holder = holders.at(-1);
   if (holder === undefined || holder.head.payment === payment) return;
   const isRetry = rivals.some((each) => each.head.payment === payment);

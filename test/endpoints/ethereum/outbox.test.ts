@@ -414,6 +414,21 @@ test('after many refusals, a retry resends the last transaction unless its fees 
   assert.equal(await minedCount(), 2);
 });
 
+test('the retry of a refused transaction cannot replace a payment whose block was reorganised', async () => {
+  await anvil.call('evm_setAutomine', false);
+  const { result: first } = await pay(2);
+  const before = await anvil.call('evm_snapshot');
+  faults[SEND] = 'replacement transaction underpriced';
+  assert.equal((await pay(1, { nonce: 0, ...fees(1) })).error?.data?.code, 'UNDECIDED');
+  const refused = lastId();
+  faults = {};
+  await anvil.call('evm_mine');
+  await ticking(async () => (await transactionOf(refused)).replacedBy === first, 'the first payment is seen');
+  await anvil.call('evm_revert', before);
+  const { error } = await pay(1, { nonce: 0, ...fees(42) });
+  assert.match(error?.message ?? 'it was sent', /another payment has the nonce 0/);
+});
+
 test('a refused transaction stays refused when a reorganisation undoes the transaction that used its nonce', async () => {
   const { id, hash, keep } = await refusedPayment();
   const before = await anvil.call('evm_snapshot');

@@ -198,6 +198,12 @@ export const mutants: readonly Mutant[] = [
     "an explicit nonce can replace another client's payment only as a speed-up or a",
   ),
   outbox(
+    'outbox: a retry replaces the payment that a reorganisation has put back',
+    `${SERVICE}/nonces`,
+    ['&& !hasLost(each.head)', ''],
+    'cannot replace a payment whose block was reorganised',
+  ),
+  outbox(
     'outbox: a retry replaces the payment that has its nonce',
     `${SERVICE}/nonces`,
     ['(isRetry ||', '(false ||'],

@@ -6,7 +6,7 @@ type Row = readonly [name: string, from: string, to: string, named: string];
 const of = (file: string, test: string, rows: readonly Row[]): Mutant[] =>
   rows.map(([name, from, to, named]) => ({
     name,
-    file: `daemon/statements/${file}`,
+    file: file.includes('/') ? `daemon/${file}` : `daemon/statements/${file}`,
     edits: [[from, to]],
     test: `daemon/${test}`,
     named,
@@ -75,7 +75,7 @@ export const mutants: readonly Mutant[] = [
       'honours and records a rejection',
     ],
   ]),
-  ...of('requests', 'approvals/rejections', [
+  ...of('requests/decided-requests', 'approvals/rejections', [
     [
       'a participant goes on after a rejection',
       'participant.refuse(id, rejection);',
@@ -90,7 +90,12 @@ export const mutants: readonly Mutant[] = [
     ],
   ]),
   ...of('statements', 'approvals/rejections', [
-    ['nothing is relayed', 'this.#relay([statement], sender);', ';', 'a participant that has approved relays the rejection before it withdraws its approval'],
+    [
+      'nothing is relayed',
+      'this.#relay([statement], sender);',
+      ';',
+      'a participant that has approved relays the rejection before it withdraws its approval',
+    ],
   ]),
   ...of('statements', 'approvals/rejections-everywhere', [
     [
@@ -101,9 +106,24 @@ export const mutants: readonly Mutant[] = [
     ],
   ]),
   ...of('decisions', 'approvals/rejections-everywhere', [
-    ['an approval is stored as a rejection', "|| decision !== 'rejected'", '', 'does not store a forged, mismatched, future-dated or unauthorised rejection'],
-    ['a rejection is stored for another request', 'requestId(request) !== id', 'false', 'does not store a forged, mismatched, future-dated or unauthorised rejection'],
-    ['a rejection of a request in the future is stored', '+ AHEAD_MILLIS', '+ Infinity', 'does not store a forged, mismatched, future-dated or unauthorised rejection'],
+    [
+      'an approval is stored as a rejection',
+      "|| decision !== 'rejected'",
+      '',
+      'does not store a forged, mismatched, future-dated or unauthorised rejection',
+    ],
+    [
+      'a rejection is stored for another request',
+      'requestId(request) !== id',
+      'false',
+      'does not store a forged, mismatched, future-dated or unauthorised rejection',
+    ],
+    [
+      'a rejection of a request in the future is stored',
+      '+ AHEAD_MILLIS',
+      '+ Infinity',
+      'does not store a forged, mismatched, future-dated or unauthorised rejection',
+    ],
     ['rejections of invented requests fill the log', 'if (!hasQuota)', 'if (false)', 'cannot fill the log'],
     [
       'a rejection of a request that is not resumed is dropped',
@@ -178,9 +198,24 @@ export const mutants: readonly Mutant[] = [
       'false &&',
       'from a lost state folder',
     ],
-    ['a peer fills the log', '> BURST * CHANGE_MILLIS', '> Infinity', 'a peer cannot fill the audit log with suspensions, and its latest statement eventually'],
-    ['a suspension waits like a lifting', 'mayWait && refilledAt', 'refilledAt', 'a peer cannot fill the audit log with suspensions, and its latest statement eventually'],
-    ['a peer fills a party without an approval policy', '&& hasQuota()', '', 'a party without an approval policy stores suspensions, up to a quota per author'],
+    [
+      'a peer fills the log',
+      '> BURST * CHANGE_MILLIS',
+      '> Infinity',
+      'a peer cannot fill the audit log with suspensions, and its latest statement eventually',
+    ],
+    [
+      'a suspension waits like a lifting',
+      'mayWait && refilledAt',
+      'refilledAt',
+      'a peer cannot fill the audit log with suspensions, and its latest statement eventually',
+    ],
+    [
+      'a peer fills a party without an approval policy',
+      '&& hasQuota()',
+      '',
+      'a party without an approval policy stores suspensions, up to a quota per author',
+    ],
   ]),
   ...of('prohibition-entry', 'approvals/suspensions', [
     [
@@ -197,15 +232,30 @@ export const mutants: readonly Mutant[] = [
       'true',
       'once from each peer',
     ],
-    ['a peer freezes a key that was never lost', '!mayBeLost ||', '', 'a peer that never answered a new state folder cannot freeze the keys that were created in'],
-    ['a peer freezes a new key in advance', "origin === 'keygen' ||", '', 'a peer that never answered a new state folder cannot freeze the keys that were created in'],
+    [
+      'a peer freezes a key that was never lost',
+      '!mayBeLost ||',
+      '',
+      'a peer that never answered a new state folder cannot freeze the keys that were created in',
+    ],
+    [
+      'a peer freezes a new key in advance',
+      "origin === 'keygen' ||",
+      '',
+      'a peer that never answered a new state folder cannot freeze the keys that were created in',
+    ],
     [
       'a freeze does not come back with its key',
       'this.#restoreFreeze(key);',
       '',
       'gets its freeze back with the key',
     ],
-    ['an older uncheckable lifting is dropped', '&& !isDeferred', '', 'a challenge includes the unverifiable lifting from a peer that has missed a later lifting'],
+    [
+      'an older uncheckable lifting is dropped',
+      '&& !isDeferred',
+      '',
+      'a challenge includes the unverifiable lifting from a peer that has missed a later lifting',
+    ],
     [
       'a signature is not checked',
       "if (status === 'invalid') throw",
@@ -248,7 +298,12 @@ export const mutants: readonly Mutant[] = [
       '',
       'a lifting by a party that has left invalidates no approval, and is not relayed',
     ],
-    ['invented authors fill the challenge', '=> this.#isMember(author))', '=> true)', 'a lifting by a party that has left invalidates no approval, and is not relayed'],
+    [
+      'invented authors fill the challenge',
+      '=> this.#isMember(author))',
+      '=> true)',
+      'a lifting by a party that has left invalidates no approval, and is not relayed',
+    ],
     ['a flood of liftings comes first', 'one.length - other.length', '0', 'out of the challenge'],
     [
       "a thief's suspension is signed again",
@@ -276,10 +331,30 @@ export const mutants: readonly Mutant[] = [
       'whom the operator can ignore',
     ],
     ['a relayed copy undoes a lifting', 'relayed.some(isSame)', 'false', 'whom the operator can ignore'],
-    ['a peer uses up numbers', 'Math.min(number, 2 * this.#seconds)', 'number', "a forged suspension does not hide a genuine one, and does not exhaust a party's numbers"],
-    ['invented authors fill the journal', 'holding.length >= MAX_RELAYED.holding', 'false', 'forged suspensions cannot fill the journal or the audit log, or use up the quota of other'],
-    ['invented approvers fill the journal', 'this.#checkSubject(entry, true);', '', 'forged suspensions cannot fill the journal or the audit log, or use up the quota of other'],
-    ['invented suspensions are not paced', 'sender, holding.length > 0', 'sender, false', 'forged suspensions cannot fill the journal or the audit log, or use up the quota of other'],
+    [
+      'a peer uses up numbers',
+      'Math.min(number, 2 * this.#seconds)',
+      'number',
+      "a forged suspension does not hide a genuine one, and does not exhaust a party's numbers",
+    ],
+    [
+      'invented authors fill the journal',
+      'holding.length >= MAX_RELAYED.holding',
+      'false',
+      'forged suspensions cannot fill the journal or the audit log, or use up the quota of other',
+    ],
+    [
+      'invented approvers fill the journal',
+      'this.#checkSubject(entry, true);',
+      '',
+      'forged suspensions cannot fill the journal or the audit log, or use up the quota of other',
+    ],
+    [
+      'invented suspensions are not paced',
+      'sender, holding.length > 0',
+      'sender, false',
+      'forged suspensions cannot fill the journal or the audit log, or use up the quota of other',
+    ],
     ['a peer freezes a recovering party again', '|| entry.relayed.length > 0', '', 'once from each peer'],
   ]),
   ...of('prohibitions', 'freezes/operator', [
@@ -291,7 +366,12 @@ export const mutants: readonly Mutant[] = [
     ],
   ]),
   ...of('statements', 'freezes/operator', [
-    ['a refusal outlasts the freeze', 'this.changes += 1; if (of', 'if (of', "a client's call succeeds when repeated after the unfreeze, and a client cannot freeze or"],
+    [
+      'a refusal outlasts the freeze',
+      'this.changes += 1; if (of',
+      'if (of',
+      "a client's call succeeds when repeated after the unfreeze, and a client cannot freeze or",
+    ],
   ]),
   ...of('statements', 'approvals/deferred-statements', [
     [
@@ -308,11 +388,31 @@ export const mutants: readonly Mutant[] = [
     ],
   ]),
   ...of('approver-freezes', 'freezes/approvers', [
-    ['any freeze is taken', 'checkFreeze(policy, freeze);', '', 'accepts a freeze only if the approver signed it for this key, policy and freeze id'],
+    [
+      'any freeze is taken',
+      'checkFreeze(policy, freeze);',
+      '',
+      'accepts a freeze only if the approver signed it for this key, policy and freeze id',
+    ],
     ['a lifted freeze is replayed', '|| freezes.isLifted(freeze)', '', 'cannot be replayed'],
-    ['a person fills the disk', 'full !== undefined', 'false', 'limits the number of freezes per approver, and a lifting frees quota'],
-    ['one peer brings the freeze of a removed person', 'Math.max(1, enough)', '1', "a freeze survives its approver's removal, and a party then accepts it from a majority of"],
-    ['peers lift without approvals', ".decision === 'approved'", ".decision !== ''", 'peers cannot lift a freeze without valid approvals for that freeze'],
+    [
+      'a person fills the disk',
+      'full !== undefined',
+      'false',
+      'limits the number of freezes per approver, and a lifting frees quota',
+    ],
+    [
+      'one peer brings the freeze of a removed person',
+      'Math.max(1, enough)',
+      '1',
+      "a freeze survives its approver's removal, and a party then accepts it from a majority of",
+    ],
+    [
+      'peers lift without approvals',
+      ".decision === 'approved'",
+      ".decision !== ''",
+      'peers cannot lift a freeze without valid approvals for that freeze',
+    ],
     [
       'a peer lifts without gate records',
       '!isCommittedByMajority(',
