@@ -225,23 +225,27 @@ export class Daemon implements Disposable {
 
   /** Called when a connection to `peer` has been established. */
   linkUp(peer: PartyName): void {
-    const { self, disks, post } = this.#options.context;
-    if (disks.isStalled(self)) post(peer, 'disk', { stalled: true });
-    this.clocks.report(peer);
-    // Send the statements before the greeting. The greeting may lead to a policy change that removes an
-    // approver, and the peer must first learn of any freeze by that approver.
-    this.#options.context.statements.linkUp(peer);
-    this.exchange.linkUp(peer);
-    this.recovery.linkUp(peer);
-    this.coverage.linkUp(peer);
-    this.epochs.linkUp(peer);
-    this.attributes.linkUp(peer);
-    this.confirmations.linkUp(peer);
-    this.deletions.linkUp(peer);
-    this.initiator.answers.linkUp(peer);
-    this.durable.linkUp();
-    this.participant.linkUp(peer);
-    this.#refiller.refillIfDue();
+    // A failure ends the daemon. Otherwise it would stay connected to a peer that has not received its
+    // statements, and that peer could sign with a frozen key.
+    this.#runOrShutDown(() => {
+      const { self, disks, post } = this.#options.context;
+      if (disks.isStalled(self)) post(peer, 'disk', { stalled: true });
+      this.clocks.report(peer);
+      // Send the statements before the greeting. The greeting may lead to a policy change that removes an
+      // approver, and the peer must first learn of any freeze by that approver.
+      this.#options.context.statements.linkUp(peer);
+      this.exchange.linkUp(peer);
+      this.recovery.linkUp(peer);
+      this.coverage.linkUp(peer);
+      this.epochs.linkUp(peer);
+      this.attributes.linkUp(peer);
+      this.confirmations.linkUp(peer);
+      this.deletions.linkUp(peer);
+      this.initiator.answers.linkUp(peer);
+      this.durable.linkUp();
+      this.participant.linkUp(peer);
+      this.#refiller.refillIfDue();
+    });
   }
 
   /**

@@ -148,6 +148,15 @@ test('a read error is never stored as the result, and callers get the id of the 
   assert.equal((await pair.ask(ORDER)).id, id);
 });
 
+test('the daemon exits if it cannot read the statements that a new peer connection needs', async (t) => {
+  const pair = await DurablePair.of(two);
+  t.mock.method(pair.alice.context.statements.decisions, 'rejections', () => {
+    throw new MpcError('FILE', 'the journal cannot be read');
+  });
+  pair.alice.daemon.linkUp('bob');
+  assert.match(pair.alice.faults[0]!.message, /the journal cannot be read/);
+});
+
 test('the daemon exits if a decoder cannot be loaded', async (t) => {
   const pair = await DurablePair.of(two);
   t.mock.method(pair.alice.daemon.initiator, 'validate', () => import('./missing.js' as string));
