@@ -262,6 +262,43 @@ test('imports form no circle', () => {
   assert.deepEqual(circlesOf(circle), ['a.ts → b/b.ts → a.ts']);
 });
 
+/** The pairs of folders that import each other. A folder and its own subfolders are one unit, and may. */
+function mutualFoldersOf(sources: ReadonlyMap<string, string>): string[] {
+  const imports = new Set<string>();
+  for (const [path, text] of sources)
+    for (const module of importsOf(withoutComments(text)).filter((each) => each.startsWith('.')))
+      imports.add(`${dirname(path)} ${dirname(join(dirname(path), module))}`);
+  return [...imports].filter((pair) => {
+    const [from, to] = pair.split(' ') as [string, string];
+    return from < to && !to.startsWith(`${from}/`) && imports.has(`${to} ${from}`);
+  });
+}
+
+test('no two folders import each other', () => {
+  assert.deepEqual(mutualFoldersOf(SOURCES), []);
+  const mutual = new Map([
+    ['a/one.ts', "import { b } from '../b/two.js';"],
+    ['b/three.ts', "import type { A } from '../a/four.js';"],
+  ]);
+  assert.deepEqual(mutualFoldersOf(mutual), ['a b']);
+});
+
+test('each folder has one entry file, whose header says what "This folder" is for', () => {
+  const hasFolderHeader = (text: string): boolean => /This\s+(\* )?folder/.test(text.split('*/')[0]!);
+  const entries = [...SOURCES].filter(([, text]) => hasFolderHeader(text)).map(([path]) => dirname(path));
+  assert.deepEqual(entries.toSorted(), [...new Set([...SOURCES.keys()].map(dirname))].toSorted());
+});
+
+// The formatter wraps code, but not comments.
+test('comments in src are at most 110 columns wide', () => {
+  const isWide = (line: string): boolean =>
+    /^\s*(\/\/|\/?\*)(?! biome-ignore)/.test(line) && [...line].length > 110;
+  const wide = [...SOURCES].flatMap(([path, text]) =>
+    text.split('\n').flatMap((line, at) => (isWide(line) ? `src/${path}:${at + 1}` : [])),
+  );
+  assert.deepEqual(wide, []);
+});
+
 // Scripts are plain JavaScript: the compiler does not check what they import.
 test('scripts import compiled files that have a source', () => {
   const scripts = join(root, 'scripts');

@@ -6,7 +6,7 @@
  *
  * - `assemble.ts` builds a daemon from its parts, which `context.ts` lists. `host.ts` connects it to a real
  *   network and disk.
- * - `control-messages.ts` defines the messages between daemons.
+ * - `control-messages.ts` defines the messages between daemons, and `validate-request.ts` checks a request.
  * - `recorder.ts` writes the audit log and the journal in a safe order.
  * - `steady-clock.ts`, `clock-reports.ts`, `disk-watch.ts` and `renewal.ts` watch the clock, the disk and the
  *   TLS certificate.

@@ -1,11 +1,7 @@
 /**
- * This folder holds the operations on keys, such as keygen.ts, sign.ts, refresh.ts and reshare.ts. This file
- * defines their common interface, table.ts lists them, and gate.ts defines the gate that each one must pass.
- * One-shot commands, daemons and the ceremony all run the same operations.
- *
- * A new operation needs a file in this folder, a line in table.ts, and a row in config/operations.ts for
- * settings and approval rules. The compiler reports what is missing in any of the three. Clients cannot
- * request an operation until service/clients/permissions.ts lists it.
+ * The interface that every operation on keys implements. The folder operations/ has the implementations, and
+ * gate.ts defines the gate that each one must pass. Commands without a daemon, daemons and the ceremony all
+ * run the same operations.
  */
 import type { z } from 'zod';
 import type { ClusterConfig } from '../config/cluster.js';

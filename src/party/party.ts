@@ -1,8 +1,9 @@
 /**
  * This folder holds what one party does with its keys, both in a daemon and in a one-shot command.
- * operations/ defines the operations, and signing/ the signature schemes. key-ring.ts gives operations access
- * to the stored keys, erasure.ts erases shares, session.ts opens protocol sessions, and one-shot.ts runs a
- * command without a daemon. Backups, freezes and batch operations have their own subfolders.
+ * operation.ts defines what an operation is, operations/ has the operations, and signing/ the signature
+ * schemes. key-ring.ts gives operations access to the stored keys, erasure.ts erases shares, session.ts opens
+ * protocol sessions, and one-shot.ts runs a command without a daemon. Backups, freezes and batch operations
+ * have their own subfolders.
  *
  * This file starts a party, with its TLS connections, session router, worker threads and safe primes, and
  * shuts it down afterwards. A party runs for one command, or for the lifetime of a daemon.

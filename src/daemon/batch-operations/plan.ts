@@ -3,9 +3,9 @@
  * for which no request can be created does not block the other keys.
  *
  * This folder contains the daemon's side of batch operations. At the initiator, this file plans a batch,
- * `run.ts` runs it, and `unprocessed-keys.ts` reports the keys that it cannot process. At a participant,
- * `peer-batch-operations.ts` tracks the approved batches. `evaluate-batch.ts` applies the approval policy to a batch.
- * `holdings.ts` and `refresh-previews.ts` query the peers before a batch starts.
+ * `run.ts` runs it, and `unprocessed-keys.ts` reports the keys that it cannot process. `holdings.ts` and
+ * `refresh-previews.ts` query the peers before a batch starts. A participant's side is in
+ * `daemon/requests/peer-batch-operations.ts`.
  */
 import { setImmediate } from 'node:timers/promises';
 import { pause } from '../../core/clock.js';

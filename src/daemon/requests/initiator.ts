@@ -11,7 +11,7 @@
  *   request.
  * - At a participant, `participant.ts` decides on a request, and `peer-attempts.ts` takes part in its
  *   attempts. `peer-request.ts` holds the state of one request.
- * - Both roles use `validate-request.ts`, `states.ts`, `open-request.ts`, `reviews.ts`, `key-lock.ts`,
+ * - Both roles use `states.ts`, `open-request.ts`, `reviews.ts`, `key-lock.ts`,
  *   `run-operation.ts`, `gate.ts` and `stored-partials.ts`.
  * - The subfolder stores durable requests and resumes them after a restart.
  */

@@ -1,4 +1,9 @@
-/** Selects the keys for a batch operation, and the destination of their backups. */
+/**
+ * This folder holds the parts of batch operations (`refresh --all`, `reshare --all`) that do not need a
+ * daemon. This file selects the keys and the destination of their backups. tally.ts reports the result for
+ * each key, unfinished.ts lets an interrupted run resume, and one-shot.ts runs a batch operation without
+ * daemons.
+ */
 import { join } from 'node:path';
 import { partiesOf } from '../../config/cluster.js';
 import { MpcError, type PartyName } from '../../core/errors.js';

@@ -1,11 +1,7 @@
 /**
- * This folder holds the parts of batch operations (`refresh --all`, `reshare --all`) that do not need a
- * daemon. choose-keys.ts selects the keys, tally.ts reports the result for each key, unfinished.ts lets an
- * interrupted run resume, and one-shot.ts runs a batch operation without daemons.
- *
- * This file defines the entry that a batch operation has for each key, and describes the entries for
- * approvers. An entry contains no public key and no chain code, because some parties of a batch operation do
- * not hold that key.
+ * Defines the entry that a batch operation has for each key, and describes the entries for approvers. An
+ * entry contains no public key and no chain code, because some parties of a batch operation do not hold that
+ * key.
  */
 import { z } from 'zod';
 import { countOf, type DisplayField } from '../../content/message-type.js';

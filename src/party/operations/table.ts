@@ -1,4 +1,11 @@
-/** All operations that a party can be asked to take part in. */
+/**
+ * This folder holds the operations on keys, such as keygen.ts, sign.ts, refresh.ts and reshare.ts. This file
+ * lists them, and party/operation.ts defines their common interface.
+ *
+ * A new operation needs a file here, a line in this table, and a row in config/operations.ts for settings and
+ * approval rules. The compiler reports what is missing in any of the three. Clients cannot request an
+ * operation until service/clients/permissions.ts lists it.
+ */
 
 import { z } from 'zod';
 import type { OperationName } from '../../config/operations.js';

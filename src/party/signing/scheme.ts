@@ -1,6 +1,7 @@
 /**
  * This folder holds the signature schemes, ecdsa.ts and schnorr.ts. This file defines their interface.
- * messages.ts decodes the messages to sign, and stored.ts finishes a signing with stored partial signatures.
+ * messages.ts decodes the messages to sign, presign.ts creates presignatures, and stored.ts finishes a
+ * signing with stored partial signatures.
  *
  * A new scheme needs a file in this folder, a line in schemes.ts, and its curves in crypto/curve/names.ts.
  * Key generation, refresh, resharing, backups and requests are the same for all schemes.
