@@ -10,7 +10,7 @@ import type { ControlBody } from '../control-messages.js';
 import { callAtTime, expiryOf } from './open-request.js';
 import type { ParticipantContext } from './peer-request.js';
 import { reportedEnding, unneededRecord } from './peer-requests.js';
-import { failureRecord } from './request-records.js';
+import { failureRecord } from './request-errors.js';
 import type { FailedState } from './states.js';
 
 type DormantRequestsContext = Pick<

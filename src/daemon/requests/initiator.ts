@@ -51,8 +51,15 @@ import { CutOffAttempts } from './cut-off-attempts.js';
 import { callAtTime, expiryOf, tooLateTo } from './open-request.js';
 import { type InitiatorContext, OwnRequest, type RequestCaller, type RequestEnd } from './own-request.js';
 import { PeerAnswers } from './peer-answers.js';
-import { afterStorageFailure, cancelled, expired, tooLong, unfinished } from './request-errors.js';
-import { effectRecord, failureRecord, recordFacts, recordRequested } from './request-records.js';
+import {
+  afterStorageFailure,
+  cancelled,
+  expired,
+  failureRecord,
+  tooLong,
+  unfinished,
+} from './request-errors.js';
+import { effectRecord, recordFacts, recordRequested } from './request-records.js';
 import type { ReviewableRequest } from './reviews.js';
 import { Scheduler, type SchedulerListeners } from './scheduler.js';
 import { alreadyDone, byCaller, mayHaveTakenEffect, stateAfter } from './states.js';

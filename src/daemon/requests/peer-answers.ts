@@ -17,8 +17,7 @@ import type { Announcer } from './announcer.js';
 import { ABSENT_MILLIS, type Chooser } from './chooser.js';
 import { AT_ONCE_MILLIS } from './head-start.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
-import { mayBeSigned, oldCopyHint } from './request-errors.js';
-import { failureRecord } from './request-records.js';
+import { failureRecord, mayBeSigned, oldCopyHint } from './request-errors.js';
 import { type EndReason, type EndState, isEnd, stateAfter } from './states.js';
 
 export class PeerAnswers {

@@ -15,8 +15,8 @@ import { callAtTime, expiryOf } from './open-request.js';
 import { PeerBatchOperations } from './peer-batch-operations.js';
 import { PeerPacing } from './peer-pacing.js';
 import { type ParticipantContext, PeerRequest } from './peer-request.js';
-import { unfinished } from './request-errors.js';
-import { effectRecord, failureRecord, recordRequested } from './request-records.js';
+import { failureRecord, unfinished } from './request-errors.js';
+import { effectRecord, recordRequested } from './request-records.js';
 import { type EndReason, type EndState, stateAfter } from './states.js';
 
 export class PeerRequests {

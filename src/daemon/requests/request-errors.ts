@@ -6,7 +6,9 @@
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { TOO_LARGE_HINT } from '../../core/large-files.js';
 import { legible } from '../../core/untrusted.js';
-import type { EndReason } from './states.js';
+import type { AuditEvent } from '../../storage/audit/record.js';
+import { MAX_REASON } from '../control-messages.js';
+import type { EndReason, EndState } from './states.js';
 
 /**
  * Returns the error for a request that timed out before the parties in `missing` approved it. `hint` is used
@@ -98,4 +100,19 @@ export function notDone(
 ): MpcError {
   const hint = 'the request is withdrawn: ask again, and allow more time with --timeout';
   return timedOut(`the request was not done within ${time}`, own?.waitingFor ?? [], context, hint);
+}
+
+/**
+ * Returns the audit record of a request that ends without a result at this party. If `state` is given, the
+ * end is final, and the request can never be sent again.
+ */
+export function failureRecord(
+  id: string,
+  { code, message }: MpcError,
+  state?: Exclude<EndState, 'done'>,
+): AuditEvent {
+  const reason = legible(message, MAX_REASON);
+  return state === 'undecided'
+    ? { event: 'undecided', id, reason }
+    : { event: 'failed', id, code, reason, state };
 }

@@ -3,8 +3,6 @@
 import { namesOf } from '../../approvals/key-names.js';
 import { pathText } from '../../approvals/paths.js';
 import { fromHex } from '../../core/bytes.js';
-import type { MpcError } from '../../core/errors.js';
-import { legible } from '../../core/untrusted.js';
 import type { Path } from '../../crypto/curve/derivation.js';
 import type { DecodedItem } from '../../party/operation.js';
 import type { CommitState } from '../../storage/audit/commit-state.js';
@@ -14,11 +12,9 @@ import {
   packCalls,
   type RecordedDecoding,
 } from '../../storage/audit/facts.js';
-import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
+import type { AuditEventOf } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
-import { MAX_REASON } from '../control-messages.js';
 import { identityOf, type ReceivedRequest, type ValidRequest } from '../validate-request.js';
-import type { EndState } from './states.js';
 
 /** Records a new request, with the name of its key at this party. */
 export function recordRequested(
@@ -111,19 +107,4 @@ function recordedDecoding(read: DecodedItem): RecordedDecoding {
         calls.map(({ facts, riskFlags, purse }) => known({ ...facts, grave: unlessEmpty(riskFlags), purse })),
       )),
   };
-}
-
-/**
- * Returns the audit record of a request that ends without a result at this party. If `state` is given, the
- * end is final, and the request can never be sent again.
- */
-export function failureRecord(
-  id: string,
-  { code, message }: MpcError,
-  state?: Exclude<EndState, 'done'>,
-): AuditEvent {
-  const reason = legible(message, MAX_REASON);
-  return state === 'undecided'
-    ? { event: 'undecided', id, reason }
-    : { event: 'failed', id, code, reason, state };
 }

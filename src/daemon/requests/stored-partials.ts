@@ -22,7 +22,7 @@ import type { AuditEvent } from '../../storage/audit/record.js';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
 import type { ControlBody } from '../control-messages.js';
 import type { Recording } from '../recorder.js';
-import { failureRecord } from './request-records.js';
+import { failureRecord } from './request-errors.js';
 
 const parties = z.array(z.string());
 

@@ -9,7 +9,7 @@ import type { ResultFieldsOf } from '../../../party/operations/table.js';
 import type { FinalEnd } from '../../../storage/audit/begun-requests.js';
 import type { AuditEvent } from '../../../storage/audit/record.js';
 import type { UnfinishedRequest } from '../../../storage/audit/request-tracker.js';
-import { failureRecord } from '../request-records.js';
+import { failureRecord } from '../request-errors.js';
 import type { EndState } from '../states.js';
 import { type DurableRequest, errorOf } from './store.js';
 
