@@ -227,7 +227,7 @@ export class Daemon implements Disposable {
   linkUp(peer: PartyName): void {
     // A failure ends the daemon. Otherwise it would stay connected to a peer that has not received its
     // statements, and that peer could sign with a frozen key.
-    this.#runOrShutDown(() => {
+    void this.#runOrShutDown(() => {
       const { self, disks, post } = this.#options.context;
       if (disks.isStalled(self)) post(peer, 'disk', { stalled: true });
       this.clocks.report(peer);
@@ -253,7 +253,7 @@ export class Daemon implements Disposable {
    * it held in memory.
    */
   lost(peer: PartyName, error: MpcError): void {
-    this.#runOrShutDown(() => {
+    void this.#runOrShutDown(() => {
       this.#options.context.disks.receiveReport(peer, false);
       this.clocks.lost(peer);
       this.exchange.lost(peer);

@@ -57,7 +57,7 @@ test('the status reports peer connections, operations, requests, keys, presignat
   const caller = new AbortController();
   const own = failure(daemon.ask(refreshContent(sharing), { emit: () => {}, signal: caller.signal }));
   const content = signContent(sharing, { quorum: ['alice', 'charlie'], receivers: ['charlie'] });
-  daemon.receive('charlie', 'request', encodeControl('request', { content }));
+  void daemon.receive('charlie', 'request', encodeControl('request', { content }));
   await hasRequests(daemons.at('alice'), 1);
   using _running = context.running.enter({ id: 'x', operation: 'sign' });
   const never = new AbortController().signal;

@@ -71,7 +71,7 @@ export class Pkcs11Application {
     return [ulong(this.#lastHandle)];
   }
 
-  closeSession(handle: number): Pkcs11Response {
+  closeSession(handle: number): Awaited<Pkcs11Response> {
     this.#session(handle).signing?.withdraw();
     this.#sessions.delete(handle);
     this.#isLoggedIn &&= this.#sessions.size > 0;
@@ -79,7 +79,7 @@ export class Pkcs11Application {
   }
 
   /** Closes all sessions, which withdraws all of the application's requests. */
-  closeAll(): Pkcs11Response {
+  closeAll(): Awaited<Pkcs11Response> {
     for (const handle of this.#sessions.keys()) this.closeSession(handle);
     return [];
   }

@@ -51,12 +51,13 @@ const attributesContent = (
  * request.
  */
 async function approvedAt({ daemon }: TestDaemon, content: OperationRequest): Promise<() => void> {
-  daemon.receive('alice', 'request', encodeControl('request', { content }));
+  void daemon.receive('alice', 'request', encodeControl('request', { content }));
   await until(() => daemon.participant.list()[0]?.isApproved === true, 'the approval');
   const id = fromHex(describeRequest('alice', content).id)!;
   const exclusive = content.operation === 'terms';
   return () => {
-    if (exclusive) daemon.receive('alice', 'reserve', encodeControl('reserve', { id, turn: 1, on: true }));
+    if (exclusive)
+      void daemon.receive('alice', 'reserve', encodeControl('reserve', { id, turn: 1, on: true }));
     const body = { requests: [{ id, attempt: 1 }], exclusive, presignatures: [] };
     setImmediate(() => daemon.receive('alice', 'begin', encodeControl('begin', body)));
   };

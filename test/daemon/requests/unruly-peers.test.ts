@@ -67,7 +67,7 @@ function receive<S extends ControlSubject>(
   subject: S,
   body: ControlBody<S>,
 ) {
-  daemon.receive(from, subject, encodeControl(subject, body));
+  void daemon.receive(from, subject, encodeControl(subject, body));
 }
 
 /** Starts all daemons, with a request from alice that bob has approved. */
@@ -110,7 +110,7 @@ describe('requests', () => {
     assert.ok(at > 0);
     const twice = Buffer.from('\x82ealiceealice', 'latin1');
     const parts = [encoded.subarray(0, at), twice, encoded.subarray(at + quorum.length)];
-    bob.daemon.receive('alice', 'request', Buffer.concat(parts));
+    void bob.daemon.receive('alice', 'request', Buffer.concat(parts));
     await assertOver(bob);
     assert.equal(bob.context.audit.head.n, n);
   });

@@ -41,7 +41,7 @@ async function conversation(cheat: Tamper) {
 
 /** Alice names bob. The others report that alice, or a party that she stopped, has aborted. */
 const refused = (what: string, target: Omit<Target, 'from' | 'to'>, action: Action, message: RegExp) =>
-  test(`refused: ${what}`, async () => {
+  void test(`refused: ${what}`, async () => {
     const outcomes = await conversation(tamper({ ...FROM_BOB, ...target }, action));
     const error = errorAt(outcomes, 'alice');
     assert.equal(error.code, 'PROTOCOL', error.message);
@@ -55,7 +55,7 @@ const refused = (what: string, target: Omit<Target, 'from' | 'to'>, action: Acti
   });
 
 const harmless = (what: string, target: Omit<Target, 'from' | 'to'>, action: Action) =>
-  test(`harmless: ${what}`, async () => {
+  void test(`harmless: ${what}`, async () => {
     const outcomes = await conversation(tamper({ ...FROM_BOB, ...target }, action));
     for (const name of PARTIES) assert.equal(valueAt(outcomes, name).sum, 6n);
   });

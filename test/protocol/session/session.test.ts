@@ -382,7 +382,7 @@ test('a failure after the last thing that was needed does not undo the result', 
 // Bugs of this program
 
 const misuse = (name: string, body: (run: Run) => Promise<unknown>, message: RegExp) =>
-  test(`a bug: ${name}`, async () => {
+  void test(`a bug: ${name}`, async () => {
     const outcomes = await runParties(['alice', 'bob'], (party) =>
       party.session({ rounds: ROUNDS }, async (run) => {
         await run.broadcast(first, run.random(32));
