@@ -1,7 +1,7 @@
 /**
  * The first step of every operation on a stored key (docs/security/protocol.md §9). The hellos have
- * determined the newest sharing that all participants hold. Now they complete its confirmation, if that was
- * interrupted, and choose a set-up that all of them hold.
+ * determined the newest sharing that all participants hold. In this step, the participants complete the
+ * confirmation of that sharing, if it was interrupted, and choose a pairwise setup that all of them hold.
  */
 import { z } from 'zod';
 import { equalBytes } from '../core/bytes.js';
@@ -22,7 +22,7 @@ export interface StoredSharing extends HeldSharing {
   readonly confirmed: boolean;
   /** Whether the key is new, so that nobody may use it before all have confirmed it. */
   readonly pending: boolean;
-  /** Identifiers of the set-ups that the participants can use, newest first. */
+  /** Identifiers of the pairwise setups that the participants can use, newest first. */
   readonly setups: readonly Uint8Array[];
   /** Reads this party's share, which the caller disposes. */
   readonly loadShare: () => KeyShare;
@@ -30,17 +30,17 @@ export interface StoredSharing extends HeldSharing {
 
 export interface AgreedSharing {
   readonly shid: Uint8Array;
-  /** Whether all n parties have confirmed the sharing: older ones may be erased. */
+  /** Whether all n parties have confirmed the sharing. If so, older sharings may be erased. */
   readonly confirmed: boolean;
   /** The confirmation, if the parties have just given their proofs. */
   readonly confirmation: Confirmation | undefined;
-  /** A set-up that all participants hold; `undefined`: they must make one. */
+  /** A pairwise setup that all participants hold. If it is undefined, they must create one. */
   readonly setup: Uint8Array | undefined;
   /** Whether the sharing still has to be confirmed, by an operation that runs alone on the key. */
   readonly outstanding: boolean;
 }
 
-/** Maximum number of set-ups that a party lists. */
+/** Maximum number of pairwise setups that a party lists. */
 const MAX_SETUPS = 16;
 
 const roundsOf = memoized((curve: Curve) => ({
@@ -68,10 +68,11 @@ const includes = (list: readonly Uint8Array[], id: Uint8Array): boolean =>
   list.some((other) => equalBytes(other, id));
 
 /**
- * Chooses one of `stored`, which the hello has listed. If all parties of the key take part and one of them
- * has not received all confirmations, all confirm the sharing again. A `shared` operation, beside which
- * others use the key, leaves that to a later one. All participants reach the same result, because it depends
- * only on broadcast data.
+ * Returns the sharing that the session has chosen from `stored`, which this party's hello has listed. If all
+ * parties of the key take part and one of them has not received all confirmations, all parties confirm the
+ * sharing again. If `shared` is set, other operations may be using the key at the same time, and the
+ * confirmation is left to a later operation. All participants reach the same result, because it depends only
+ * on broadcast data.
  */
 export async function agreeOnSharing(
   run: Run,

@@ -1,11 +1,11 @@
 /**
- * Joint Feldman verifiable secret sharing: what all ways to make shares have in common
- * (docs/security/protocol.md §5, §9). Every participant shares a secret a_i along the policy: it commits to
- * its Feldman commitments F_i, then opens them and sends each party of the policy its share, which that party
- * checks. Feldman, FOCS 1987; Benaloh–Leichter, CRYPTO 1988.
+ * Joint Feldman verifiable secret sharing: the part that key generation, import, refresh and resharing have
+ * in common (docs/security/protocol.md §5, §9). Every participant shares a secret a_i along the policy: it
+ * commits to its Feldman commitments F_i, then opens them and sends each party of the policy its share, which
+ * that party checks. Feldman, FOCS 1987; Benaloh–Leichter, CRYPTO 1988.
  *
- * In a key generation a_i is random, and proved. In all others everybody knows a_i·G beforehand. So F_i is
- * sent without it, the constant of the root, and nobody can share anything else.
+ * In a key generation a_i is random, and proved. In the other protocols everybody knows a_i·G beforehand. So
+ * F_i is sent without it, the constant of the root, and nobody can share anything else.
  */
 import { z } from 'zod';
 import { equalBytes } from '../core/bytes.js';
@@ -28,15 +28,17 @@ export interface DealingParams {
   readonly step: 'keygen' | 'import' | 'refresh' | 'reshare';
   readonly curve: Curve;
   readonly policy: Policy;
-  /** Except in a key generation: a_i·G for each participant that shares something else than 0. */
+  /**
+   * a_i·G for each participant that shares a value other than 0. A key generation does not use this field.
+   */
   readonly constants?: ReadonlyMap<PartyName, Point> | undefined;
 }
 
 /** The sum of all parties' dealings. */
 export interface Dealt {
   /**
-   * Σ_j (this party's share of a_j) mod q; 0 without a place in the policy. Secret: keep it as bytes that can
-   * be wiped.
+   * Σ_j (this party's share of a_j) mod q, or 0 if this party is not in the policy. It is secret, so keep it
+   * as bytes that can be wiped.
    */
   readonly share: bigint;
   /** Σ_j a_j·G. */
@@ -76,7 +78,7 @@ const roundsOf = memoized((curve: Curve, step: DealingParams['step'], commitment
         rid: bytesField(32),
         blind: bytesField(32),
       }),
-      /** Null: for a participant without a place in the policy. */
+      /** The share is null for a participant that is not in the policy. */
       direct: z.strictObject({ share: scalarField(curve).nullable() }),
       maxBytes: 1024 + 40 * count,
     }),

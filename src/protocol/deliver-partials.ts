@@ -8,16 +8,17 @@ import type { Signature } from '../crypto/curve/ecdsa.js';
 import { directRound, type PeerMap, type Round, type Run, toEach } from './session/run.js';
 
 /**
- * The store of a party whose partial signatures must outlast the session. Nothing leaves the party until a
- * promise resolves.
+ * Stores a party's partial signatures if they must survive the session. If a callback returns a promise, the
+ * party sends nothing until that promise resolves.
  */
 export interface PartialKeeper<T> {
   /**
-   * Called with the new partial signatures before `ready` leaves: so no signer's partial signature leaves
-   * before all signers have stored theirs. Resolves to whether all of the partial signatures are stored.
+   * Called with the new partial signatures before this party sends `ready`. So no signer sends its partial
+   * signature before all signers have stored theirs. Resolves to whether all of the partial signatures are
+   * stored.
    */
   readonly made: (partials: readonly T[]) => Promise<boolean> | undefined;
-  /** Called at a receiver, before the other signers hear that it has the signatures. */
+  /** Called at a receiver, before it notifies the other signers that it has the signatures. */
   readonly signed: (signatures: readonly Signature[]) => Promise<void> | undefined;
 }
 
@@ -25,9 +26,9 @@ export interface Delivery<T> {
   /** The parties that get the signatures: members of the quorum. */
   readonly receivers: readonly PartyName[];
   /**
-   * Called once for all items before this party's partial signatures leave it, or are used here if nobody
-   * else gets them. They wait until it resolves. If it rejects, the session ends, and nobody has received
-   * anything.
+   * Called once for all items, before this party sends its partial signatures, or before it uses them itself
+   * if it is the only receiver. The partial signatures are held back until the promise resolves. If it
+   * rejects, the session ends, and nobody has received anything.
    */
   readonly gate: () => Promise<void>;
   readonly keeper?: PartialKeeper<T> | undefined;
@@ -36,22 +37,25 @@ export interface Delivery<T> {
 export const answerRound = (step: string): Round<never, { ok: true }> =>
   directRound({ step, name: 'answer', direct: z.strictObject({ ok: z.literal(true) }), maxBytes: 16 });
 
-/** What a scheme sends and does in these rounds. */
+/**
+ * The rounds, the message and the assembly function that a signature scheme provides for the last two rounds.
+ */
 export interface OwnPartials<Message> {
   readonly rounds: { readonly partial: Round<never, Message>; readonly answer: Round<never, { ok: true }> };
   readonly message: Message;
-  /** Whether the partial signatures outlast the session. */
+  /** Whether the partial signatures are stored, and so survive the session. */
   readonly areStored: boolean;
   /**
-   * Makes the signatures at a receiver, of the messages of its peers. Throws unless all signatures are valid.
+   * Assembles the signatures at a receiver, from the messages of its peers. Throws unless all signatures are
+   * valid.
    */
   readonly assemble: (messages: PeerMap<Message>) => readonly Signature[] | Promise<readonly Signature[]>;
 }
 
 /**
  * Returns the signatures to receivers, and `undefined` to the other signers once all receivers have answered
- * that they have them. Throws `UNDECIDED` when the session fails after this party's partial signatures have
- * left it: another receiver may have the signatures.
+ * that they have them. Throws `UNDECIDED` if the session fails after this party has sent its partial
+ * signatures, because another receiver may have the signatures.
  */
 export async function deliverPartials<Message>(
   run: Run,
@@ -62,8 +66,9 @@ export async function deliverPartials<Message>(
   const otherReceivers = receivers.filter((name) => name !== run.self);
   const isReceiver = receivers.includes(run.self);
 
-  // Stored partial signatures that stay here count as used only when the others have come: until then this
-  // party can still sign with another quorum.
+  // If this party is the only receiver, it never sends its stored partial signatures. They count as used only
+  // when those of the other signers have arrived, so the gate runs then. Until that point, this party can
+  // still sign with another quorum.
   const isUsedLate = areStored && otherReceivers.length === 0;
   if (!isUsedLate) await input.gate();
   throwIfAborted(run.signal);

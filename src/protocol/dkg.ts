@@ -14,7 +14,7 @@ import type { AnyRound, Run } from './session/run.js';
 import { shareProofRound, storeAndConfirm } from './share-proof.js';
 
 interface DkgParams extends Omit<DealingParams, 'step'> {
-  /** Default: the main network. */
+  /** The Bitcoin network of the key. The default is the main network. */
   readonly network?: NetworkName | undefined;
 }
 

@@ -27,17 +27,20 @@ export interface ImportParams {
   readonly importer: PartyName;
   /** X. */
   readonly publicKey: Point;
-  /** 32 bytes; null: the parties make one. */
+  /** The chain code, 32 bytes. If it is null, the parties create one. */
   readonly chainCode: Uint8Array | null;
-  /** Default: the main network. */
+  /** The Bitcoin network of the key. The default is the main network. */
   readonly network?: NetworkName | undefined;
 }
 
-/** What this party brings along. */
+/** This party's own input to an import. */
 export interface ImportInput {
-  /** x: the importer's. Stays the caller's. */
+  /** The private key x, which only the importer provides. The caller keeps ownership of it. */
   readonly privateKey?: Secret | undefined;
-  /** The highest epoch of the key that this party has stored, when an earlier import was cut off; else 0. */
+  /**
+   * The highest epoch of the key that this party has stored from an earlier, interrupted import, or 0 if
+   * there is none.
+   */
   readonly epoch: number;
 }
 
@@ -65,7 +68,7 @@ export function importRounds(params: ImportParams): readonly AnyRound[] {
 }
 
 /**
- * Makes a sharing of the key, which all parties have confirmed. Calls `store` before it sends the
+ * Creates a sharing of the key, which all parties have confirmed. Calls `store` before it sends the
  * confirmation. The caller disposes the share.
  */
 export async function importKey(

@@ -1,6 +1,18 @@
 /**
- * A sharing of a key and one party's share. Key generation makes them and a refresh replaces them
+ * A sharing of a key and one party's share. Key generation creates them and a refresh replaces them
  * (docs/security/protocol.md §5, §9).
+ *
+ * This folder has the multi-party protocols that docs/security/protocol.md specifies:
+ *
+ * - `dkg.ts`, `import.ts`, `refresh.ts` and `reshare.ts` create sharings, all by means of `dealing.ts`.
+ *   `share-proof.ts` confirms a new sharing, and `succession.ts` has the rules for replacing an old one.
+ * - `agree-on-sharing.ts` chooses the stored sharing for an operation, and `pending.ts` completes an
+ *   interrupted key generation.
+ * - `setup.ts`, `presign.ts` and `sign.ts` create pairwise setups, presignatures and ECDSA signatures.
+ *   `sign-schnorr.ts` creates Schnorr signatures. Both schemes end with `deliver-partials.ts`.
+ * - `stored-sharing.ts` and `partial-signature.ts` encode sharings and partial signatures for storage.
+ * - The subfolders have the sessions in which the protocols run, the two-party multiplication, the worker
+ *   threads, and backups.
  */
 
 import type { TestNetwork } from '../core/bitcoin-networks.js';
@@ -15,23 +27,26 @@ import type { Curve, Point } from '../crypto/curve/curve.js';
 import { keyIdOf } from '../crypto/curve/key-id.js';
 import { isShareOf } from './share-check.js';
 
-/** How a sharing and its key came about. */
+/** The origin of a sharing and of its key. */
 export interface SharingHistory {
-  /** The session that made the sharing. */
+  /** The id of the session that created the sharing. */
   readonly sid: Uint8Array;
   /** 32 bytes from which derived keys are computed. Every sharing of a key has the same. */
   readonly chainCode: Uint8Array;
   /** Whether the private key has ever existed in one piece: then a copy of it may still sign alone. */
   readonly onceWhole: boolean;
-  /** The Bitcoin network of the key, unless that is the main one. Every sharing of a key has the same. */
+  /**
+   * The Bitcoin network of the key, unless that is the main network. Every sharing of a key has the same
+   * network.
+   */
   readonly network?: TestNetwork;
 }
 
 /** Proofs of all parties of a sharing, made in one session, that each has stored its share. */
 export type Confirmation = {
-  /** The session. */
+  /** The id of the session in which the proofs were made. */
   readonly sid: Uint8Array;
-  /** In the order of the sharing's parties: A and z of Π^dlog, 65 bytes. */
+  /** The proofs, in the order of the sharing's parties. Each is A and z of Π^dlog, 65 bytes. */
   readonly proofs: Uint8Array[];
 };
 
@@ -43,7 +58,10 @@ export interface Sharing {
   readonly parties: readonly PartyName[];
   /** First 16 bytes of H("key id"; curve, X). A refresh does not change it. */
   readonly keyId: Uint8Array;
-  /** 0 after key generation. Each later sharing has a higher one than all that its makers knew of. */
+  /**
+   * The epoch is 0 after key generation. Each later sharing has a higher epoch than all sharings that its
+   * creators knew of.
+   */
   readonly epoch: number;
   /**
    * Identifier of this sharing, 32 bytes: a hash of the record. Unlike the epoch it is unique: parties that
@@ -54,7 +72,9 @@ export interface Sharing {
   readonly publicKey: Point;
   /** X_j = x_j·G for every party. */
   readonly publicShares: ReadonlyMap<PartyName, Point>;
-  /** What version 0.1.0 did not record: `undefined` for the sharings that it made. */
+  /**
+   * The history is undefined for sharings that version 0.1.0 created, because that version did not record it.
+   */
   readonly history: SharingHistory | undefined;
 }
 
@@ -74,7 +94,8 @@ export function makeSharing(
   history: SharingHistory,
 ): Sharing {
   const { curve, policy, epoch, publicShares } = parts;
-  // Every signature encodes it, which would take a division each time.
+  // Normalize the public key once. Every signature encodes it, which would otherwise take a division each
+  // time.
   const [publicKey] = curve.normalized([parts.publicKey]) as [Point];
   const parties = leaves(policy);
   const shid = hash('sharing/2', [

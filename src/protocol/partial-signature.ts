@@ -43,7 +43,10 @@ export function toStoredPartial(partial: PartialSignature): StoredPartial {
   return { R, z: curve.scalarBytes(partial.z), peers };
 }
 
-/** This party has sealed `stored` itself, so its points decode. */
+/**
+ * Decodes a stored partial signature. This party has sealed `stored` itself, so its points are known to be
+ * valid.
+ */
 export function fromStoredPartial(curve: Curve, stored: StoredPartial): PartialSignature {
   const pointOf = (bytes: Uint8Array): Point => curve.point(bytes)!;
   const R = pointOf(stored.R);

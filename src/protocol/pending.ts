@@ -36,7 +36,7 @@ export const pendingRounds = (curve: Curve): readonly AnyRound[] => Object.value
 
 /** The sharings that this party has stored, of keys that this cluster can complete. */
 export interface StoredSharings {
-  /** The shids of those that are pending. */
+  /** The shids of the sharings that are pending. */
   readonly pending: readonly Uint8Array[];
   /** Whether this party has stored the sharing `shid`, confirmed or not. */
   readonly holds: (shid: Uint8Array) => boolean;
@@ -51,8 +51,8 @@ export interface Completed {
 }
 
 /**
- * Looks for a sharing that all parties have stored and at least one holds as pending. All confirm it;
- * `undefined`: there is none. All parties of the cluster take part.
+ * Looks for a sharing that all parties have stored and at least one holds as pending. All parties then
+ * confirm that sharing. Returns undefined if there is none. All parties of the cluster take part.
  */
 export async function completePending(
   run: Run,

@@ -1,6 +1,6 @@
 /**
- * The point multiplications of ECDSA batches, on worker threads: the main thread limits how many signatures a
- * party can make.
+ * Runs the point multiplications of ECDSA presigning and signing on worker threads, because the main thread
+ * is the bottleneck for the number of signatures that a party can make.
  */
 import { Secret } from '../core/bytes.js';
 import {
@@ -60,7 +60,7 @@ type Equations = [Ps: readonly Point[], ks: readonly bigint[], Qs: readonly Poin
 const checking =
   (method: CheckInput['method'], options: { readonly toTheEnd: boolean }) =>
   async (run: Run, curve: Curve, ...[Ps, ks, Qs, ds]: Equations): Promise<boolean> => {
-    // A session that has failed starts no job.
+    // A session that has failed cannot start a job, so a check that must still complete runs in this thread.
     if (ks.length <= MAX_INLINE || (options.toTheEnd && run.signal.aborted))
       return curve[method](Ps, ks, Qs, ds, run.random);
     using k = secretOf(curve, ks);
@@ -70,7 +70,8 @@ const checking =
     return await run.compute(checkJob, input, options);
   };
 
-// The methods of Curve with the same names. They reject if the session fails while a thread computes.
+// The following functions are the methods of `Curve` with the same names. They reject if the session fails
+// while a thread computes.
 export const multiplyBaseAll = multiplying('multiplyBaseAll');
 export const multiplyBasePublic = multiplying('multiplyBasePublic');
 export const areMultiples = checking('areMultiples', { toTheEnd: false });

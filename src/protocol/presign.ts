@@ -37,7 +37,7 @@ export interface PresignInput {
   readonly multiplication: Multiplication;
 }
 
-/** What a presignature belongs to. */
+/** The key, sharing and quorum that a presignature belongs to, and its identifier. */
 export interface PresignatureBinding {
   readonly keyId: Uint8Array;
   readonly shid: Uint8Array;

@@ -1,7 +1,7 @@
 /**
  * Proactive refresh (docs/security/protocol.md §9). Every party deals a sharing of 0, which changes all
- * shares but not the key. The parties also make a new pairwise set-up. Each party stores both before it
- * confirms them.
+ * shares but not the key. The parties also create a new pairwise setup. Each party stores its new share and
+ * setup before it confirms them.
  */
 
 import { onNetwork } from '../core/bitcoin-networks.js';
@@ -19,7 +19,7 @@ import { setup, setupRounds } from './setup.js';
 import { shareProofRound, storeAndConfirm } from './share-proof.js';
 import { nextEpoch } from './succession.js';
 
-/** A share and its pairwise set-up. They are made, stored and erased together. */
+/** A share and its pairwise setup. They are created, stored and erased together. */
 export interface SharingState extends Disposable {
   readonly share: KeyShare;
   readonly setup: PairwiseSetup;
@@ -33,7 +33,7 @@ export const refreshRounds = (sharing: Sharing, multiplication: Multiplication):
   proofRound(sharing.curve),
 ];
 
-/** Combines a share and its set-up. Disposing the result disposes both. */
+/** Combines a share and its pairwise setup. Disposing the result disposes both. */
 export const sharingState = (share: KeyShare, pairwise: PairwiseSetup): SharingState => ({
   share,
   setup: pairwise,
@@ -44,8 +44,9 @@ export const sharingState = (share: KeyShare, pairwise: PairwiseSetup): SharingS
 });
 
 /**
- * Makes the share and set-up of the next epoch, which all n parties have confirmed: the old ones may be
- * erased. Calls `store` before it sends the confirmation. The caller disposes the result, and `old`.
+ * Creates the share and pairwise setup of the next epoch. When it returns, all n parties have confirmed them,
+ * so the old ones may be erased. Calls `store` before it sends the confirmation. The caller disposes the
+ * result, and `old`.
  */
 export async function refresh(
   run: Run,

@@ -1,10 +1,10 @@
 /**
- * Other parties, another policy, the same key (docs/security/protocol.md §9). A quorum of the old holders
- * shares what its shares add up to, the private key, among the new ones. Desmedt and Jajodia 1997; Wong, Wang
- * and Wing 2002.
+ * Resharing gives the same key to other parties, or puts it under another policy (docs/security/protocol.md
+ * §9). The shares of a quorum of the old holders add up to the private key, and this quorum shares that sum
+ * among the new holders. Desmedt and Jajodia 1997; Wong, Wang and Wing 2002.
  *
- * All participants note the new sharing before anybody stores a share of it, and the old shares are erased
- * only when all new ones are proved. succession.ts says who must be there.
+ * All participants record the new sharing before anybody stores a share of it, and the old shares are erased
+ * only when all new ones are proved. succession.ts defines which parties must take part.
  */
 
 import { z } from 'zod';
@@ -23,25 +23,31 @@ import { confirmShare, shareProofRound } from './share-proof.js';
 import { RECORD_MAX_BYTES, recordField } from './stored-sharing.js';
 import { checkSuccession, type KnownSharing, nextEpoch, type Succession } from './succession.js';
 
-/** What a participant stores on the way. Each resolves when it is on disk. */
+/**
+ * The callbacks with which a participant stores its progress during a resharing. Each completes only when its
+ * data is on disk.
+ */
 export interface ReshareSteps {
-  /** The last chance to stop: the dealings alone give the key to a quorum of the new holders. */
+  /**
+   * Called before this party deals. This is the last chance to stop, because the dealings alone give the key
+   * to a quorum of the new holders.
+   */
   readonly beforeDealing: () => Promise<void>;
-  /** The new sharing, without a share. Before anybody has one. */
+  /** Records the new sharing, without a share. Called before any party has stored a share of it. */
   readonly note: (sharing: Sharing) => void;
-  /** The new share. */
+  /** Stores this party's new share. */
   readonly store: (share: KeyShare) => Promise<void>;
-  /** All new shares are stored and proved: older ones are erased. */
+  /** Called when all new shares are stored and proved. Erases the older shares. */
   readonly confirm: (sharing: Sharing, confirmation: Confirmation) => void;
 }
 
-/** Most sharings of one key that a participant tells of. */
+/** The maximum number of sharings of one key that a participant reports. */
 const MAX_KNOWN = 16;
 
 /**
- * What a participant tells of the sharings that it knows: the newest that is confirmed, and then the highest
- * epochs. A peer can cut off any number of attempts. Each participant checks those of which it does not tell
- * by itself.
+ * Selects the sharings that a participant reports to its peers: the newest confirmed one, and then those with
+ * the highest epochs. The list must be limited, because a peer can interrupt any number of attempts. Each
+ * participant itself checks the sharings that it does not report.
  */
 function mostTelling(known: readonly KnownSharing[]): KnownSharing[] {
   const sorted = known.toSorted((a, b) => b.sharing.epoch - a.sharing.epoch);
@@ -80,9 +86,9 @@ export function reshareRounds({ old: { curve }, policy }: Succession): readonly 
 }
 
 /**
- * Gives the key other holders. `held` is this party's share of the old sharing, if it brings one, and stays
- * the caller's. `known` are all sharings of the key that this party has a share of or has noted. Returns the
- * new sharing. Throws `DISAGREEMENT` when the participants may not replace the old one.
+ * Gives the key to other holders. `held` is this party's share of the old sharing, if it contributes one. The
+ * caller keeps ownership of it. `known` are all sharings of the key that this party has a share of or has
+ * recorded. Returns the new sharing. Throws `DISAGREEMENT` when the participants may not replace the old one.
  */
 export async function reshare(
   run: Run,
@@ -95,7 +101,7 @@ export async function reshare(
   const { curve, keyId } = old;
   const rounds = roundsOf(curve);
 
-  // Which sharings there are, and who holds the one in force.
+  // Find out which sharings exist, and have the holders prove their shares of the current one.
   const own = mostTelling(known);
   const told = await run.broadcast(rounds.known, { sharings: own });
   const ofThisKey = ({ sharing }: KnownSharing): boolean => Buffer.compare(sharing.keyId, keyId) === 0;
@@ -130,7 +136,8 @@ export async function reshare(
   steps.note(sharing);
   await run.confirm(rounds.noted, sharing.shid);
 
-  // The new shares are stored, proved, and confirmed at all new holders. Only then the others erase theirs.
+  // The new shares are stored, proved, and confirmed at all new holders. Only then do the other participants
+  // erase their old shares.
   const isHolder = leaves(policy).includes(run.self);
   const confirmation = isHolder
     ? await storeShare(Secret.fromBigint(dealt.share, 32))

@@ -1,5 +1,5 @@
 /**
- * Pairwise set-up (docs/security/protocol.md §6): a seed shared with each peer, from which every quorum
+ * Pairwise setup (docs/security/protocol.md §6): a seed shared with each peer, from which every quorum
  * derives sharings of zero, and the state of the two-party multiplication.
  */
 import { z } from 'zod';
@@ -15,7 +15,7 @@ import { shareProofRound, storeAndConfirm } from './share-proof.js';
 
 /** One party's secrets with its peers. Wiped when disposed. */
 export interface PairwiseSetup extends Disposable {
-  /** The session that made it. Identifies the set-up at all its parties. */
+  /** The id of the session that created the setup. It identifies the setup at all its parties. */
   readonly sid: Uint8Array;
   /** This party and the peers, in canonical order. */
   readonly parties: readonly PartyName[];
@@ -84,7 +84,7 @@ async function zeroSeeds(run: Run): Promise<PeerMap<Secret>> {
   }
 }
 
-/** Combines the parts of a set-up. Disposing the result disposes them. */
+/** Combines the parts of a pairwise setup. Disposing the result disposes them. */
 export const pairwiseSetup = (parts: Omit<PairwiseSetup, typeof Symbol.dispose>): PairwiseSetup => ({
   ...parts,
   [Symbol.dispose]: () => {
@@ -93,7 +93,7 @@ export const pairwiseSetup = (parts: Omit<PairwiseSetup, typeof Symbol.dispose>)
   },
 });
 
-/** Makes a set-up with all peers, as a part of the session `run`. The caller disposes it. */
+/** Creates a pairwise setup with all peers, as a part of the session `run`. The caller disposes it. */
 export async function setup(run: Run, multiplication: Multiplication): Promise<PairwiseSetup> {
   const seeds = await zeroSeeds(run);
   try {
@@ -106,9 +106,9 @@ export async function setup(run: Run, multiplication: Multiplication): Promise<P
 }
 
 /**
- * Makes a set-up for the sharing of `share` in a session of its own, and waits until all participants have
- * confirmed it: older ones may be erased. Calls `store` before it sends the confirmation. The caller disposes
- * the set-up.
+ * Creates a pairwise setup for the sharing of `share` in a session of its own, and waits until all
+ * participants have confirmed it. Older setups may then be erased. Calls `store` before it sends the
+ * confirmation. The caller disposes the setup.
  */
 export async function confirmedSetup(
   run: Run,

@@ -1,13 +1,14 @@
 /**
- * Checks a share against its public share. Every Schnorr signature reads a share, and a multiplication each
- * time would be 5 % of its CPU.
+ * Checks a share against its public share, and caches the result. Every Schnorr signature loads a share, and
+ * a point multiplication for each check would take 5 % of the signature's CPU time.
  */
 import { createHash } from 'node:crypto';
 import { equalBytes, type Secret } from '../core/bytes.js';
 import type { Point } from '../crypto/curve/curve.js';
 
 /**
- * SHA-256 of the share that has been found right for a public share. It tells no more than the public share.
+ * For each public share, the SHA-256 of the share that was found to match it. The hash reveals no more than
+ * the public share does.
  */
 const checked = new WeakMap<Point, Uint8Array>();
 

@@ -1,10 +1,10 @@
 /**
  * Proofs of shares (docs/security/protocol.md §9): a party confirms a sharing by a proof that it knows its
- * own share of it. A hash would not do: whoever has stolen a party's TLS key, but not its share, could send
- * that, too, and make the others erase what still works.
+ * own share of it. A hash would not be enough. An attacker who has stolen a party's TLS key, but not its
+ * share, could send the hash too, and make the other parties erase data that still works.
  *
- * The proofs of all parties are the confirmation of a sharing. It convinces anybody, so whoever has it can
- * hand it on.
+ * The proofs of all parties are the confirmation of a sharing. Anybody can verify a confirmation, so any
+ * party that has it can pass it on.
  */
 import { z } from 'zod';
 import { bytesToBigint, concatBytes, disposeOnFailure } from '../core/bytes.js';
@@ -20,7 +20,10 @@ import type { Confirmation, KeyShare, Sharing } from './key-share.js';
 import type { Run } from './session/run.js';
 import { DIGEST_BYTES, directRound, ofPeer, toEach } from './session/run.js';
 
-/** What a party confirms with its proof: that it holds the sharing, or that it holds a new set-up of it. */
+/**
+ * The claim that a party confirms with its proof: that it holds the sharing, or that it holds a new pairwise
+ * setup for the sharing.
+ */
 export type Confirmed = 'holding' | 'setup';
 
 export const confirmationSchema = z.strictObject({
@@ -30,7 +33,7 @@ export const confirmationSchema = z.strictObject({
 
 /**
  * The round `confirm` of a step, for {@link confirmShare}: H("holding"; shid), and Π^dlog for the sender's
- * public share X_i; null: it has none.
+ * public share X_i. The proof is null if the sender has no share to prove.
  */
 export const shareProofRound = memoized((curve: Curve, step: string) =>
   directRound({
@@ -102,9 +105,9 @@ export function verifyConfirmation(sharing: Sharing, { sid, proofs }: Confirmati
 }
 
 /**
- * Stores `made`, which belongs to `share`, and then confirms it: peers may erase what it replaces as soon as
- * they have all proofs. `store` must resolve only when everything is on disk and has been read back; without
- * it, nothing is stored. Disposes `made` if it fails.
+ * Stores `made`, which belongs to `share`, and then confirms it. The order matters, because peers may erase
+ * the data that `made` replaces as soon as they have all proofs. `store` must resolve only when everything is
+ * on disk and has been read back. Without `store`, nothing is stored. Disposes `made` on failure.
  */
 export async function storeAndConfirm<T extends Disposable>(
   run: Run,

@@ -1,7 +1,7 @@
 /**
  * Makes up to 64 Schnorr signatures in one session (docs/security/protocol.md §8, Schnorr signatures). This
- * is FROST (RFC 9591), with the coefficients of a policy in the place of Lagrange's. Nonces are drawn here,
- * after the messages are fixed, and never leave this file.
+ * is FROST (RFC 9591), with the coefficients of a policy instead of Lagrange's. Nonces are drawn here, after
+ * the messages are fixed, and never leave this file.
  */
 import { z } from 'zod';
 import { Secret, toHex } from '../core/bytes.js';
@@ -45,24 +45,24 @@ import type { Descriptor } from './session/session.js';
 
 /** A signature to make. Every signer computes all of this itself. */
 export interface SchnorrItem extends Target {
-  /** What is signed: the whole message on Ed25519, and the digest on BIP-340. */
+  /** The bytes that are signed: the whole message on Ed25519, and the digest on BIP-340. */
   readonly M: Uint8Array;
-  /** What descriptors and logs name: SHA-256 of M on Ed25519, and M itself on BIP-340. */
+  /** The digest that descriptors and logs contain: SHA-256 of M on Ed25519, and M itself on BIP-340. */
   readonly digest: Uint8Array;
 }
 
-/** This party's partial signature. Nothing here tells of a nonce or of the key's share. */
+/** This party's partial signature. No field reveals anything about a nonce or the key share. */
 export interface SchnorrPartial {
   readonly R: Point;
   readonly z: bigint;
-  /** What the partial signature of each other signer must satisfy. */
+  /** For each other signer, the statement that its partial signature must satisfy. */
   readonly peers: PeerMap<PartialStatement>;
 }
 
 /** A signature of an earlier session, with the partial signature that this party has stored for it. */
 export interface StoredSchnorrItem extends SchnorrItem {
   readonly partial: SchnorrPartial;
-  /** The name of its nonces. */
+  /** The name that identifies the nonces of this signature. */
   readonly name: Uint8Array;
 }
 
@@ -110,8 +110,8 @@ export const schnorrDescriptor = (items: readonly SchnorrItem[]): Descriptor =>
   );
 
 /**
- * The same for a session that sends stored partial signatures. Equal names show that all signers have seen
- * the same nonce points.
+ * The part of a descriptor that names the signatures, for a session that sends stored partial signatures. It
+ * adds the names of the nonces. Equal names show that all signers have seen the same nonce points.
  */
 export const storedSchnorrDescriptor = (items: readonly StoredSchnorrItem[]): Descriptor => ({
   ...schnorrDescriptor(items),
@@ -137,8 +137,8 @@ export async function signSchnorr(
   const storing = delivery.keeper?.made(partials);
   const areStored = storing !== undefined && (await storing);
 
-  // Round 2: their echo. A signer who was shown other nonces would send a partial signature that looks wrong,
-  // and be named though honest.
+  // Round 2: the echo of the nonce points. Without it, a signer who was shown other nonces would send a
+  // partial signature that looks wrong, and would be named as the culprit although it is honest.
   const ready = await run.exchange(rounds.ready, toEach(run.peers, { echo }));
   run.checkEcho(rounds.nonces, (peer) => ofPeer(ready, peer).echo);
 
@@ -147,8 +147,8 @@ export async function signSchnorr(
 }
 
 /**
- * As {@link signSchnorr}, but finishes an earlier session with the partial signatures that were stored in it.
- * No nonce is drawn.
+ * Like {@link signSchnorr}, but finishes an earlier session with the partial signatures that were stored in
+ * it. No nonce is drawn.
  */
 export async function signSchnorrAgain(
   run: Run,

@@ -1,7 +1,7 @@
 /**
  * Signs up to 64 digests in one session, each with a presignature of its own (docs/security/protocol.md §8;
  * DKLs23, Protocol 3.6, signing phase). Every presignature is re-randomised by values that are fixed after
- * the digest (Groth–Shoup, ePrint 2021/1330). No partial signature leaves before all signers are known to
+ * the digest (Groth–Shoup, ePrint 2021/1330). No partial signature is sent before all signers are known to
  * have the same view of the session.
  */
 import { z } from 'zod';
@@ -27,7 +27,7 @@ export { MAX_ITEMS };
 /** A signature to make. */
 export interface SigningItem {
   readonly presignature: Presignature;
-  /** What ECDSA signs, 32 bytes. Every signer computes it from the message itself. */
+  /** The digest that ECDSA signs, 32 bytes. Every signer computes it from the message itself. */
   readonly digest: Uint8Array;
   /** The key under which the signature verifies: X_e = X + e·G. For the stored key itself e = 0. */
   readonly publicKey: Point;
@@ -163,7 +163,7 @@ interface Nonce {
   readonly r: bigint;
 }
 
-/** What a receiver gets of a partial signature. */
+/** The part of a partial signature that is sent to a receiver. */
 interface Partial {
   readonly w: bigint;
   readonly u: bigint;
@@ -174,7 +174,7 @@ interface Partial {
  * keys, and `undefined` to the other signers once all receivers have answered that they have them. If a
  * signature is invalid, the session ends with an error that names nobody.
  *
- * Throws `UNDECIDED` when the session fails after this party's partial signatures have left it: another
+ * Throws `UNDECIDED` if the session fails after this party has sent its partial signatures, because another
  * receiver may have the signatures.
  */
 export async function sign(run: Run, input: SignInput): Promise<readonly Signature[] | undefined> {
@@ -204,8 +204,8 @@ export const storedDescriptor = (items: readonly StoredItem[]): Descriptor =>
   );
 
 /**
- * As {@link sign}, but finishes an earlier session with the partial signatures that were stored in it. No new
- * partial signature is made.
+ * Like {@link sign}, but finishes an earlier session with the partial signatures that were stored in it. No
+ * new partial signature is made.
  */
 export function signAgain(
   run: Run,
@@ -218,10 +218,13 @@ export function signAgain(
   return exchangePartials(run, signed, partials, delivery, true);
 }
 
-/** What a signature is verified against. */
+/** The public key and the digest that a signature is verified against. */
 type Signed = Pick<ReservedItem, 'publicKey' | 'h'>;
 
-/** The rounds of a signing session. `areStored`: the partial signatures outlast the session. */
+/**
+ * Runs the rounds of a signing session. `areStored` says whether the partial signatures are stored, and so
+ * survive the session.
+ */
 async function exchangePartials(
   run: Run,
   items: readonly Signed[],

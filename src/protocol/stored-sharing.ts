@@ -20,7 +20,10 @@ export const historySchema = z.strictObject({
   network: z.enum(TEST_NETWORKS).exactOptional(),
 }) satisfies z.ZodType<SharingHistory>;
 
-/** A field whose bytes `decode` reads and `encode` writes. What `decode` refuses fits no schema. */
+/**
+ * A schema field for bytes that `decode` converts to a value and `encode` converts back. If `decode` rejects
+ * the bytes, validation fails.
+ */
 export const decodedField = <T>(decode: (bytes: Uint8Array) => T, encode: (value: T) => Uint8Array) =>
   z.codec(
     z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'not a byte string'),
@@ -41,7 +44,10 @@ export const decodedField = <T>(decode: (bytes: Uint8Array) => T, encode: (value
 
 const POLICY_MAX_BYTES = 8192;
 
-/** A policy in its own encoding, which is deeper than fields may be. */
+/**
+ * A policy as a separately encoded byte string, because a policy can be nested more deeply than a field may
+ * be.
+ */
 export const policyField = decodedField(
   (bytes) => policyFromPlain(decode(bytes, POLICY_MAX_BYTES)),
   policyBytes,
@@ -54,14 +60,17 @@ const recordSchema = z.strictObject({
   publicKey: bytesField(POINT_BYTES),
   policy: policyField,
   epoch: epochField,
-  /** A hash of the other fields, but for sharings of version 0.1.0, which have no history. */
+  /** A hash of the other fields, except in sharings of version 0.1.0, which have no history. */
   shid: bytesField(32),
-  /** In the order of the policy's leaves. */
+  /** The public shares, in the order of the policy's leaves. */
   publicShares: z.array(bytesField(POINT_BYTES)).max(MAX_PARTIES),
   history: historySchema.nullable(),
 });
 
-/** Most bytes of a record: that of 64 parties has some 5 KB, and their policy at most 8. */
+/**
+ * The maximum size of a record, in bytes. A record of 64 parties has about 5 KB, and their policy at most 8
+ * KB.
+ */
 export const RECORD_MAX_BYTES = 16 * 1024;
 
 /** The record of a sharing, as bytes. */
@@ -84,9 +93,10 @@ export const isSameSharing = (a: Sharing, b: Sharing): boolean =>
   equalBytes(a.shid, b.shid) && equalBytes(recordOf(a), recordOf(b));
 
 /**
- * The sharing of a record. Throws {@link UndecodableError} unless it is sound: its public shares belong to
- * its key. Without a history the shid cannot be recomputed, so a peer can put any shid beside any other
- * fields. Act on such a record only if it {@link isSameSharing} as one that this party has stored.
+ * Decodes the record of a sharing. Throws {@link UndecodableError} unless the record is valid, which requires
+ * that its public shares belong to its key. Without a history the shid cannot be recomputed, so a peer can
+ * combine any shid with any other fields. Act on such a record only if {@link isSameSharing} finds it equal
+ * to one that this party has stored.
  */
 export function sharingOfRecord(record: Uint8Array): Sharing {
   const fields = decodeAs(recordSchema, record, RECORD_MAX_BYTES);

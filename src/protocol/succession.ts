@@ -1,7 +1,7 @@
 /**
- * Which sharing of a key follows which, when its parties change (docs/security/protocol.md §9). These rules,
- * with the order in which things are stored, see to it that no crash loses the key, and that no two sharings
- * of it live on.
+ * The rules for which sharing of a key may follow which, when the key's parties change
+ * (docs/security/protocol.md §9). Together with the order of the writes to disk, these rules ensure that no
+ * crash loses the key, and that no two sharings of the key remain in use.
  */
 import { MpcError, type PartyName } from '../core/errors.js';
 import { formatPolicy, isSatisfied, type Policy } from '../crypto/access/policy.js';
@@ -10,7 +10,7 @@ import type { PeerMap, Run } from './session/run.js';
 import { ofPeer } from './session/run.js';
 import { isSameSharing } from './stored-sharing.js';
 
-/** A sharing of which a participant tells the others. */
+/** A sharing that a participant reports to the others. */
 export interface KnownSharing {
   readonly sharing: Sharing;
   /** Whether the participant has the proofs of all parties. */
@@ -19,27 +19,28 @@ export interface KnownSharing {
 
 /** How the parties of a key change. */
 export interface Succession {
-  /** The sharing in force. */
+  /** The current sharing, which is to be replaced. */
   readonly old: Sharing;
-  /** Who will hold the key. */
+  /** The new signing policy. Its parties will hold the key. */
   readonly policy: Policy;
   /** The parties that bring their shares of `old`: together they satisfy its policy. */
   readonly holders: readonly PartyName[];
-  /** Parties whose earlier shares are gone for good, as the users say. */
+  /** The parties whose earlier shares the users have declared permanently lost. */
   readonly lost: readonly PartyName[];
 }
 
 /**
- * The highest epoch of a sharing that follows one of `epoch`. Nobody can check the attempts of which a peer
- * tells, so a peer can reach it each time. In the upper half the steps are so small that it cannot use the
- * epochs up.
+ * The highest epoch that the successor of a sharing of `epoch` may have. Nobody can check the interrupted
+ * attempts that a peer reports, so a peer can force this limit each time. From epoch 2^31 on, the steps are
+ * so small that the peer cannot use up the epochs.
  */
 const limitAfter = (epoch: number): number => epoch + (epoch < 2 ** 31 ? 1000 : 1);
 
 /**
- * The epoch of a sharing that follows one of `epoch`: above every one that a participant knows of, or at the
- * limit. Names those who are beyond it: somebody lies, since nobody gets there by following this rule.
- * `confirmed` is the highest epoch that this party itself has seen confirmed.
+ * Returns the epoch for the successor of a sharing of `epoch`. The result is above every epoch that a
+ * participant knows of, or is at the limit. Peers that report an epoch beyond the limit are named as
+ * culprits: somebody is lying, because this rule never produces such an epoch. `confirmed` is the highest
+ * epoch that this party itself has seen confirmed.
  */
 export async function nextEpoch(
   run: Run,
@@ -50,13 +51,14 @@ export async function nextEpoch(
   const limit = limitAfter(epoch);
   await run.check('epoch', (peer) => ofPeer(known, peer) <= limit);
   const next = Math.min(1 + Math.max(epoch, ...known.values()), limit);
-  // What is confirmed erases the lower epochs. So they must not be the later ones.
+  // Confirming a sharing erases the sharings of lower epochs. So a later sharing must never get a lower epoch
+  // than an earlier one.
   if (next < ofPeer(known, run.self))
     throw new MpcError('DISAGREEMENT', `${run.self} knows of a later epoch than ${next}`, {
       hint: `ask at ${run.self}`,
     });
-  // Otherwise attempts that build on attempts would bring this party beyond the limit of the sharing in
-  // force.
+  // Without this check, attempts that build on unconfirmed attempts could take this party beyond the limit of
+  // the current sharing.
   if (next > limitAfter(confirmed))
     throw new MpcError('DISAGREEMENT', `${run.self} has not seen epoch ${epoch} confirmed`, {
       hint: 'ask again: daemons hand the confirmation on',
@@ -65,9 +67,9 @@ export async function nextEpoch(
 }
 
 /**
- * Throws `DISAGREEMENT` unless `participants` may replace the sharing in force, given all sharings of the key
- * that one of them knows. It must be the newest that is confirmed. And those who are absent must not be able
- * to use it, or any newer one: else two sharings would live on.
+ * Throws `DISAGREEMENT` unless `participants` may replace the current sharing, given all sharings of the key
+ * that any of them knows. The sharing to be replaced must be the newest confirmed one. And the absent parties
+ * must not be able to use that sharing, or any newer one. Otherwise two sharings would remain in use.
  */
 export function checkSuccession(
   { old, holders, lost }: Succession,

@@ -1,8 +1,8 @@
 /** A signing policy in words, for the command line and the console. */
 
 /**
- * "3 of alice, bob, charlie, dave" for a policy as `formatPolicy` writes it, and as events and results have
- * it. An inner gate stands in brackets: "all of alice, (1 of bob, charlie)".
+ * Converts a policy from the text form of `formatPolicy`, which events and results contain, into words: "3 of
+ * alice, bob, charlie, dave". An inner gate is shown in brackets: "all of alice, (1 of bob, charlie)".
  */
 export function policyWords(formula: string): string {
   const words = formula

@@ -1,13 +1,16 @@
 /**
- * Access policies (docs/security/protocol.md §4): which parties together may use a key. A policy is a tree.
- * Its leaves are parties, each exactly once. Its gates are thresholds over their children: AND needs all of
- * them, OR needs one.
+ * Access policies (docs/security/protocol.md §4): which parties together may use a key. The manual calls them
+ * signing policies. A policy is a tree. Its leaves are parties, each exactly once. Its gates are thresholds
+ * over their children: AND needs all of them, OR needs one.
  *
  * A policy has three forms:
  * - JSON in cluster.json: `{"threshold": 2, "of": ["alice", {"and": ["bob", "carol"]}]}`
  * - plain data in messages and files, nested less deeply: `["threshold", 2, "alice", ["and", "bob",
  *   "carol"]]`
  * - text for users: `Threshold(2, Leaf(alice), And(Leaf(bob), Leaf(carol)))`
+ *
+ * This folder defines these policies and shares secrets according to them. `sharing.ts` and `polynomials.ts`
+ * implement the secret sharing, and `policy-words.ts` describes a policy in words.
  */
 
 import { encode, type PlainData, UndecodableError } from '../../core/codec.js';
@@ -19,7 +22,10 @@ export interface Leaf {
   readonly name: PartyName;
 }
 
-/** Satisfied when `threshold` of its children are. For AND this is the number of children, for OR it is 1. */
+/**
+ * A gate is satisfied when `threshold` of its children are. For AND the threshold is the number of children,
+ * for OR it is 1.
+ */
 export interface Gate {
   readonly kind: 'threshold' | 'and' | 'or';
   readonly threshold: number;
@@ -32,8 +38,8 @@ export type PolicyNode = Leaf | Gate;
 export type Policy = Gate;
 
 /**
- * Maximal number of gates on a path from the root: two fewer than the codec's depth, so that it fits into a
- * message.
+ * Maximal number of gates on a path from the root. It is two less than the codec's nesting limit, so that a
+ * policy fits into a message.
  */
 export const MAX_GATES_DEEP = 6;
 /** Maximal number of parties in a policy, and so in a cluster. */
@@ -43,7 +49,10 @@ export const MAX_PARTIES = 64;
 export const isPartyName = (name: string): boolean =>
   /^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$/.test(name) && name !== 'localhost';
 
-/** The policy in `json`, the form of cluster.json. It must name each of `parties` once. Throws `CONFIG`. */
+/**
+ * Parses a policy in the JSON form of cluster.json. The policy must name each of `parties` once. With
+ * `ofSome`, it may leave parties out. Throws `CONFIG`.
+ */
 export function parsePolicy(json: unknown, parties: readonly PartyName[], ofSome = false): Policy {
   const { policy, places } = parse(json);
   for (const [name, path] of places)
@@ -60,15 +69,18 @@ export function parsePolicy(json: unknown, parties: readonly PartyName[], ofSome
 }
 
 /**
- * A policy of trustees (docs/security/protocol.md §10): like that of a key, but one of them may satisfy it
- * alone.
+ * Parses a policy of trustees (docs/security/protocol.md §10). The rules are the same as for a signing
+ * policy, except that a single trustee may satisfy the policy.
  */
 export const parseTrusteePolicy = (json: unknown): Policy => parse(json, true).policy;
 
 /** The policy that needs all parties. Throws `CONFIG` for fewer than two. */
 export const allOf = (parties: readonly PartyName[]): Policy => parsePolicy({ and: parties }, parties);
 
-/** The policy in `plain`, of a key or of trustees. Throws {@link UndecodableError} when there is none. */
+/**
+ * Parses the plain form of a signing policy, or of a policy of trustees. Throws {@link UndecodableError} if
+ * `plain` is not a valid policy.
+ */
 export function policyFromPlain(plain: PlainData, ofTrustees = false): Policy {
   try {
     return parse(jsonOfPlain(plain), ofTrustees).policy;
@@ -147,7 +159,10 @@ export function reduceQuorum(policy: Policy, present: ReadonlySet<PartyName>): P
 const refusal = (path: string, problem: string, hint: string): MpcError =>
   new MpcError('CONFIG', `${path} ${problem}`, { hint });
 
-/** The JSON form of a policy's plain form; `undefined`, which is no policy, for anything else. */
+/**
+ * Converts the plain form of a policy to the JSON form. For any other input it returns undefined, which the
+ * parser then rejects.
+ */
 function jsonOfPlain(plain: PlainData): unknown {
   if (typeof plain === 'string') return plain;
   const [kind, ...rest]: readonly PlainData[] = Array.isArray(plain) ? plain : [];
@@ -158,7 +173,10 @@ function jsonOfPlain(plain: PlainData): unknown {
 /** The path of each party's leaf. */
 type Places = Map<PartyName, string>;
 
-/** The policy in `json`, and where it names each party. Throws `CONFIG` for the first rule that it breaks. */
+/**
+ * Returns the policy in `json`, and the path at which it names each party. Throws `CONFIG` for the first rule
+ * that the policy breaks.
+ */
 function parse(json: unknown, mayActAlone = false): { readonly policy: Policy; readonly places: Places } {
   const places: Places = new Map();
   const policy = parseNode(json, 'policy', 1, places);

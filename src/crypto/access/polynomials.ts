@@ -1,6 +1,6 @@
 /**
- * The polynomials of a sharing (docs/security/protocol.md §4). Apart from sharing.ts, because worker threads
- * use this: what reads policies takes longer to load than their jobs take to run.
+ * The polynomials of a sharing (docs/security/protocol.md §4). This file is separate from sharing.ts because
+ * worker threads import it. The code that parses policies takes longer to load than their jobs take to run.
  */
 import type { PartyName } from '../../core/errors.js';
 import type { Curve } from '../curve/curve.js';

@@ -9,8 +9,15 @@
  *
  * Scalars are BigInts, whose arithmetic is not constant time. Multiplications by long-lived secrets therefore
  * run in OpenSSL, in constant time: multiples of the base point on P-256 and secp256k1, and of other points
- * on P-256. On secp256k1, secrets that serve one session only are multiplied in floating point, which is
- * faster (secp256k1.ts).
+ * on P-256. On secp256k1, secrets that are used in one session only are multiplied in floating point, which
+ * is faster (secp256k1.ts).
+ *
+ * This folder has the curve arithmetic and the formats of keys and ECDSA signatures:
+ *
+ * - `p256.ts`, `secp256k1.ts` and `ed25519.ts` implement the curves. `group.ts` and `parameters.ts` define
+ *   their interfaces.
+ * - `derivation.ts` derives child keys, and `hash-to-curve.ts` hashes to a curve.
+ * - `ecdsa.ts`, `pem.ts`, `public-key.ts` and `fields.ts` encode signatures, keys and message fields.
  */
 import { bigintToBytes, type Random } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
@@ -38,7 +45,7 @@ export class Point {
   readonly curve: Curve;
   readonly #value: GroupPoint;
 
-  /** Only for {@link Curve}, from which all other code gets its points. */
+  /** Only {@link Curve} may call this constructor. All other code gets its points from a curve. */
   constructor(curve: Curve, value: GroupPoint) {
     this.curve = curve;
     this.#value = value;
@@ -73,8 +80,8 @@ export class Point {
   }
 
   /**
-   * k·P for a small public integer k, whose time depends on k. For others, {@link Curve.multiplyAllPublic} is
-   * faster.
+   * k·P for a small public integer k, in time that depends on k. For larger public integers,
+   * {@link Curve.multiplyAllPublic} is faster.
    */
   multiplyPublic(k: bigint): Point {
     const scalar = this.curve.mod(k);
@@ -99,15 +106,15 @@ export class Point {
   }
 
   /**
-   * What users get: the 65 bytes of SEC 1's uncompressed encoding. Ed25519 has only its 32 bytes. Throws
-   * `BUG` for the identity.
+   * The encoding that users get: the 65 bytes of SEC 1's uncompressed encoding. Ed25519 has only its 32
+   * bytes. Throws `BUG` for the identity.
    */
   toUncompressed(): Uint8Array {
     invariant(!this.isIdentity, 'the identity has no encoding');
     return this.curve.parameters.encodeForUsers(this.#value);
   }
 
-  /** Only for {@link Curve}. */
+  /** Returns the underlying group elements of `points`. Only {@link Curve} may call this method. */
   static valuesOf(points: readonly Point[], curve: Curve): GroupPoint[] {
     return points.map((point) => curve.G.#operand(point));
   }
@@ -132,7 +139,7 @@ export class Curve {
   readonly q: bigint;
   readonly G: Point;
   readonly identity: Point;
-  /** Only for this folder. */
+  /** The implementation of the group. Only code in src/crypto/curve may use it. */
   readonly parameters: Group;
 
   constructor(parameters: Group) {
@@ -185,12 +192,12 @@ export class Curve {
   }
 
   /**
-   * Whether k_i·P_i = Q_i + d_i·G for all i, with secret k_i ≠ 0 and d_i. Whoever chose P_i and Q_i before
-   * this call deceives it with probability 1/q.
+   * Whether k_i·P_i = Q_i + d_i·G for all i, with secret k_i ≠ 0 and d_i. An adversary who chose P_i and Q_i
+   * before this call deceives the check with probability 1/q.
    *
-   * On P-256 an x-coordinate takes half the time of a point. So it adds k_i·S to both sides, for a random S,
-   * and compares their x-coordinates: equal ones mean that the sides are equal or opposite, and opposite for
-   * one S only.
+   * On P-256 an x-coordinate takes half the time of a point. So the check adds k_i·S to both sides, for a
+   * random S, and compares their x-coordinates: equal ones mean that the sides are equal or opposite, and
+   * opposite for one S only.
    */
   areMultiples(
     Ps: readonly Point[],
@@ -217,7 +224,7 @@ export class Curve {
     return others.every((other, i) => !other.is0() && Fp.eql(other.X, Fp.mul(xs[i]!, other.Z)));
   }
 
-  /** As {@link areMultiples} for public k_i and d_i, in time that may depend on them. */
+  /** Like {@link areMultiples}, but for public k_i and d_i, in time that may depend on them. */
   areMultiplesPublic(...[Ps, ks, Qs, ds, random]: Parameters<Curve['areMultiples']>): boolean {
     return this.parameters.xsOfMultiples === undefined
       ? areSums(this.multiplyAllPublic(Ps, ks), Qs, this.multiplyBasePublic(ds))
@@ -292,7 +299,7 @@ export class Curve {
     return scalars.map((k) => this.mod(k));
   }
 
-  /** Makes Z = 1, except for the identity. Most values have it already. */
+  /** Wraps `values` as points with Z = 1, except for the identity. Most values have Z = 1 already. */
   #points(values: GroupPoint[]): Point[] {
     const affine = values.every(({ Z }) => Z === 1n) ? values : this.parameters.normalize(values);
     return affine.map((value) => new Point(this, value));

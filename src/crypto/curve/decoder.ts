@@ -3,7 +3,8 @@ import { ECDH } from 'node:crypto';
 import { bytesToBigint } from '../../core/bytes.js';
 
 /**
- * The coordinates in an uncompressed encoding of 65 bytes that OpenSSL has made. They are not checked again.
+ * The coordinates in an uncompressed encoding of 65 bytes that OpenSSL has produced. They are not checked
+ * again.
  */
 export const affineOf = (encoded: Uint8Array) => ({
   x: bytesToBigint(encoded.subarray(1, 33)),

@@ -67,7 +67,7 @@ export function deriveKey(root: ExtendedKey, path: Path): DerivedKey {
 /**
  * CKDpub of SLIP-0010. In BIP-32, an index has no key if the hash is no scalar or the result is the identity.
  * SLIP-0010 then hashes again until there is one. That happens for one of 2^32 indices on P-256, but never in
- * practice on secp256k1 (one of 2^127), so this serves for BIP-32, too.
+ * practice on secp256k1 (one of 2^127), so this function implements BIP-32, too.
  */
 function childOf({ publicKey, chainCode, offset }: DerivedKey, index: number): DerivedKey {
   const { curve } = publicKey;

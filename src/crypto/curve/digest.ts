@@ -1,4 +1,4 @@
-/** The digest that ECDSA signs. In a file of its own, so that code that only shows it loads no curve. */
+/** The digest that ECDSA signs. It has its own file, so that code that only shows a digest loads no curve. */
 import { createHash } from 'node:crypto';
 
 /** SHA-256 of `message`, 32 bytes. */

@@ -1,9 +1,9 @@
 /**
- * What surrounds the threshold protocol in ECDSA (FIPS 186-5 §6): signatures in the forms that applications
- * expect.
+ * The parts of ECDSA (FIPS 186-5 §6) outside the threshold protocol: signatures in the forms that
+ * applications expect.
  *
  * (r, s) and (r, q − s) are both valid under the same key. Only the signature with the smaller s is ever
- * made, because many verifiers refuse the other.
+ * produced, because many verifiers refuse the other.
  */
 import { DER } from '@noble/curves/abstract/weierstrass.js';
 import { p256 } from '@noble/curves/nist.js';

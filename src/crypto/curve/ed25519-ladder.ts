@@ -28,7 +28,7 @@ const pointKey = (u: bigint): KeyObject =>
 const ladder = (privateKey: KeyObject, publicKey: KeyObject): bigint =>
   bytesToBigint(diffieHellman({ privateKey, publicKey }).reverse());
 
-/** What stands before the 32 bytes of a private key (RFC 8410 §7). */
+/** The PKCS #8 prefix that precedes the 32 bytes of a private key (RFC 8410 §7). */
 const PKCS8_OF_X25519 = fromHex('302e020100300506032b656e04220420')!;
 
 /** The key with the clamped scalar 5q − 1. */
@@ -74,8 +74,8 @@ export function publicMultiple(P: EdwardsPoint, k: bigint): EdwardsPoint {
 
 /**
  * The ladder gives y_1 = a/b of k·P and y_2 = c/e of k·P + P. The law of addition, y_2 = (y_1·y + x_1·x)/(1 −
- * d·x_1·x·y_1·y), then has one unknown: x_1 = (y_2 − y_1·y)/(x·(1 + d·y·y_1·y_2)). Undefined where that
- * fails.
+ * d·x_1·x·y_1·y), then has one unknown: x_1 = (y_2 − y_1·y)/(x·(1 + d·y·y_1·y_2)). Returns undefined if this
+ * method fails.
  */
 function byLadders(P: EdwardsPoint, k: bigint): EdwardsPoint | undefined {
   const [first, second] = [scalarKey(k), scalarKey(k + 1n)];

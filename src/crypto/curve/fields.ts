@@ -1,6 +1,6 @@
 /**
- * Schema fields for points and scalars in messages. Apart from curve.ts, so that worker threads need not load
- * zod.
+ * Schema fields for points and scalars in messages. This file is separate from curve.ts, so that worker
+ * threads need not load zod.
  */
 import { z } from 'zod';
 import { bigintToBytes, bytesToBigint } from '../../core/bytes.js';

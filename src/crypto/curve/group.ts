@@ -1,6 +1,6 @@
 /**
- * What curve.ts needs of a group of prime order. sec1.ts provides it for Weierstrass curves, and ed25519.ts
- * for Ed25519.
+ * The interface of a group of prime order that curve.ts needs. sec1.ts implements it for Weierstrass curves,
+ * and ed25519.ts for Ed25519.
  */
 import type { CurveName } from './names.js';
 import type { HashSuite, NobleField } from './parameters.js';
@@ -29,7 +29,7 @@ export interface Group {
     readonly Fp: NobleField;
     readonly Fn: NobleField;
   };
-  /** Only the set-up of ECDSA hashes to a curve. */
+  /** The hash-to-curve suite. It is optional, because only the pairwise setup of ECDSA hashes to a curve. */
   readonly hashSuite?: HashSuite;
   /** 33 bytes, for a point other than the identity. */
   encode(point: GroupPoint): Uint8Array;

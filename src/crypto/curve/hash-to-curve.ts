@@ -3,9 +3,9 @@
  * knows. The suites are P256_XMD:SHA-256_SSWU_RO_ and secp256k1_XMD:SHA-256_SSWU_RO_.
  *
  * The hash to the field is noble's. The map to the curve is ours, because noble's map is too slow for a
- * set-up (docs/security/dependencies.md). Nearly all of the time goes into square roots and inversions.
- * OpenSSL computes the roots: the map yields two x-coordinates, exactly one of which belongs to a point, and
- * decoding that point gives its y. All messages share each inversion.
+ * pairwise setup (docs/security/dependencies.md). Nearly all of the time goes into square roots and
+ * inversions. OpenSSL computes the roots: the map yields two x-coordinates, exactly one of which belongs to a
+ * point, and decoding that point gives its y. All messages share each inversion.
  *
  * The map does not exist for secp256k1 itself, only for a curve E' with an isogeny to it (§6.6.3). The
  * isogeny multiplies y by a rational function of x. So it takes x-coordinates of points on E' to
@@ -37,8 +37,8 @@ export interface HashInput {
 
 interface HashOptions {
   /**
-   * Whether inputs are secret. Then both x-coordinates are always tried, so that the time does not tell which
-   * one fits.
+   * Whether the inputs are secret. If so, both x-coordinates are always tried, so that the timing does not
+   * reveal which one fits.
    */
   readonly secret: boolean;
 }

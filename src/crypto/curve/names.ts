@@ -1,6 +1,6 @@
 /**
- * The names of the curves, and the scheme that each stands for. Help and schemas need these, and load no
- * curve.
+ * The names of the curves, and the signature scheme of each. The help texts and schemas import these names,
+ * and so need not load a curve.
  */
 
 export type SchemeName = 'ecdsa' | 'schnorr';

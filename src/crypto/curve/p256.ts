@@ -19,10 +19,13 @@ const { Fp } = p256.Point;
 const ONE = Uint8Array.of(1);
 const { a, b, n: q } = p256.Point.CURVE();
 
-/** Making it takes as long as a multiple of G. */
+/** All multiplications reuse this object, because creating one takes as long as computing a multiple of G. */
 const ecdh = createECDH('prime256v1');
 
-/** The result of `act`. The object of OpenSSL lives on, so the last secret scalar is replaced. */
+/**
+ * Returns the result of `act`. The OpenSSL object outlives the call, so the last secret scalar is overwritten
+ * afterwards.
+ */
 function withEcdh<T>(act: (ecdh: ECDH) => T): T {
   try {
     return act(ecdh);

@@ -1,6 +1,6 @@
 /**
- * What distinguishes one Weierstrass curve from another. Each has a file that provides it: p256.ts,
- * secp256k1.ts.
+ * The parameters that distinguish one Weierstrass curve from another. p256.ts and secp256k1.ts each provide
+ * them for one curve.
  */
 import type { WeierstrassPoint, WeierstrassPointCons } from '@noble/curves/abstract/weierstrass.js';
 import type { CurveName } from './names.js';
@@ -8,7 +8,7 @@ import type { CurveName } from './names.js';
 /** A point as @noble/curves represents it, with projective coordinates. */
 export type NoblePoint = WeierstrassPoint<bigint>;
 
-/** The field of its coordinates. */
+/** The field of a point's coordinates. */
 export type NobleField = WeierstrassPointCons<bigint>['Fp'];
 
 /** Coefficients of a polynomial, the constant first. */
@@ -47,8 +47,8 @@ export interface CurveParameters {
   /** k_i·P_i for secret k_i. */
   multiplyAll(points: readonly NoblePoint[], scalars: readonly bigint[]): NoblePoint[];
   /**
-   * The x-coordinates of k_i·P_i for secret k_i ≠ 0 and points P_i with Z = 1. Missing where they take as
-   * long as the whole points.
+   * The x-coordinates of k_i·P_i for secret k_i ≠ 0 and points P_i with Z = 1. A curve omits this method if
+   * its x-coordinates take as long to compute as the whole points.
    */
   xsOfMultiples?(points: readonly NoblePoint[], scalars: readonly bigint[]): bigint[];
   /** k_i·P_i for public k_i; the time may depend on them. */

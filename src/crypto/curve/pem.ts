@@ -34,7 +34,9 @@ export function privateKeyPem(curve: Curve, x: Secret): Secret {
   return Secret.own(new TextEncoder().encode(key.export({ type: 'pkcs8', format: 'pem' }) as string));
 }
 
-/** The key in a PEM public key. Throws `FILE` unless it is one on a curve of this program. */
+/**
+ * The key in a PEM public key. Throws `FILE` unless it is a public key on a curve that ecdsa-mpc supports.
+ */
 export function publicKeyFromPem(pem: string): { curve: Curve; point: Point } {
   const { crv, x = '', y } = readPublicKey(pem) ?? {};
   const name = CURVE_NAMES.find((each) => each === crv);
@@ -51,7 +53,10 @@ export function publicKeyFromPem(pem: string): { curve: Curve; point: Point } {
   return { curve, point };
 }
 
-/** `undefined` also for a private key: `createPublicKey` would silently take its public half. */
+/**
+ * Returns undefined if `pem` is not a public key. A private key is rejected too, because `createPublicKey`
+ * would silently take its public half.
+ */
 function readPublicKey(pem: string): JsonWebKey | undefined {
   if (!/^\s*-----BEGIN PUBLIC KEY-----/.test(pem)) return undefined;
   try {

@@ -19,7 +19,7 @@ export function sec1Group(parameters: CurveParameters): Group {
     normalize: (points: NoblePoint[]) => normalizeZ(group, points),
     multiplyBase(k) {
       const scalar = bigintToBytes(k, 32);
-      // A new object each time, because the object keeps the scalar.
+      // Create a new object each time, because the object keeps the scalar.
       const ecdh = createECDH(openSslName);
       try {
         ecdh.setPrivateKey(scalar);

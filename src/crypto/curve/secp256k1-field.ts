@@ -26,7 +26,7 @@ const HIGH = 2 ** 16;
 // 2^24.
 /** word/2^24, rounded. At most 2^29 in magnitude. */
 const carryOf = (word: number): number => (word + 3 * 2 ** 75 - 3 * 2 ** 75) * 2 ** -24;
-/** What stays of a word without its carry. At most 2^23 in magnitude. */
+/** The part of a word that remains without its carry. At most 2^23 in magnitude. */
 const lowOf = (word: number): number => word - (word + 3 * 2 ** 75 - 3 * 2 ** 75);
 
 export const element = (): Element => new Float64Array(WORDS);

@@ -32,7 +32,7 @@ const { X: xx, Y: yy, Z: zz } = blank();
 const { X: xy, Y: yz, Z: xz } = blank();
 const { X: sum, Y: difference, Z: spare } = blank();
 
-/** Wipes what the formulas have left. */
+/** Wipes the intermediate values that the formulas have left behind. */
 export function wipeIntermediates(): void {
   for (const each of [xx, yy, zz, xy, yz, xz, sum, difference, spare]) each.fill(0);
 }

@@ -77,7 +77,8 @@ const HALF_WINDOW = 2 ** (WINDOW_BITS - 1);
 class Windows {
   readonly count: number;
   /**
-   * 16 in each window. Adding it makes every digit positive, and the length of the number always the same.
+   * A number with the digit 16 in each window. Adding it makes every digit positive, and the length of the
+   * number always the same.
    */
   readonly #offset: bigint;
 
@@ -141,7 +142,7 @@ const PUBLIC: Way = {
   read: (to, from, index) => times(to, 1, from[index]!),
 };
 
-/** The sum. Wipes all that led to it. */
+/** Returns the sum, and wipes all values that were used to compute it. */
 function finish(...digits: readonly Int8Array[]): NoblePoint {
   const point = new secp256k1.Point(bigintOf(sum.X), bigintOf(sum.Y), bigintOf(sum.Z));
   for (const each of [sum.X, sum.Y, sum.Z, entry.X, entry.Y, entry.Z, factor, ...digits]) each.fill(0);
@@ -195,12 +196,13 @@ function multiple(
   return finish(digits1, digits2);
 }
 
-/** For a scalar plus the blind, both below 2^256. */
+/** The windows for a scalar plus the blind, both below 2^256. */
 const baseWindows = new Windows(257);
 
 /**
- * For window w the points (d + 1/2)·32^w·G with d = 0 … 15, and Z = 1. Their opposites serve the digits −1 …
- * −16. So no entry is the identity, and a multiple is too large by E = Σ 32^w·G/2 unless it starts from −E.
+ * For window w the points (d + 1/2)·32^w·G with d = 0 … 15, and Z = 1. Their opposites are used for the
+ * digits −1 … −16. So no entry is the identity, and a multiple is too large by E = Σ 32^w·G/2 unless it
+ * starts from −E.
  */
 interface BaseTable {
   readonly xs: readonly Element[];

@@ -5,7 +5,7 @@
 import { bytesToBigint, randomBytes, type Secret } from '../../core/bytes.js';
 import type { Curve } from './curve.js';
 
-/** A mask is 128 bits longer than a share, so their sum tells nothing of the share. */
+/** A mask is 128 bits longer than a share, so their sum reveals nothing about the share. */
 export const MASK_BYTES = 48;
 
 /**

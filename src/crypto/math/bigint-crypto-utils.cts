@@ -1,6 +1,6 @@
 /**
- * The package as CommonJS. Its ES module awaits something at its top level: if a thread ends meanwhile,
- * Node.js 22 and 24 abort the whole process.
+ * Loads the package `bigint-crypto-utils` as CommonJS. Its ES module has a top-level await. If a thread exits
+ * during that await, Node.js 22 and 24 abort the whole process.
  */
 import bigintUtils = require('bigint-crypto-utils');
 

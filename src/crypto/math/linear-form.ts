@@ -15,8 +15,8 @@ const RESIDUE_BYTES = 32;
 const RESIDUE_WORDS = 11;
 
 /**
- * So many products are added before a reduction. Each is at most 2^24·2^23 in magnitude, so that 64 would
- * reach 2^53.
+ * The number of products that are added before a reduction. Each is at most 2^24·2^23 in magnitude, so that
+ * 64 would reach 2^53.
  */
 const RUN = 60;
 
@@ -37,9 +37,9 @@ export function wordsOf(residues: Uint8Array, length = RESIDUE_WORDS): Int32Arra
 }
 
 /**
- * The number that is being computed, wiped after each use. `sums` are its words divided by 2^24: what stands
- * before the point is the carry. `residue` is the same number once it is reduced. Both have a buffer, which
- * the garbage collector does not copy.
+ * The number that is being computed, wiped after each use. `sums` are its words divided by 2^24, so the
+ * integer part of each sum is the carry. `residue` is the same number once it is reduced. Both have a buffer,
+ * which the garbage collector does not copy.
  */
 const sums = new Float64Array(new ArrayBuffer(8 * RESIDUE_WORDS));
 const residue = new Int32Array(new ArrayBuffer(4 * RESIDUE_WORDS));
@@ -54,9 +54,12 @@ export class LinearForm {
    * 2^24.
    */
   readonly #factors: number[] = [];
-  /** Words of all X_l. */
+  /** The number of words in all X_l together. */
   readonly #length: number;
-  /** How many of them are multiplied: not the last 11 of a number whose residue is 1. */
+  /**
+   * The number of words that are multiplied. If the last residue m_l is 1, the last 11 words of its X_l need
+   * no multiplication.
+   */
   readonly #multiplied: number;
 
   /** The form with residues m_l modulo q, 2^255 < q < 2^256, for X_l of `words` words each. */
@@ -71,7 +74,7 @@ export class LinearForm {
       for (let word = 0; word < words; word += 1) {
         balanced(residue);
         for (let k = RESIDUE_WORDS - 1; k >= 0; k -= 1) this.#factors.push(residue[k]! / WORD);
-        // This multiplies by 2^24, because `sums` stand for words divided by it.
+        // This multiplies by 2^24, because `sums` holds words divided by 2^24.
         sums.set(residue);
         this.#reduce();
       }
@@ -170,7 +173,7 @@ export class LinearForm {
       residue[k] = word & MASK;
       carry = (word >> 24) + high + highOfRest;
     }
-    // −1 if it is negative, else 0
+    // The sign is −1 if the result is negative, and 0 otherwise.
     const sign = carry;
     carry = 0;
     for (let k = RESIDUE_WORDS - 1; k >= 0; k -= 1) {

@@ -32,7 +32,7 @@ const MAX_BITS = 10_000 - bitLength(MULTIPLIER);
 
 const ONE = Uint8Array.of(1);
 
-/** A short exponent, with which a {@link KeptGroup} is checked once that OpenSSL computes correctly. */
+/** A short exponent, which each {@link KeptGroup} uses once to check that OpenSSL computes correctly. */
 const SAMPLE_EXPONENT = (1n << 64n) / 3n;
 
 /** OpenSSL's arithmetic modulo `modulus`. The generator 2 is never used. */
@@ -77,7 +77,10 @@ export class Engine {
 
   constructor(readonly makeGroup = openSslGroup) {}
 
-  /** What computes the powers. The first call runs the self-test, which takes a few milliseconds. */
+  /**
+   * The name of the implementation that computes the powers. The first call runs the self-test, which takes a
+   * few milliseconds.
+   */
   get name(): 'openssl' | 'bigint' {
     this.#selfTestPassed ??= this.selfTest();
     return this.#selfTestPassed ? 'openssl' : 'bigint';
@@ -172,11 +175,14 @@ class KeptGroup {
   /** `make` throws where OpenSSL does not compute the powers. */
   constructor(readonly make: () => DiffieHellman) {}
 
-  /** What `compute` returns; `undefined` when it fails, and `modPow` must compute the power. */
+  /**
+   * Returns the result of `compute`. Returns undefined if that fails, and then `modPow` must compute the
+   * power.
+   */
   power(compute: (group: DiffieHellman) => bigint): bigint | undefined {
     try {
       if (this.#group === undefined) {
-        this.#group = 'unusable'; // also if `make` throws
+        this.#group = 'unusable'; // This value remains if `make` throws.
         if (engineName() === 'openssl') this.#group = this.make();
       }
       return this.#group === 'unusable' ? undefined : compute(this.#group);
@@ -204,7 +210,7 @@ const fixedBaseGroup = (modulus: Uint8Array, generator: Uint8Array): DiffieHellm
  */
 export class FixedBase {
   readonly #group: KeptGroup;
-  /** For negative exponents. */
+  /** The powers of the inverse of the base, for negative exponents. */
   #inverse: FixedBase | undefined;
 
   constructor(
@@ -292,6 +298,7 @@ export class FixedExponent {
 }
 
 /**
- * What computes powers in this thread. `bigint` is slow and not constant time, so the user should be warned.
+ * The name of the implementation that computes powers in this thread. `bigint` is slow and not constant time,
+ * so the user should be warned.
  */
 export const engineName = (): 'openssl' | 'bigint' => engine.name;

@@ -1,4 +1,14 @@
-/** Arithmetic on residues with BigInt, which is not constant time. For powers, see modpow.ts. */
+/**
+ * Arithmetic on residues with BigInt, which is not constant time. For powers, see modpow.ts.
+ *
+ * This folder has the arithmetic on large integers:
+ *
+ * - `modpow.ts` computes powers with secrets, and `public-power.ts` powers of public numbers. `rsa-power.ts`
+ *   and `roots.ts` compute powers and roots with OpenSSL's RSA.
+ * - `prime.ts` and `sieve.ts` test primality and search for safe primes.
+ * - `sample.ts` draws random integers, and `params.ts` has the security parameters.
+ * - `linear-form.ts` evaluates linear forms modulo q for the multiplication by oblivious transfer.
+ */
 import { bitLength } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import bigintUtils from './bigint-crypto-utils.cjs';

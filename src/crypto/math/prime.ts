@@ -25,8 +25,8 @@ export function hasSmallFactor(n: bigint): boolean {
 }
 
 /**
- * How many candidates are sieved together, in a window at a random place: bits²/64. At any length, a window
- * contains 1/4 safe prime on average.
+ * How many candidates are sieved together, in a window at a random position: bits²/64. At any length, a
+ * window contains 1/4 safe prime on average.
  *
  * A search that walked on from one random start until it met a prime would prefer primes after large gaps.
  * The limited window limits this bias: with λ = 1/4, no prime is more than λ/(1 − e^−λ) = 1.13 times as

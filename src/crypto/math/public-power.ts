@@ -81,8 +81,8 @@ function times(value: bigint, { bits, width, low, middle, high }: Factor): bigin
 }
 
 /**
- * For each exponent, the product of the factors whose place has a 1 in it. Factors and places start at the
- * lowest bit.
+ * For each exponent, the product of the factors at whose bit position the exponent has a 1. Factors and bit
+ * positions start at the lowest bit.
  */
 function productsOf(factors: readonly Factor[], exponents: readonly bigint[], modulus: bigint): bigint[] {
   const rows = exponents.map((exponent) => exponent.toString(2).padStart(factors.length, '0'));

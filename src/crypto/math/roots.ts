@@ -68,7 +68,7 @@ export class EighthRoots {
     }
   }
 
-  /** Secret. */
+  /** The exponent that gives the same root as {@link ofSquare}. It is secret. */
   get exponent(): bigint {
     return 4n * this.#d;
   }

@@ -4,6 +4,9 @@
  * Public and private keys have the same interface, {@link PaillierKey}. The private key is faster: it knows
  * the prime factors, so it computes modulo each of them (Chinese remainder theorem) and reduces exponents by
  * the group order.
+ *
+ * This folder has these keys, Paillier encryption (`cipher.ts`), and ring-Pedersen commitments with the same
+ * modulus (`ring-pedersen.ts`).
  */
 import { bitLength } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
@@ -140,7 +143,7 @@ export class PrivateKey implements VerifiedPublicKey {
   private constructor(p1: bigint, p2: bigint) {
     this.N = p1 * p2;
     this.NN = this.N * this.N;
-    // By Fermat's little theorem, because `modInverse` takes time that depends on the secret primes.
+    // Invert by Fermat's little theorem, because `modInverse` takes time that depends on the secret primes.
     const inverse = modPow(p2, p1 - 2n, p1);
     this.#first = new Factor(p1, p2, inverse);
     // p₂·(p₂^−1 mod p₁) + p₁·(p₁^−1 mod p₂) = N + 1.

@@ -71,7 +71,7 @@ export const verifiedRingPedersen = (parameters: RingPedersenPublic): VerifiedRi
 export class RingPedersenOwner implements VerifiedRingPedersen {
   readonly verified = true;
   readonly N: bigint;
-  // In a private field, which neither inspection nor JSON shows.
+  // κ is in a private field, which neither inspection nor JSON shows.
   readonly #kappa: bigint;
 
   private constructor(

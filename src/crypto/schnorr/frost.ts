@@ -1,14 +1,19 @@
 /**
  * The arithmetic of FROST (RFC 9591 §4, §5), with the symbols of docs/security/protocol.md §8, Schnorr
  * signatures.
+ *
+ * This folder has the computations for Schnorr signatures, on Ed25519 and BIP-340. `suites.ts` defines the
+ * two cipher suites, `target.ts` computes the key under which a signature verifies, `signature.ts` represents
+ * a finished signature, and `seed.ts` converts Ed25519 private keys for an import. The rounds of the protocol
+ * are in src/protocol/sign-schnorr.ts.
  */
 import { concatBytes, type Secret } from '../../core/bytes.js';
 import type { Curve, Point } from '../curve/curve.js';
 import { short, suiteOf } from './suites.js';
 
-/** What a signer shows of its two nonces. */
+/** A signer's public commitment to its two nonces. */
 export interface Commitment {
-  /** The place of the signer among the leaves of the policy, from 1. */
+  /** The position of the signer among the leaves of the policy, counted from 1. */
   readonly id: number;
   readonly D: Point;
   readonly E: Point;
@@ -58,7 +63,8 @@ export interface Factors {
 
 /**
  * z_i (§5.2), with the two summands of x_i. The nonces hide the first summand before the second joins it: the
- * plain sum of the two products is a multiple of x_i again, and the time to reduce that would tell its size.
+ * plain sum of the two products is a multiple of x_i again, and the time to reduce that would reveal its
+ * size.
  */
 export function frostPartial(
   R: Point,
@@ -71,7 +77,7 @@ export function frostPartial(
   return curve.mod(hidden + weight * second);
 }
 
-/** All that the partial signature of a signer is checked against. X is its public share. */
+/** All values that the partial signature of a signer is checked against. X is the signer's public share. */
 export interface PartialStatement extends Factors, Pick<Commitment, 'D' | 'E'> {
   readonly X: Point;
 }

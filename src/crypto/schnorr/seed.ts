@@ -1,4 +1,7 @@
-/** Private keys of Ed25519 as other programs keep them. This program shares the scalar, and has no seed. */
+/**
+ * Converts Ed25519 private keys from the forms in which other software stores them. ecdsa-mpc shares the
+ * scalar, and has no seed.
+ */
 import { createHash } from 'node:crypto';
 import { Secret } from '../../core/bytes.js';
 import { curveByName, SCALAR_BYTES } from '../curve/curve.js';
@@ -13,7 +16,8 @@ export function scalarOfSeed(seed: Uint8Array): Secret {
 }
 
 /**
- * A little-endian scalar mod q, big-endian. Other programs keep it as the seed gives it, which is above q.
+ * Reduces a little-endian scalar mod q, and returns it big-endian. Other software stores the scalar as it is
+ * derived from the seed, and that value is above q.
  */
 export function reducedScalar(littleEndian: Uint8Array): Secret {
   using turned = Secret.own(Uint8Array.from(littleEndian).reverse());

@@ -1,4 +1,4 @@
-/** Schnorr signatures as the rest of the program, and programs that use the package, see them. */
+/** Schnorr signatures in the form that the rest of ecdsa-mpc, and applications that use the SDK, receive. */
 import { bytesToBigint } from '../../core/bytes.js';
 import { Signature } from '../curve/ecdsa.js';
 import { noSuchForm } from './no-such-form.js';

@@ -1,5 +1,5 @@
 /**
- * What distinguishes the two sorts of Schnorr signatures: Ed25519 (RFC 8032) and BIP-340. See
+ * The differences between the two types of Schnorr signatures: Ed25519 (RFC 8032) and BIP-340. See
  * docs/security/protocol.md §8, Schnorr signatures.
  */
 import { createHash, verify } from 'node:crypto';

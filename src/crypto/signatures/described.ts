@@ -1,4 +1,8 @@
-/** Converts signatures of both schemes to and from JSON. */
+/**
+ * Converts signatures of both schemes, ECDSA and Schnorr, to and from JSON.
+ *
+ * This folder defines the JSON form of a signature. Its schema is in `fields.ts`, which loads no curve.
+ */
 import { fromHex, toHex } from '../../core/bytes.js';
 import { Signature } from '../curve/ecdsa.js';
 import { SchnorrSignature } from '../schnorr/signature.js';

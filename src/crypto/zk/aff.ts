@@ -47,8 +47,8 @@ function challengeOf(ctx: ProofContext, statement: Statement, { A, E, S, F, T }:
 }
 
 /**
- * The masks of a proof, and what can be computed from them without C and x. Secret. Two proofs with the same
- * masks reveal x.
+ * The masks of a proof, and the values that can be computed from them without C and x. All of this is secret.
+ * Two proofs with the same masks reveal x.
  */
 export interface Prepared extends Pick<FirstMessage, 'E' | 'F' | 'T'> {
   readonly alpha: bigint;

@@ -1,6 +1,16 @@
 /**
  * The context that every proof is bound to (`ctx` in docs/security/protocol.md §0). A proof is valid only in
  * one session and step, on one curve, and for one prover and verifier, so it cannot be replayed elsewhere.
+ *
+ * This folder has the non-interactive zero-knowledge proofs (docs/security/protocol.md §3), one in each file:
+ *
+ * - `dlog.ts` proves knowledge of a discrete logarithm.
+ * - `prm.ts`, `mod.ts` and `fac.ts` prove that ring-Pedersen parameters and a Paillier modulus are well
+ *   formed.
+ * - `enc.ts` and `aff.ts` are the range proofs of the Paillier multiplication.
+ *
+ * `ranges.ts` has the shared range checks, and `schemas.ts` the message schemas of the proofs about Paillier
+ * keys and ciphertexts.
  */
 import type { PartyName } from '../../core/errors.js';
 import type { HashField } from '../../core/transcript.js';
@@ -13,7 +23,7 @@ export interface ProofContext {
   readonly step: string;
   readonly curve: CurveName;
   readonly prover: PartyName;
-  /** `*` when the proof is for all parties. No party can have this name. */
+  /** The verifier, or `*` if the proof is for all parties. No party can have the name `*`. */
   readonly verifier: PartyName | '*';
   /** Further data that the proof is bound to, such as a joint coin. */
   readonly extra?: Uint8Array | undefined;

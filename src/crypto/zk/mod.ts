@@ -85,9 +85,9 @@ export function prove(ctx: ProofContext, statement: Statement, witness: Witness,
   const b: Bit[] = [];
   const x: bigint[] = [];
   for (const yi of y) {
-    // The fourth power of `root` is y times one of the four square roots of 1. If that is ±1, `root` serves
-    // for ±y. If not, the same holds for w, and the two square roots multiply to ±1. So the product of both
-    // roots serves for ±wy.
+    // The fourth power of `root` is y times one of the four square roots of 1. If that is ±1, `root` is a
+    // fourth root of ±y. If not, the same holds for w, and the two square roots multiply to ±1. So the
+    // product of both roots is a fourth root of ±wy.
     const root = rootOf(yi);
     const power = fourthPower(root, N);
     const bi: Bit = power === yi || power === N - yi ? 0 : 1;
@@ -117,7 +117,7 @@ export function verify(ctx: ProofContext, statement: Statement, proof: Proof): b
   const y = challenges(ctx, N, w);
   return (
     y.every((yi, i) => fourthPower(x[i]!, N) === shifted(N, w, a[i]!, b[i]!, yi)) &&
-    // z^N as z^(N − 1)·z, because the fast way needs an exponent below the modulus.
+    // Compute z^N as z^(N − 1)·z, because the fast method needs an exponent below the modulus.
     z.every((zi, i) => (publicPower(zi, N - 1n, N) * zi) % N === y[i])
   );
 }

@@ -1,6 +1,6 @@
 /**
- * The proofs about Paillier keys and ciphertexts as messages (docs/security/protocol.md §3). Apart from the
- * files that make and verify them, so that worker threads need not load zod.
+ * The message schemas of the proofs about Paillier keys and ciphertexts (docs/security/protocol.md §3). They
+ * are separate from the files that create and verify the proofs, so that worker threads need not load zod.
  */
 import { z } from 'zod';
 import { integerField, listField, naturalField } from '../../core/codec.js';

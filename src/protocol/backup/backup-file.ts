@@ -1,11 +1,11 @@
 /**
  * The backup file (docs/security/protocol.md §10): the encrypted share, the proof that it can be opened, and
- * the public facts that the proof is about. Canonical CBOR; on disk as hex, which is read however it was
- * saved.
+ * the public values that the proof is about. The file is canonical CBOR, stored on disk as hex. The parser
+ * accepts the hex in whatever form it was saved, for example in upper case or with other line breaks.
  *
- * Every version of the format is a CBOR map of at most 1 MiB with the fields `format` and `version`. So a
- * program can tell a file of a later version from a damaged one. A new version keeps the readers of all
- * earlier ones.
+ * Every version of the format is a CBOR map of at most 1 MiB with the fields `format` and `version`. So
+ * ecdsa-mpc can distinguish a file of a later version from a damaged one. A new version keeps the decoders of
+ * all earlier ones.
  */
 
 import { createPublicKey } from 'node:crypto';
@@ -42,11 +42,11 @@ import { isTrustees } from './trustees.js';
 import { recipientFromBytes } from './trustees-file.js';
 
 /**
- * The share that a backup holds: the sharing that it belongs to, its owner, and the label that the maker
- * chose.
+ * Describes the share that a backup holds: the sharing that it belongs to, its owner, and the label that the
+ * backup's creator chose.
  */
 export interface BackupSubject extends Sharing {
-  /** Whose share it is. */
+  /** The party that owns the share. */
   readonly party: PartyName;
   /** 1 to 128 printable ASCII characters. */
   readonly label: string;
@@ -75,9 +75,12 @@ export const FORMAT_VERSION = 3;
  */
 const versionFor = (history: SharingHistory | null | undefined): 2 | 3 =>
   history?.network === undefined ? 2 : 3;
-/** Of any version. */
+/** The maximum size of a backup in any version of the format. */
 const MAX_BYTES = 1024 * 1024;
-/** Of this version: more than 64 parties with the longest names need, and 16 trustees with RSA keys. */
+/**
+ * The maximum size of a backup in the known versions. It is more than enough for 64 parties with the longest
+ * names and 16 trustees with RSA keys.
+ */
 const VERSION_MAX_BYTES = 160 * 1024;
 
 type Scheme = Recipient['scheme'];
@@ -147,7 +150,7 @@ export const backupSchema = (curve: Curve, scheme: Scheme) =>
     shid: bytesField(32),
     party: z.string(),
     publicKey: pointField(curve),
-    /** In the order of the policy's leaves. */
+    /** The public shares, in the order of the policy's leaves. */
     publicShares: z.array(pointField(curve)).max(MAX_PARTIES),
     policy: policyField,
     recipient: recipientField(scheme),
@@ -155,7 +158,7 @@ export const backupSchema = (curve: Curve, scheme: Scheme) =>
     closed: closedField(cutOf(scheme)),
     seeds: byteString,
     rows: z.array(z.strictObject({ c: byteString, z: scalarField(curve) })).length(cutOf(scheme).closed),
-    /** Not in version 1, which version 0.1.0 wrote. */
+    /** This field is absent in format version 1, which ecdsa-mpc 0.1.0 wrote. */
     history: historySchema.nullable().optional(),
   });
 
@@ -163,7 +166,10 @@ type FileSchema = ReturnType<typeof backupSchema>;
 
 const fileSchemas = new Map<string, FileSchema>();
 
-/** The schema of files of this curve and scheme. Kept, because making it takes longer than reading a file. */
+/**
+ * The schema of files of this curve and scheme. It is cached, because building it takes longer than decoding
+ * a file.
+ */
 function fileSchemaFor(curve: Curve, scheme: Scheme): FileSchema {
   const key = `${curve.name} ${scheme}`;
   const schema = fileSchemas.get(key) ?? backupSchema(curve, scheme);
@@ -208,8 +214,8 @@ export const backupToText = (bytes: Uint8Array): string => `${toHex(bytes)}\n`;
 // Reading
 
 /**
- * A backup in its binary form, or in its text form. Throws `BACKUP` for anything that is not the one encoding
- * of a well-formed backup, or is of a later version.
+ * Parses a backup in its binary form or in its text form. Throws `BACKUP` for anything that is not the
+ * canonical encoding of a well-formed backup, and for a backup of a later version.
  */
 export function parseBackup(file: Uint8Array | string): Backup {
   try {

@@ -1,4 +1,14 @@
-/** Makes, verifies and opens backups of shares (docs/security/protocol.md §10). */
+/**
+ * Creates, verifies and opens backups of shares (docs/security/protocol.md §10).
+ *
+ * This folder implements backups by publicly verifiable encryption:
+ *
+ * - `pve.ts` has the encryption and its proof, and `backup-file.ts` the file format.
+ * - `recipient.ts` and `hpke.ts` encrypt to a single recovery key.
+ * - `trustees.ts` and `trustees-file.ts` encrypt to a group of trustees, and `opening.ts` opens such a
+ *   backup.
+ * - `whole-key.ts` rebuilds the private key from the backups of a quorum.
+ */
 import { equalBytes, type Secret, toHex } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { leaves, policyBytes } from '../../crypto/access/policy.js';
@@ -10,7 +20,7 @@ import { type Backup, type BackupSubject, encodeBackup, isLabel } from './backup
 import { decrypt, encryptJob, type Statement, statementToPlain, verifyJob } from './pve.js';
 import { fingerprint, type Recipient, type RecipientPrivateKey } from './recipient.js';
 
-/** What the proof in a backup of `subject` states. */
+/** The statement that the proof in a backup of `subject` proves. */
 export function statementOf(subject: BackupSubject, recipient: Recipient): Statement {
   const { curve, label, keyId, shid, epoch, party, publicKey, publicShares, policy, history } = subject;
   const shares = leaves(policy).map((name) => publicShares.get(name)!.toBytes());
@@ -20,7 +30,8 @@ export function statementOf(subject: BackupSubject, recipient: Recipient): State
     label,
     Q: publicShares.get(party)!,
     recipient,
-    // Shid commits to the history. The chain code is here so that nobody can leave the history out.
+    // The shid commits to the history. The chain code is included as well, so that nobody can leave the
+    // history out.
     subject: history === undefined ? facts : [...facts, history.chainCode],
   };
 }
@@ -30,8 +41,9 @@ interface JobOptions {
 }
 
 /**
- * The binary form of a backup of `x`, the share of `subject.party`, 32 bytes, which stays the caller's.
- * Throws `BUG` unless x·G is that party's public share and the facts in `subject` fit each other.
+ * Returns the binary form of a backup of `x`, the 32-byte share of `subject.party`. The caller keeps
+ * ownership of `x`. Throws `BUG` unless x·G is that party's public share and the fields of `subject` are
+ * consistent.
  */
 export async function createBackup(
   compute: Compute,
@@ -49,10 +61,10 @@ export async function createBackup(
   return encodeBackup(subject, recipient, ciphertext);
 }
 
-/** What the verifier knows from elsewhere. The backup must agree with it. */
+/** Values that the verifier knows from another source. The backup must agree with them. */
 export interface Expected {
   readonly publicKey?: Point | undefined;
-  /** Whose share it must be. */
+  /** The party that must own the share. */
   readonly shareOf?: PartyName | undefined;
   /** X_i of the party, from the cluster's own record. */
   readonly publicShare?: Point | undefined;
@@ -60,9 +72,9 @@ export interface Expected {
 }
 
 /**
- * The strongest fact that a verified backup was compared with:
- * - `itself`: the proof holds, but the maker of the file chose the key too;
- * - `public key`: x is a share in *a* sharing of that key, which the maker may have chosen;
+ * The strongest evidence that a verified backup was compared with:
+ * - `itself`: the proof holds, but the creator of the file chose the key too;
+ * - `public key`: x is a share in *a* sharing of that key, which the creator may have chosen;
  * - `public share`: x is *this* party's share.
  */
 export type VerifiedAgainst = 'itself' | 'public key' | 'public share';

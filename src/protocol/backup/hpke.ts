@@ -87,8 +87,8 @@ export function ephemeralKey(ikmE: Uint8Array): ECDH {
 
 /**
  * SealBase of §6.1 with the ephemeral key given: enc ‖ ciphertext ‖ tag. Deterministic. `pkR` is a valid
- * uncompressed point, `context` the {@link keyScheduleContext}. An ephemeral key may serve several
- * recipients, but each only once.
+ * uncompressed point, `context` the {@link keyScheduleContext}. An ephemeral key may be used for several
+ * recipients, but only once for each.
  */
 export function seal(
   pkR: Uint8Array,
@@ -110,7 +110,7 @@ export function seal(
 /**
  * OpenBase of §6.1: the plaintext, or `undefined` when `sealed` was not made for this key, context and `aad`.
  * `agree` computes the recipient's Diffie–Hellman value with `enc`, and throws when that is not a point. An
- * `MpcError` that it throws is thrown on: then it could not compute anything.
+ * `MpcError` from `agree` is rethrown, because it means that `agree` could not compute anything.
  */
 export function open(
   agree: (enc: Uint8Array) => Uint8Array,

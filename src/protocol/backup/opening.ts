@@ -1,6 +1,7 @@
 /**
- * How trustees open a backup (docs/security/protocol.md §10, "Trustees"). The machine that recovers the share
- * makes a one-time P-256 key. Each trustee decrypts a part of one row, and returns it encrypted to that key.
+ * Opens a backup that is encrypted to trustees (docs/security/protocol.md §10, "Trustees"). The machine that
+ * recovers the share creates a one-time P-256 key. Each trustee decrypts a part of one row, and returns it
+ * encrypted to that key.
  */
 import { concatBytes, type Random, Secret, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -28,7 +29,10 @@ export type TrusteeBackup = Backup & { readonly recipient: Trustees };
 
 export const isTrusteeBackup = (backup: Backup): backup is TrusteeBackup => isTrustees(backup.recipient);
 
-/** What trustees are asked: to which key they answer, and about which row, from 0. */
+/**
+ * The request to the trustees: the key to which they encrypt their answers, and the row to open, counted from
+ * 0.
+ */
 export interface OpeningRequest {
   readonly to: RecoveryKeyRecipient;
   readonly row: number;
@@ -57,7 +61,7 @@ const answerInfo = (
 ): Uint8Array =>
   hash('pve answer', [infoHash(statementOf(subject, recipient), ciphertext.salt), BigInt(row), trustee]);
 
-/** The trustee whose key this is. Throws `BACKUP` when it is nobody's. */
+/** Returns the trustee who owns `key`. Throws `BACKUP` if no trustee of the backup has this key. */
 export function trusteeOf({ recipient }: TrusteeBackup, key: RecoveryKeyRecipient): PartyName {
   const own = toHex(key.encoded);
   for (const [name, { encoded }] of recipient.keys) if (toHex(encoded) === own) return name;
@@ -109,7 +113,9 @@ export class Opening implements Disposable {
     return (await Opening.startAll([backup]))[0]!;
   }
 
-  /** Openings with one request. Each answer is bound to its own backup. */
+  /**
+   * Starts an opening for each backup. They share one request, but each answer is bound to its own backup.
+   */
   static async startAll(backups: readonly TrusteeBackup[]): Promise<Opening[]> {
     const { privatePem } = await generateRecipientKey('p256');
     using pem = privatePem;
@@ -126,7 +132,10 @@ export class Opening implements Disposable {
     return new Set(this.#parts.keys());
   }
 
-  /** Takes an answer, and returns who gave it; `undefined` when it is none to this request. */
+  /**
+   * Accepts an answer, and returns the trustee who gave it. Returns undefined if the text is not an answer to
+   * this request.
+   */
   take(answer: string): PartyName | undefined {
     const { trustee, hex } = partsOf(answer);
     const sealed = savedHex(hex);
@@ -146,7 +155,7 @@ export class Opening implements Disposable {
     return this.#backup.recipient.keys.has(trustee) && isShort && /^[0-9a-f]*$/i.test(digits);
   }
 
-  /** Goes on to the next row, and forgets the answers. Returns `false` when there is none. */
+  /** Moves to the next row, and discards the answers. Returns false if there is no further row. */
   nextRow(): boolean {
     this.#forget();
     this.#row += 1;
@@ -154,8 +163,9 @@ export class Opening implements Disposable {
   }
 
   /**
-   * The share, 32 bytes, from any quorum of the answers; `undefined` when none gives it. Then an answer or
-   * the row is wrong. Nobody can tell which, so nobody is named.
+   * Returns the share, 32 bytes, from any quorum of the answers. Returns undefined if no quorum gives the
+   * share. Then an answer or the row is wrong. It is impossible to know which, so nobody is named as the
+   * culprit.
    */
   open(): Secret | undefined {
     const { subject, recipient, ciphertext } = this.#backup;

@@ -3,11 +3,11 @@
  * Anybody can check that the recipient's private key opens the ciphertext to x, and learns nothing about x.
  *
  * Cut and choose in the asymmetric form (Camenisch–Damgård, ASIACRYPT 2000), with the seed tree and
- * parameters of Takahashi–Zaverucha (ePrint 2021/1704). The maker encrypts M = 256 masks r_j. A random 30 of
+ * parameters of Takahashi–Zaverucha (ePrint 2021/1704). The prover encrypts M = 256 masks r_j. A random 30 of
  * them stay closed, and x + r_j is published for each; the others are opened by their seeds. A cheat passes
  * only if its bad instances are exactly the closed ones: probability 1/C(256, 30) < 2^-129 for each hash that
- * it tries. The longer the ciphertexts, the fewer are closed of the more: for trustees 19 of 1024, and 16 of
- * 2048 if some have RSA keys.
+ * it tries. Schemes with longer ciphertexts have more instances, of which fewer stay closed: for trustees 19
+ * of 1024, and 16 of 2048 if some have RSA keys.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { bytesToBigint, concatBytes, type Random, Secret } from '../../core/bytes.js';
@@ -36,7 +36,7 @@ const CUTS: Readonly<Record<Recipient['scheme'], Cut>> = {
 export const cutOf = (scheme: Recipient['scheme']): Cut => CUTS[scheme];
 export const SALT_BYTES = 32;
 
-/** What the proof says: the recipient can decrypt the discrete logarithm of Q. */
+/** The statement of the proof: the recipient can decrypt the discrete logarithm of Q. */
 export interface Statement {
   readonly curve: Curve;
   readonly label: string;
@@ -87,8 +87,8 @@ export interface FirstMessage {
 }
 
 /**
- * T, ascending: the first distinct positions in the challenge stream. One takes a byte, or for M > 256 two,
- * modulo M.
+ * T, ascending: the first distinct positions in the challenge stream. Each position takes one byte, or two
+ * bytes for M > 256, and is reduced modulo M.
  */
 export function challenge(info: Uint8Array, { R, c }: FirstMessage, cut = CUTS['hpke-p256']): number[] {
   const stream = Buffer.from(hash('pve challenge', [info, R, c], 256));
@@ -107,7 +107,7 @@ export function challenge(info: Uint8Array, { R, c }: FirstMessage, cut = CUTS['
 
 export const SEED_BYTES = 16;
 const ROOT = 1;
-/** Seed k of several that stand one after another. */
+/** Returns seed k from a concatenation of seeds. */
 export const seedAt = (seeds: Uint8Array, k: number): Uint8Array =>
   seeds.subarray(k * SEED_BYTES, (k + 1) * SEED_BYTES);
 
@@ -210,8 +210,8 @@ export function verify(statement: Statement, ciphertext: Ciphertext): boolean {
 }
 
 /**
- * The first message of all open instances, made from their seeds; the closed ones stay zero. Most of the
- * work.
+ * The first message of all open instances, computed from their seeds; the closed ones stay zero. This step is
+ * most of the work of a verification.
  */
 export function reopen(
   statement: Statement,

@@ -30,18 +30,18 @@ import { validatedKey } from '../../core/validated-key.js';
 import type { Curve } from '../../crypto/curve/curve.js';
 import { ephemeralKey, keyScheduleContext, NENC, NT, open, seal } from './hpke.js';
 
-/** How backups are encrypted to one recovery key. */
+/** The schemes that encrypt backups to one recovery key. */
 export const SCHEMES = ['rsa-oaep', 'hpke-p256'] as const;
 export type Scheme = (typeof SCHEMES)[number];
 
 /**
- * How they are encrypted to several keys: to P-256 keys only, or also to RSA keys, whose ciphertexts are
- * long.
+ * The schemes that encrypt backups to several keys: to P-256 keys only, or also to RSA keys, whose
+ * ciphertexts are long.
  */
 export const TRUSTEE_SCHEMES = ['trustees', 'trustees-rsa'] as const;
 export type TrusteeScheme = (typeof TRUSTEE_SCHEMES)[number];
 
-/** Length of what is encrypted, and of the coins. */
+/** Length of a plaintext, and of the coins. */
 const PLAINTEXT_BYTES = 32;
 export const COINS_BYTES = 32;
 
@@ -55,7 +55,9 @@ export const CIPHERTEXT_BYTES: Readonly<Record<Scheme, number>> = {
   'hpke-p256': NENC + PLAINTEXT_BYTES + NT,
 };
 
-/** Whoever backups can be encrypted to: the owner of a recovery key, or the trustees of trustees.ts. */
+/**
+ * A recipient that backups can be encrypted to: the owner of a recovery key, or the trustees of trustees.ts.
+ */
 export interface Recipient {
   readonly scheme: Scheme | TrusteeScheme;
   /** Identifies the recipient in hashes: the key as SubjectPublicKeyInfo, DER, or the trustees as CBOR. */
@@ -82,13 +84,14 @@ export interface RecipientPrivateKey {
 }
 
 /**
- * All that needs the private key itself, which may stay in a hardware module. For RSA it decrypts a
- * ciphertext by OAEP with SHA-256 and an empty label. For P-256 it computes the Diffie–Hellman value, 32
- * bytes, with a SubjectPublicKeyInfo, DER. Throws for an unfit input, and `MpcError` when it cannot be done.
+ * The only operation that needs the private key itself, so that the key may stay in an HSM. For RSA it
+ * decrypts a ciphertext by OAEP with SHA-256 and an empty label. For P-256 it computes the Diffie–Hellman
+ * value, 32 bytes, with a SubjectPublicKeyInfo, DER. Throws for an invalid input, and throws an `MpcError` if
+ * the operation cannot be performed at all.
  */
 export type PrivateOperation = (input: Uint8Array) => Uint8Array;
 
-/** The recovery key whose private half does `operate`. */
+/** Returns a recovery key whose private-key operation is performed by `operate`. */
 export const recoveryKeyOf = (
   recipient: RecoveryKeyRecipient,
   operate: PrivateOperation,
@@ -185,12 +188,13 @@ export const pointOf = (spki: Uint8Array): Uint8Array => spki.subarray(-NENC);
 const COMPRESSED_BYTES = 33;
 
 /**
- * A key among those of trustees: as a compressed point if it is on P-256, otherwise as SubjectPublicKeyInfo.
+ * The short form of a trustee's key: a compressed point if the key is on P-256, otherwise its
+ * SubjectPublicKeyInfo.
  */
 export const shortForm = ({ scheme, encoded }: RecoveryKeyRecipient): Uint8Array =>
   scheme === 'hpke-p256' ? converted(pointOf(encoded), 'compressed') : encoded;
 
-/** The key in this form, or `undefined` when it is none. */
+/** Decodes a key from its {@link shortForm}. Returns undefined if the bytes are not a valid recovery key. */
 export function recipientFromShortForm(bytes: Uint8Array): RecoveryKeyRecipient | undefined {
   if (bytes.length !== COMPRESSED_BYTES) return recipientFromSpki(bytes);
   try {
@@ -225,7 +229,7 @@ function decryptHpke(
   return open(agree, pointOf(spki), keyScheduleContext(info), NO_AAD, ciphertext);
 }
 
-// Reading and making keys
+// Parsing and creating keys
 
 const publicKeyFromDer = (spki: Uint8Array): KeyObject =>
   createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' });
@@ -264,7 +268,10 @@ export function recipientFromSpki(spki: Uint8Array): RecoveryKeyRecipient | unde
   }
 }
 
-/** The `hpke-p256` recipient of an uncompressed point; `undefined` when it is none of P-256. */
+/**
+ * The `hpke-p256` recipient of an uncompressed point. Returns undefined if the bytes are not a point of
+ * P-256.
+ */
 export const recipientFromPoint = (point: Uint8Array): RecoveryKeyRecipient | undefined =>
   recipientFromSpki(concatBytes(P256_SPKI_PREFIX, point));
 
@@ -310,7 +317,7 @@ export function privateKeyFromPem(pem: Uint8Array, passphrase?: string): Recipie
   try {
     key = validatedKey(openPem(pem, passphrase));
   } catch {
-    // No cause: OpenSSL's error could quote the private key.
+    // The error has no cause attached, because OpenSSL's error could quote the private key.
     throw new MpcError('FILE', 'not a private key in PEM, or its passphrase is missing or wrong', {
       hint: 'give the file that begins with -----BEGIN PRIVATE KEY-----',
     });
@@ -324,7 +331,10 @@ export function privateKeyFromPem(pem: Uint8Array, passphrase?: string): Recipie
   );
 }
 
-/** Only a key whose lines were changed passes through a string, which cannot be wiped. */
+/**
+ * Parses a private key. A string cannot be wiped, so the key is converted to one only if the first attempt
+ * fails, as it does when the lines of the PEM were changed.
+ */
 function openPem(saved: Uint8Array, passphrase: string | undefined): KeyObject {
   using pem = Secret.own(savedBytes(saved));
   try {
@@ -346,7 +356,7 @@ export interface RecipientKeyPair {
 
 const generate = promisify(generateKeyPair);
 
-/** A new recovery key, made by OpenSSL outside the main thread. RSA takes about a second. */
+/** Creates a recovery key with OpenSSL, outside the main thread. An RSA key takes about a second. */
 export async function generateRecipientKey(type: RecipientKeyType): Promise<RecipientKeyPair> {
   const { publicKey, privateKey } =
     type === 'rsa-3072'

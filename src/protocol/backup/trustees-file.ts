@@ -25,7 +25,7 @@ import {
 } from './recipient.js';
 import { hasRepeatedKey, isTrusteeScheme, makeTrustees, type Trustees } from './trustees.js';
 
-/** With RSA keys, each adds 7.5 KB to a backup. */
+/** The maximum number of trustees. Each trustee with an RSA key adds 7.5 KB to a backup. */
 export const MAX_TRUSTEES = 16;
 const MAX_BYTES = 16 * 1024;
 
@@ -37,15 +37,15 @@ export const trusteesFileSchema = z.strictObject({
 });
 
 /**
- * Whether a text that names a recipient is that of trustees, not the PEM of a recovery key. A comment may
- * stand first.
+ * Whether the text of a recipient is a list of trustees, and not the PEM of a recovery key. The text may
+ * begin with a comment.
  */
 export const isTrusteesText = (text: string): boolean =>
   text.trimStart().startsWith('{') || /"(?:policy|keys)"\s*:/.test(text);
 
 /**
- * The form of trustees.json, `keys` being file names or the PEM itself. Throws `FILE`. `source` names the
- * file.
+ * Parses the text of trustees.json. The values in `keys` are file names or the PEM itself. `source` names the
+ * file in errors. Throws `FILE`.
  */
 export function parseTrusteesFile(
   text: string,
@@ -121,7 +121,10 @@ function trusteesFromBytes(encoded: Uint8Array): Trustees {
   return trusteesOf(policy, new Map(names.map((name, index) => [name, keys[index]!])));
 }
 
-/** The recipient of this scheme in a backup file. Throws {@link UndecodableError} when it is none. */
+/**
+ * Decodes the recipient of a backup file. Throws {@link UndecodableError} if `encoded` is not a recipient of
+ * this scheme.
+ */
 export function recipientFromBytes(scheme: Recipient['scheme'], encoded: Uint8Array): Recipient {
   const recipient = isTrusteeScheme(scheme) ? trusteesFromBytes(encoded) : recipientFromSpki(encoded);
   if (recipient?.scheme !== scheme || !equalBytes(recipient.encoded, encoded))

@@ -1,6 +1,6 @@
 /**
- * Trustees: several recovery keys and a policy, such as 3 of 5 (docs/security/protocol.md §10, "Trustees").
- * What is encrypted to them is shared along the policy, and each share is encrypted to its trustee.
+ * Trustees: several recovery keys and a policy, such as 3 of 5 (docs/security/protocol.md §10, "Trustees"). A
+ * plaintext for the trustees is shared along the policy, and each share is encrypted to its trustee.
  *
  * All P-256 keys share one ephemeral key (Bellare–Boldyreva–Staddon, PKC 2003). Each trustee's part, with
  * `enc`, is standard HPKE or RSA-OAEP.
@@ -35,12 +35,15 @@ export const isTrustees = (recipient: Recipient): recipient is Trustees => isTru
 export const isTrusteeScheme = (scheme: Recipient['scheme']): scheme is TrusteeScheme =>
   TRUSTEE_SCHEMES.some((each) => each === scheme);
 
-/** Length of what stands for a coefficient in the coins. */
+/** The number of bytes of the coins from which one coefficient is derived. */
 const COEFFICIENT_BYTES = 48;
 /** Length of the part of a P-256 trustee: ciphertext and tag. */
 const SEALED_BYTES = CIPHERTEXT_BYTES['hpke-p256'] - NENC;
 
-/** `encoded` is the CBOR form of the rest: see trustees-file.ts. Throws `BUG` for a repeated key. */
+/**
+ * Creates the recipient for these trustees. `encoded` is the CBOR form of `policy` and `keys`: see
+ * trustees-file.ts. Throws `BUG` for a repeated key.
+ */
 export function makeTrustees(
   encoded: Uint8Array,
   policy: Policy,
@@ -67,8 +70,8 @@ export const hasRepeatedKey = (keys: readonly Recipient[]): boolean =>
   new Set(keys.map(({ encoded }) => Buffer.from(encoded).toString('hex'))).size < keys.length;
 
 /**
- * The trustees of one scheme, in the order of the policy: parts of `hpke-p256` stand before those of
- * `rsa-oaep`.
+ * The trustees of one scheme, in the order of the policy. In a ciphertext, the parts of `hpke-p256` come
+ * before those of `rsa-oaep`.
  */
 const ofScheme = (
   keys: Trustees['keys'],
@@ -107,7 +110,10 @@ function encryptorOf(policy: Policy, keys: Trustees['keys'], info: Uint8Array, c
   };
 }
 
-/** What a trustee decrypts of a ciphertext: standard HPKE (`enc` ‖ ciphertext ‖ tag) or RSA-OAEP. */
+/**
+ * Returns the part of a ciphertext that one trustee decrypts: standard HPKE (`enc` ‖ ciphertext ‖ tag) or
+ * RSA-OAEP.
+ */
 export function partOf({ keys }: Trustees, c: Uint8Array, trustee: PartyName): Uint8Array {
   const p256 = ofScheme(keys, 'hpke-p256');
   const head = p256.length > 0 ? NENC : 0;

@@ -1,5 +1,6 @@
 /**
- * The whole key from the backups of a quorum (docs/security/protocol.md §4): whether they give it, and how.
+ * Checks whether a set of backups is enough to rebuild the whole private key, and rebuilds the key from the
+ * backups of a quorum (docs/security/protocol.md §4).
  */
 import { equalBytes, Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -57,8 +58,8 @@ function checkOneSharing(subjects: readonly BackupSubject[]): void {
 }
 
 /**
- * The private key x, 32 bytes: x·G = X. `shares` are what the backups of the {@link quorumOf} opened to, one
- * for each of its parties. Throws `BACKUP` when they do not give the key.
+ * Returns the private key x, 32 bytes, with x·G = X. `shares` are the decrypted shares of the parties that
+ * {@link quorumOf} has returned. Throws `BACKUP` when they do not give the key.
  */
 export function rebuildKey(
   { curve, policy, publicKey }: BackupSubject,

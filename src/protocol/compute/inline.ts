@@ -7,7 +7,7 @@ import type { Compute } from '../session/run.js';
 import { runJob } from './job.js';
 import { takeSecrets, wipeSecrets, withSharedSecrets } from './secrets.js';
 
-/** What another thread would take from `shared`. Throws when it cannot be cloned. */
+/** Returns the copy of `shared` that another thread would receive. Throws if the value cannot be cloned. */
 function cloned<T>(shared: T): T {
   try {
     return takeSecrets(structuredClone(shared));

@@ -1,4 +1,6 @@
-/** Runs jobs on worker threads: this uses several cores, and the main thread keeps serving its sockets. */
+/**
+ * Runs jobs on worker threads. This uses several cores, and keeps the main thread free to handle its sockets.
+ */
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import type { Piscina } from 'piscina';
@@ -11,12 +13,14 @@ import type { ErrorData, Outcome, Task } from './worker.js';
 
 export class WorkerPool {
   readonly #threads: number;
-  /** Loaded and started with the first job. */
+  /** The thread pool, which is loaded and started with the first job. */
   #piscina: Promise<Piscina> | undefined;
   /** Aborts all running jobs when the pool closes. */
   readonly #closing = new AbortController();
 
-  /** A pool of at most `threads` threads. Threads start when they are needed, and stay. */
+  /**
+   * Creates a pool of at most `threads` threads. Threads start when they are needed, and then keep running.
+   */
   constructor(threads: number = availableParallelism()) {
     this.#threads = Math.max(1, threads);
   }
@@ -76,15 +80,15 @@ const loadPiscina = onDemand('always', () => import('piscina'));
 async function startPiscina(maxThreads: number): Promise<Piscina> {
   const { Piscina } = await loadPiscina();
   const filename = fileURLToPath(new URL('./entry.cjs', import.meta.url));
-  // At least one thread: piscina then replaces a thread that dies while jobs are queued.
+  // Keep at least one thread, so that piscina replaces a thread that dies while jobs are queued.
   const piscina = new Piscina({
     filename,
     minThreads: 1,
     maxThreads,
     idleTimeout: Number.POSITIVE_INFINITY,
     recordTiming: false,
-    // Otherwise idle threads block in `Atomics.wait`. On Node.js 24 such a thread may not notice that it is
-    // to end, and the process would wait for it for ever.
+    // With atomics enabled, idle threads block in `Atomics.wait`. On Node.js 24 such a thread may not notice
+    // that it should exit, and the process would wait for it for ever.
     atomics: 'disabled',
   });
   // If a thread dies during a job, that job rejects. An idle thread that dies affects nothing.

@@ -2,8 +2,10 @@
  * Two-party multiplication (docs/security/protocol.md §7). The receiver has a random χ, the sender two inputs
  * a_0 and a_1. They end with additive shares c_l + d_l = a_l·χ mod q.
  *
- * There are two implementations, paillier.ts and ot.ts. Nothing outside this folder may depend on which of
- * them runs. Keys for Schnorr signatures have none.ts.
+ * This folder has the interface, in this file, and two implementations: paillier.ts, and ot.ts, which uses
+ * oblivious transfer. Their arithmetic runs on worker threads, through paillier-jobs.ts and ot-jobs.ts. No
+ * code outside the folder may depend on which implementation runs. Keys for Schnorr signatures need no
+ * multiplication, and use none.ts.
  */
 import type { z } from 'zod';
 import { whenAborted } from '../../core/abort-signal.js';
@@ -15,7 +17,10 @@ import type { AnyRound, Compute, Run } from '../session/run.js';
 /** Two scalars mod q, one for each input. */
 export type ScalarPair = readonly [bigint, bigint];
 
-/** A secret that a job has returned. If nobody disposes it before, it is wiped when the session fails. */
+/**
+ * Wraps a secret that a job has returned. The secret is wiped when the session fails, unless it was disposed
+ * earlier.
+ */
 export function sessionSecret({ signal }: Pick<Run, 'signal'>, bytes: Uint8Array): Secret {
   const secret = Secret.own(bytes);
   whenAborted(signal, () => secret.dispose());
@@ -54,9 +59,9 @@ export function takePairs(secret: Secret): readonly ScalarPair[] {
 
 /** The receiver's state between its two messages. */
 export interface Opened {
-  /** Goes to the sender. */
+  /** The message for the sender. */
   readonly message1: unknown;
-  /** Uniform mod q, one for each presignature. */
+  /** The values χ, uniform mod q, one for each presignature. */
   readonly chi: readonly bigint[];
 }
 
@@ -66,14 +71,14 @@ export type TakeScalars = () => readonly ScalarPair[];
 /** One use of the multiplication with one peer, for a batch of presignatures. */
 export interface Use {
   readonly run: Run;
-  /** At most one use with each peer in a step of a session. */
+  /** The step of the session. Each step has at most one use with each peer. */
   readonly step: string;
   /** The sids of the presignatures. Every proof and hash is bound to its own, or to that of the session. */
   readonly sids: readonly Uint8Array[];
   readonly peer: PartyName;
 }
 
-/** What {@link MultiplicationSetup.prepare} needs, which runs outside of sessions. */
+/** The services that {@link MultiplicationSetup.prepare} needs, because it runs outside of sessions. */
 export interface IdleWork {
   readonly compute: Compute;
   readonly random: Random;
@@ -82,17 +87,20 @@ export interface IdleWork {
 export interface Messages {
   readonly message1: z.ZodType;
   readonly message2: z.ZodType;
-  /** At least the length of either message, encoded. */
+  /** An upper bound on the encoded length of either message. */
   readonly maxBytes: number;
 }
 
-/** What one party keeps after the set-up with all its peers. Secret; wiped when disposed. */
+/**
+ * The state that one party keeps after the pairwise setup with all its peers. It is secret, and is wiped when
+ * disposed.
+ */
 export interface MultiplicationSetup extends Disposable {
-  /** As receiver: draws the χ and makes message 1 for `use.peer`. */
+  /** Runs at the receiver: draws the χ and creates message 1 for `use.peer`. */
   open(use: Use): Promise<Opened>;
   /**
-   * As sender: checks the peer's message 1 and answers it, with the inputs a_0, a_1 mod q for each χ.
-   * `undefined`: the check has failed, and the peer is at fault.
+   * Runs at the sender: checks the peer's message 1 and answers it, with the inputs a_0, a_1 mod q for each
+   * χ. Returns undefined if the check fails, and then the peer is to blame.
    */
   respond(
     use: Use,
@@ -100,35 +108,35 @@ export interface MultiplicationSetup extends Disposable {
     inputs: readonly ScalarPair[],
   ): Promise<{ readonly message2: unknown; readonly c: TakeScalars } | undefined>;
   /**
-   * As receiver: checks the peer's message 2 and computes d_0, d_1 for each χ. The function that it returns
-   * gives the result, once; `undefined`: the check has failed, and the peer is at fault. A failure has
-   * consequences ({@link voided}), so call the function only after all checks that come earlier in
-   * docs/security/protocol.md §8 have passed for every peer.
+   * Runs at the receiver: checks the peer's message 2 and computes d_0, d_1 for each χ. Returns a function
+   * that gives the result, once. That function returns undefined if the check has failed, and then the peer
+   * is to blame. A failure can invalidate the setup ({@link voided}), so call the function only after all
+   * checks that come earlier in docs/security/protocol.md §8 have passed for every peer.
    */
   finish(use: Use, opened: Opened, message2: unknown): Promise<() => readonly ScalarPair[] | undefined>;
   /**
-   * Computes in advance what `count` uses with `peer` need and what does not depend on its messages. Kept in
-   * memory, up to a limit. Absent unless {@link Multiplication.worksAhead}.
+   * Precomputes the values for `count` uses with `peer` that do not depend on the peer's messages. They are
+   * kept in memory, up to a limit. This method exists only if {@link Multiplication.worksAhead} is true.
    */
   prepare?(work: IdleWork, peer: PartyName, count: number): Promise<void>;
   /** The stored form, for {@link Multiplication.restore}. The caller disposes it. */
   save(): Secret;
   /**
-   * Aborted when a failed check has made this set-up void; the reason names the peer. Every session that uses
-   * the set-up must then end. Happens only where a failed check reveals something about the secrets: with
-   * `ot`, not with `paillier`.
+   * A signal that is aborted when a failed check has invalidated this setup. Its reason names the peer. Every
+   * session that uses the setup must then end. This happens only where a failed check reveals something about
+   * the secrets: with `ot`, not with `paillier`.
    */
   readonly voided: AbortSignal;
   /**
-   * Called with the peer at fault, before `voided` is aborted. It must see to it that a stored set-up is
-   * never read again.
+   * Called with the peer whose message failed the check, before `voided` is aborted. The callback must ensure
+   * that the stored setup is never read again.
    */
   beforeVoid: ((peer: PartyName) => void) | undefined;
 }
 
 /**
- * Names the form in which the set-ups of a multiplication are stored. A form that changes gets a new name:
- * then a stored set-up of the old form is not used any more, and the next use of the key makes a new one.
+ * Names the form in which the setups of a multiplication are stored. A form that changes gets a new name. A
+ * stored setup of the old form is then not used any more, and the next use of the key creates a new one.
  */
 export const SETUP_FORMS = { paillier: 'paillier', ot: 'ot 2', none: 'none' } as const;
 
@@ -138,14 +146,15 @@ export interface Multiplication {
   readonly curve: Curve;
   /** Whether something can be gained by preparing its uses. */
   readonly worksAhead: boolean;
-  /** Rounds of the set-up, in order. */
+  /** The rounds of the pairwise setup, in order. */
   readonly setupRounds: readonly AnyRound[];
   /** Schemas of the two messages of a use for `count` presignatures. */
   messages(count: number): Messages;
-  /** Set-up with every peer of `run`. The caller disposes it. */
+  /** Runs the pairwise setup with every peer of `run`. The caller disposes the result. */
   setup(run: Run): Promise<MultiplicationSetup>;
   /**
-   * The set-up that {@link MultiplicationSetup.save} has saved. Throws `FILE` when `saved` is something else.
+   * Restores a setup that {@link MultiplicationSetup.save} has saved. Throws `FILE` when `saved` is something
+   * else.
    */
   restore(saved: Secret): MultiplicationSetup;
 }

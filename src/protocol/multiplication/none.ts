@@ -1,6 +1,6 @@
 /**
- * The multiplication of keys that make Schnorr signatures: none. With an empty set-up, their other steps are
- * those of all keys.
+ * A placeholder multiplication for Schnorr keys, which need none. Its pairwise setup is empty, so these keys
+ * can go through the same steps as all other keys.
  */
 import { Secret } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';

@@ -27,7 +27,7 @@ import { scalarBytes, scalarsIn } from './multiplication.js';
 
 /** Every hash of the oblivious transfers is bound to this, so that no message can be replayed elsewhere. */
 export interface OtContext {
-  /** Session id of the set-up, or sid of the presignature. */
+  /** The session id of the pairwise setup, or the sid of the presignature. */
   readonly sid: Uint8Array;
   readonly step: string;
   readonly curve: CurveName;
@@ -46,7 +46,7 @@ export const otFields = ({ sid, step, curve, receiver, sender }: OtContext): rea
   ...[step, curve, receiver, sender].map((field) => text.encode(field)),
 ];
 
-/** Base transfers of an ordered pair. */
+/** The number of base transfers of an ordered pair. */
 export const BASE_TRANSFERS = 128;
 export const KEY_BYTES = 16;
 
@@ -57,18 +57,21 @@ export const TRANSFER_POINTS_BYTES = BASE_TRANSFERS * POINT_BYTES;
 const KEYS_BYTES = BASE_TRANSFERS * KEY_BYTES;
 const TRANSCRIPT_BYTES = 32;
 const DELTA_BYTES = BASE_TRANSFERS / 8;
-/** Length of what R keeps, T ‖ all k_{i,0} ‖ all k_{i,1}, and of what S keeps, T ‖ Δ ‖ all k_{i,Δ_i}. */
+/**
+ * Length of the state that R keeps, T ‖ all k_{i,0} ‖ all k_{i,1}, and of the state that S keeps, T ‖ Δ ‖ all
+ * k_{i,Δ_i}.
+ */
 export const RECEIVER_BYTES = TRANSCRIPT_BYTES + 2 * KEYS_BYTES;
 export const SENDER_BYTES = TRANSCRIPT_BYTES + DELTA_BYTES + KEYS_BYTES;
 
-/** The parts of what R keeps. */
+/** The parts of the state that R keeps. */
 export const receiverParts = (kept: Uint8Array) => ({
   transcript: kept.subarray(0, TRANSCRIPT_BYTES),
   keys0: kept.subarray(TRANSCRIPT_BYTES, TRANSCRIPT_BYTES + KEYS_BYTES),
   keys1: kept.subarray(TRANSCRIPT_BYTES + KEYS_BYTES),
 });
 
-/** The parts of what S keeps. */
+/** The parts of the state that S keeps. */
 export const senderParts = (kept: Uint8Array) => ({
   transcript: kept.subarray(0, TRANSCRIPT_BYTES),
   delta: kept.subarray(TRANSCRIPT_BYTES, TRANSCRIPT_BYTES + DELTA_BYTES),
@@ -84,7 +87,7 @@ export const item = (bytes: Uint8Array, i: number, length: number): Uint8Array =
 
 /**
  * Returns the function that makes the input of Hc(x; i, p). x may be secret, so it is added to the domain
- * separation tag by arithmetic: a table of two tags would be read at a place that depends on it.
+ * separation tag by arithmetic: a table of two tags would be read at an index that depends on x.
  */
 function maskInputs(ctx: OtContext, curve: Curve) {
   const before = text.encode('ecdsa-mpc/v1/base ot ');
@@ -118,7 +121,7 @@ function keyWriter(ctx: OtContext, points: Uint8Array, A: Uint8Array, keys: Uint
 const transcriptOf = (ctx: OtContext, points: Uint8Array, A: Uint8Array): Uint8Array =>
   hash('ot base transcript', [...otFields(ctx), points, A]);
 
-// The arguments of what follows are those of jobs (ot-jobs.ts).
+// The following functions run as jobs (ot-jobs.ts), so they take the arguments of a job.
 
 type Randomness = Pick<JobContext, 'random'>;
 
@@ -153,8 +156,8 @@ export function choose({ context }: { readonly context: OtContext }, { random }:
 }
 
 /**
- * R: makes the A_i, and what it keeps. `undefined`: S has sent something that is not a point, or that leads
- * to the identity. S would know a key that comes from the identity without any b_i.
+ * R: computes the A_i, and the state that it keeps. Returns undefined if S has sent something that is not a
+ * point, or that leads to the identity. S would know a key that comes from the identity without any b_i.
  */
 export function transfer(
   { context, points }: { readonly context: OtContext; readonly points: Uint8Array },
@@ -175,7 +178,7 @@ export function transfer(
   return { A, secret: { kept } };
 }
 
-/** The points in `bytes`. `undefined`: something is not a point. */
+/** Decodes the points in `bytes`. Returns undefined if one of the encodings is not a point. */
 function pointsIn(curve: Curve, bytes: Uint8Array): Point[] | undefined {
   const length = bytes.length / POINT_BYTES;
   const points = Array.from({ length }, (_, i) => curve.point(item(bytes, i, POINT_BYTES)));
@@ -183,8 +186,8 @@ function pointsIn(curve: Curve, bytes: Uint8Array): Point[] | undefined {
 }
 
 /**
- * All p_{i,x} + Hc(x; i, p_{i,1−x}), for x = 0 and x = 1. `undefined`: something is not a point, or a sum is
- * the identity.
+ * All p_{i,x} + Hc(x; i, p_{i,1−x}), for x = 0 and x = 1. Returns undefined if an encoding is not a point, or
+ * a sum is the identity.
  */
 function basesOf(ctx: OtContext, curve: Curve, points: Uint8Array): [Point[], Point[]] | undefined {
   const decoded = pointsIn(curve, points);
@@ -197,7 +200,7 @@ function basesOf(ctx: OtContext, curve: Curve, points: Uint8Array): [Point[], Po
   return [bases.filter((_, k) => k % 2 === 0), bases.filter((_, k) => k % 2 === 1)];
 }
 
-/** S: what it keeps. `undefined`: R has sent something that is not a point. */
+/** S: computes the state that it keeps. Returns undefined if R has sent something that is not a point. */
 export function receive({
   context,
   points,

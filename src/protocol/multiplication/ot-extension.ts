@@ -7,13 +7,13 @@
  * columns t_i = PRG(k_{i,0}); that of S has the columns q_i = t_i ⊕ Δ_i·x. So the rows are q_j = t_j ⊕ x_j·Δ.
  *
  * If R uses another x in column i, it learns Δ_i from whether S goes on. The check fails for such an R unless
- * it has guessed Δ_i, and after a failure the set-up is void (ot.ts). It compares a sum ĉ = Σ w_b·c_b + c_m
- * for each column c, in GF(2^128): c_b are the column's blocks of 128 bits, w_b public weights, and c_m is
- * the last block, which serves no multiplication and hides the sum. Bit k of the sums of all columns is a sum
- * of rows, and rows are what both sides have. So the blocks are multiplied as polynomials whose coefficients
- * are rows, and only their sum is reduced.
+ * it has guessed Δ_i, and a failure invalidates the pairwise setup (ot.ts). The check compares a sum ĉ = Σ
+ * w_b·c_b + c_m for each column c, in GF(2^128): c_b are the column's blocks of 128 bits, w_b public weights,
+ * and c_m is the last block, which is used for no multiplication and hides the sum. Bit k of the sums of all
+ * columns is a sum of rows, and rows are what both sides have. So the blocks are multiplied as polynomials
+ * whose coefficients are rows, and only their sum is reduced.
  *
- * The rows of all multiplications stand in their order, 456 for each. The least significant bit of a byte
+ * The rows are stored in the order of the multiplications, 456 for each. The least significant bit of a byte
  * comes first.
  */
 import { equalBytes, type Random, Secret } from '../../core/bytes.js';
@@ -37,7 +37,7 @@ import {
 export const TRANSFERS = 456;
 /** Bits of a sum in the check. A wrong column passes it with probability 2^−128. */
 const SUMS = 128;
-/** Places at which four bits in a row overlap a weight. */
+/** The number of positions at which four consecutive bits overlap a weight. */
 const WINDOWS = SUMS + 3;
 
 export const ROW_BYTES = BASE_TRANSFERS / 8;
@@ -87,7 +87,7 @@ export function extend(ctx: OtContext, kept: Uint8Array, count: number, random: 
 }
 
 /**
- * S: checks message 1. Returns m and the rows q_j. `undefined`: the check has failed. `kept` is from the base
+ * S: checks message 1. Returns m and the rows q_j, or undefined if the check fails. `kept` is from the base
  * transfers.
  */
 export function extendChosen(ctx: OtContext, kept: Uint8Array, extension: Extension) {
@@ -99,7 +99,8 @@ export function extendChosen(ctx: OtContext, kept: Uint8Array, extension: Extens
   const rows = rowsOf(columns);
   columns.fill(0);
   using sums = Secret.own(rowSums(selectionOf(ctx, u), rows));
-  // q̂_i = t̂_i ⊕ Δ_i·x̂ for all i, compared at once, so that the time does not tell which one differs
+  // Check q̂_i = t̂_i ⊕ Δ_i·x̂ for all i in one comparison, so that the timing does not reveal which one
+  // differs.
   using expected = Secret.own(t.map((byte, k) => byte ^ (-bitOf(x, k >> 4) & delta[k & 15]!)));
   if (equalBytes(sums.bytes, expected.bytes))
     return { exchanged: exchangedBefore(ctx, transcript, extension), rows: withoutEnd(rows, SUMS_BYTES) };

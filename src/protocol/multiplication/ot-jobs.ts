@@ -7,7 +7,7 @@ import * as base from './ot-base.js';
 import { CHOICE_BYTES, type Extension, extend, extendChosen, ROWS_BYTES } from './ot-extension.js';
 import { type Correction, chosenSums, receiveProducts, sendProducts } from './ot-products.js';
 
-// Set-up
+// Pairwise setup
 
 export const choose = defineJob(import.meta.url, 'ot choose', base.choose);
 export const transfer = defineJob(import.meta.url, 'ot transfer', base.transfer);
@@ -16,9 +16,9 @@ export const receive = defineJob(import.meta.url, 'ot receive', base.receive);
 // Use
 
 interface UseInput {
-  /** With the sid of the session, to which the extension is bound. */
+  /** The context, with the sid of the session, to which the extension is bound. */
   readonly context: base.OtContext;
-  /** Of the presignatures, to which the products are bound. */
+  /** The sids of the presignatures, to which the products are bound. */
   readonly sids: readonly Uint8Array[];
 }
 
@@ -36,8 +36,8 @@ export const open = defineJob(
 );
 
 /**
- * Sender: checks message 1 and answers it for the inputs a, two for each χ. `undefined`: the check has
- * failed.
+ * Sender: checks message 1 and answers it for the inputs a, two for each χ. Returns undefined if the check
+ * fails.
  */
 export const respond = defineJob(
   import.meta.url,
@@ -71,7 +71,9 @@ export const respond = defineJob(
   },
 );
 
-/** Receiver: checks message 2 and returns the shares d, two for each χ. `undefined`: a check has failed. */
+/**
+ * Receiver: checks message 2 and returns the shares d, two for each χ. Returns undefined if a check fails.
+ */
 export const finish = defineJob(
   import.meta.url,
   'ot finish',

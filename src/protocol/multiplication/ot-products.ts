@@ -39,8 +39,8 @@ const BLOCK_BYTES = 16;
 const BLOCKS_PER_ROW = (INPUTS * WIDE_BYTES) / BLOCK_BYTES;
 
 /**
- * Memory for the pads of one multiplication at a time, which wipes it. New memory for each would cost a
- * twentieth of the time, in garbage.
+ * Reusable memory for the pads. One multiplication at a time uses it, and wipes it afterwards. New memory for
+ * each multiplication would cost a twentieth of the time, in garbage collection.
  */
 const memory = {
   blocks: new Uint8Array(TRANSFERS * BLOCKS_PER_ROW * BLOCK_BYTES),
@@ -67,9 +67,9 @@ const formsOf = memoized(({ name, q }: Curve) => {
   return {
     /** Σ g_j·x_j. All g_j = H("gadget"; curve), 48 bytes mod q each, so that nobody can influence them. */
     gadget: new LinearForm(q, g),
-    /** Makes a scalar of 48 bytes. */
+    /** Reduces a number of 48 bytes to a scalar. */
     wide: new LinearForm(q, [1n], WIDE_WORDS),
-    /** Makes a scalar of 16 words, each of which has become a scalar. */
+    /** Combines 16 words, each of which has been replaced by a scalar, into one scalar. */
     joined: new LinearForm(q, powers, SCALAR_WORDS),
   };
 });
@@ -112,9 +112,7 @@ export function sendProducts(
   };
 }
 
-/**
- * R: checks message 2 and returns the shares d_0, d_1. `undefined`: the check has failed. `exchanged` is m.
- */
+/** R: checks message 2 and returns the shares d_0, d_1, or undefined if the check fails. `exchanged` is m. */
 export function receiveProducts(
   ctx: OtContext,
   exchanged: Uint8Array,

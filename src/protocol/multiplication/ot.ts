@@ -2,19 +2,20 @@
  * Two-party multiplication from oblivious transfer (docs/security/protocol.md §7, `ot`). The arithmetic is in
  * ot-base.ts, ot-extension.ts and ot-products.ts, and runs on worker threads.
  *
- * Set-up: 128 base transfers for each ordered pair, in which the multiplication's sender chooses by its
- * secret Δ.
+ * Pairwise setup: 128 base transfers for each ordered pair, in which the multiplication's sender chooses by
+ * its secret Δ.
  *
  * Use, for a batch of presignatures: the receiver extends them to the correlated transfers that it needs
  * (message 1). Both parties derive pads from them. The sender sends the differences of its pads, corrected by
  * its inputs (message 2). Weighted sums of the pads are the shares c and d.
  *
- * Whether a check fails depends on secrets of the party that checks: for message 1 on Δ, which lasts as long
- * as the set-up, for message 2 on the β_j of this use. So a failed check makes the whole set-up void:
+ * Whether a check fails depends on secrets of the party that checks: for message 1 on Δ, which stays the same
+ * for the lifetime of the setup, for message 2 on the β_j of this use. So a failed check invalidates the
+ * whole setup:
  *
  * - Nobody gets a second try. `#judge` decides in one step whether this check has passed and none has failed
  *   before.
- * - The set-up is erased before anybody learns about the failure.
+ * - The setup is erased before anybody learns about the failure.
  * - The check of message 1 counts as soon as it is done, even if other messages are missing or the session
  *   has ended. Otherwise a peer could end its sessions in time and try again, and learn bits of Δ from how
  *   long this party computes.
@@ -58,7 +59,7 @@ import { CORRECTIONS, type Correction } from './ot-products.js';
 
 const step = 'ot';
 
-/** The rounds of the set-up. */
+/** The rounds of the pairwise setup. */
 const rounds = {
   choose: directRound({
     step,
@@ -74,10 +75,13 @@ const rounds = {
   }),
 };
 
-/** Length of what is kept for one peer: as receiver, then as sender (ot-base.ts). */
+/**
+ * Length of the state that this party keeps for one peer: its state as receiver, then its state as sender
+ * (ot-base.ts).
+ */
 const PEER_BYTES = RECEIVER_BYTES + SENDER_BYTES;
 
-/** What the receiver keeps between its two messages. */
+/** The state that the receiver keeps between its two messages. */
 interface OtOpened extends Opened {
   /** The receiver's state of ot-jobs.ts. */
   readonly state: Secret;
@@ -143,7 +147,10 @@ export class OtSetup implements MultiplicationSetup {
     };
   }
 
-  /** The keys for every peer, then the peers' names. Those are shorter than the keys for one peer. */
+  /**
+   * Returns the keys for every peer, followed by the peers' names. All names together are shorter than the
+   * keys for one peer, so the total length determines the number of peers.
+   */
   save(): Secret {
     throwIfAborted(this.voided);
     const keys = [...this.peers.values()].map(({ bytes }) => bytes);
@@ -156,8 +163,9 @@ export class OtSetup implements MultiplicationSetup {
   }
 
   /**
-   * Passes on the result of a check of `peer`'s message, `undefined` when it has failed. A failure makes the
-   * set-up void. After the first failure this throws for every result, in whatever order the threads finish.
+   * Passes on the result of a check of `peer`'s message, which is undefined if the check has failed. A
+   * failure invalidates the setup. After the first failure this method throws for every result, in whatever
+   * order the threads finish.
    */
   #judge(peer: PartyName, result: Secret | undefined): Secret | undefined {
     if (this.voided.aborted) result?.dispose();
@@ -177,7 +185,7 @@ export class OtSetup implements MultiplicationSetup {
     this[Symbol.dispose]();
   }
 
-  /** Keeps the state of a use until it is finished, its session fails, or the set-up is wiped. */
+  /** Keeps the state of a use until the use is finished, its session fails, or the setup is wiped. */
   #keep(bytes: Uint8Array, signal: AbortSignal): Secret {
     const state = Secret.own(bytes);
     if (this.voided.aborted) state.dispose();
@@ -202,9 +210,9 @@ export class OtSetup implements MultiplicationSetup {
 }
 
 /**
- * The error that ends all sessions of a set-up after the check of a message from `peer` has failed.
- * `failure`: why the stored set-up could not be erased. It is in the hint only, which is not sent to peers: a
- * cheat must not learn that it could try again.
+ * The error that ends all sessions of a setup after the check of a message from `peer` has failed. `failure`
+ * is set if the stored setup could not be erased, and gives the reason. It appears only in the hint, which is
+ * not sent to peers, because a cheating peer must not learn that it could try again.
  */
 const voidError = (peer: PartyName, failure: MpcError | undefined): MpcError =>
   new MpcError(
@@ -221,7 +229,7 @@ const voidError = (peer: PartyName, failure: MpcError | undefined): MpcError =>
 
 const savedNames = z.array(z.string());
 
-/** The set-up that {@link OtSetup.save} has saved. */
+/** Restores a setup that {@link OtSetup.save} has saved. */
 function restore(curve: Curve, { bytes }: Secret): OtSetup {
   const count = Math.floor(bytes.length / PEER_BYTES);
   try {

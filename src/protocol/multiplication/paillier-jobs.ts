@@ -56,7 +56,10 @@ interface OwnKeySecret {
 /** The party's own parameters and, in them, its key. */
 const ownParameters = ({ ownKey }: OwnKeySecret): RingPedersenOwner => RingPedersenOwner.fromBytes(ownKey);
 
-/** A peer's parameters as keys. `undefined` when they have the wrong shape. Proofs are checked elsewhere. */
+/**
+ * Converts a peer's parameters to keys. Returns undefined if they have the wrong shape. Their proofs are
+ * checked elsewhere.
+ */
 function parseParameters({ N, s, t }: Parameters, level: SecurityLevel) {
   const key = PublicKey.parse(N, level);
   const pedersen = key && RingPedersenPublic.parse(key, s, t);
@@ -77,13 +80,13 @@ interface VerifiedPeer {
 }
 
 /**
- * Keys of peers, by their parameters. All of it is public. Making them again would take a tenth of a job's
- * time.
+ * A cache of the peers' keys, indexed by their parameters. All of it is public. Creating the key objects
+ * again would take a tenth of a job's time.
  */
 const verifiedPeers = new Map<string, VerifiedPeer>();
 const MAX_VERIFIED_PEERS = 64;
 
-/** The keys of a peer whose Π^prm, Π^mod and Π^fac this party has checked in the set-up. */
+/** The keys of a peer whose Π^prm, Π^mod and Π^fac this party has checked in the pairwise setup. */
 function verifiedPeer({ peer: parameters, level }: Pair): VerifiedPeer {
   const { N, s, t } = parameters;
   const name = [level.bits, N, s, t].map((part) => part.toString(16)).join();
@@ -98,7 +101,7 @@ function verifiedPeer({ peer: parameters, level }: Pair): VerifiedPeer {
   return peer;
 }
 
-// Set-up
+// Pairwise setup
 
 /** N = p₁p₂, s and t with their Π^prm, and the secret bytes of it all. */
 export const makeKeys = defineJob(
@@ -137,7 +140,7 @@ export const verifyPrm = defineJob(
   },
 );
 
-/** For a proof about this party's own modulus. */
+/** The input of a job that proves something about this party's own modulus. */
 interface ProofInput {
   readonly level: SecurityLevel;
   readonly context: ProofContext;
@@ -241,7 +244,7 @@ function pack<K extends string>(
   return bytes;
 }
 
-/** The record at `index` of what {@link pack} has packed. */
+/** Returns the record at `index` from bytes that {@link pack} has produced. */
 function unpack<K extends string>(
   names: readonly K[],
   bytes: Uint8Array,
@@ -257,7 +260,7 @@ function unpack<K extends string>(
   return Object.fromEntries(entries) as Record<K, bigint>;
 }
 
-/** For {@link open}: a {@link PreparedOpening} of χ towards one sender. */
+/** Precomputes the values for {@link open}: a {@link PreparedOpening} of χ towards one sender. */
 export const prepareOpening = defineJob(
   import.meta.url,
   'paillier prepare opening',
@@ -268,7 +271,7 @@ export const prepareOpening = defineJob(
   },
 );
 
-/** For {@link respond}: a {@link PreparedAnswer} for each of the two inputs. */
+/** Precomputes the values for {@link respond}: a {@link PreparedAnswer} for each of the two inputs. */
 export const prepareAnswer = defineJob(
   import.meta.url,
   'paillier prepare answer',
@@ -317,7 +320,8 @@ export const open = defineJob(
 );
 
 /**
- * Sender: checks Π^enc, then D_l = C^{a_l}·encrypt(y_l; ρ_l) with Π^aff; c_l = −y_l. `undefined`: refused.
+ * Sender: checks Π^enc, then D_l = C^{a_l}·encrypt(y_l; ρ_l) with Π^aff; c_l = −y_l. Returns undefined if
+ * Π^enc is invalid.
  */
 export const respond = defineJob(
   import.meta.url,
@@ -363,7 +367,7 @@ export const respond = defineJob(
   },
 );
 
-/** Receiver: checks both Π^aff; d_l = decrypt(D_l) mod q. `undefined`: refused. */
+/** Receiver: checks both Π^aff; d_l = decrypt(D_l) mod q. Returns undefined if a proof is invalid. */
 export const finish = defineJob(
   import.meta.url,
   'paillier finish',

@@ -2,8 +2,8 @@
  * Two-party multiplication from Paillier encryption (docs/security/protocol.md §7, `paillier`). The
  * arithmetic is in paillier-jobs.ts, which runs on worker threads.
  *
- * Set-up: CGGMP24 (ePrint 2021/060), auxiliary information. Each party makes a Paillier modulus N_i and
- * ring-Pedersen parameters (s_i, t_i) of the same modulus. It proves Π^prm and Π^mod to all, and Π^fac to
+ * Pairwise setup: CGGMP24 (ePrint 2021/060), auxiliary information. Each party creates a Paillier modulus N_i
+ * and ring-Pedersen parameters (s_i, t_i) of the same modulus. It proves Π^prm and Π^mod to all, and Π^fac to
  * each peer.
  *
  * Use: the receiver sends C = encrypt(χ) with Π^enc. The sender answers with D_l = C^{a_l}·encrypt(y_l) and
@@ -48,7 +48,7 @@ export type PrimeSource = (signal: AbortSignal) => Promise<readonly [Secret, Sec
 
 const step = 'paillier';
 
-/** The rounds of the set-up. */
+/** The rounds of the pairwise setup. */
 function roundsOf(level: SecurityLevel) {
   const modulus = naturalField(level.modulusBits);
   const modulusBytes = level.modulusBits / 8;
@@ -103,8 +103,8 @@ async function allOf<T>({ sids }: Use, act: (sid: Uint8Array, b: number) => Prom
 }
 
 /**
- * Takes the scalars of a whole batch. `undefined` when one of its checks has failed; then it wipes the
- * others.
+ * Returns a function that takes the scalars of a whole batch of presignatures. If one of the checks has
+ * failed, wipes the other results and returns undefined.
  */
 function allOrNone(results: readonly (Secret | undefined)[]): TakeScalars | undefined {
   const valid = results.filter((scalars) => scalars !== undefined);
@@ -115,12 +115,18 @@ function allOrNone(results: readonly (Secret | undefined)[]): TakeScalars | unde
 
 /** One party's own secret keys, and the verified parameters of its peers. */
 export class PaillierSetup implements MultiplicationSetup {
-  /** Never aborted: whether a check fails does not depend on any secret. */
+  /** This signal is never aborted, because whether a check fails does not depend on any secret. */
   readonly voided: AbortSignal = new AbortController().signal;
   beforeVoid: ((peer: PartyName) => void) | undefined;
-  /** χ and what paillier-jobs.ts has prepared for it. */
+  /**
+   * Precomputed values for the receiver's role: each is χ and the opening that paillier-jobs.ts has prepared
+   * for it.
+   */
   readonly #openings: PeerMap<Precomputed>;
-  /** What paillier-jobs.ts has prepared for both inputs. */
+  /**
+   * Precomputed values for the sender's role: each has the answers that paillier-jobs.ts has prepared for
+   * both inputs.
+   */
   readonly #answers: PeerMap<Precomputed>;
 
   constructor(
@@ -177,7 +183,8 @@ export class PaillierSetup implements MultiplicationSetup {
   }
 
   async #respondToOne(use: Use, sid: Uint8Array, message1: jobs.Message1, inputs: ScalarPair) {
-    // Never put back, even if this use fails: a part of it may have been sent.
+    // The precomputed values are never put back, even if this use fails, because a part of them may have been
+    // sent.
     using prepared = ofPeer(this.#answers, use.peer).take();
     using a = Secret.own(scalarBytes(inputs));
     const answer = await use.run.compute(jobs.respond, {
@@ -206,7 +213,10 @@ export class PaillierSetup implements MultiplicationSetup {
     return () => d?.();
   }
 
-  /** The own key as it is, which is the only secret, then the encoded parameters of the peers. */
+  /**
+   * Returns the bytes of this party's own key, which is the only secret, followed by the encoded parameters
+   * of the peers.
+   */
   save(): Secret {
     const peers = [...this.peers].map(([name, parameters]) => ({ name, ...parameters }));
     return Secret.own(concatBytes(this.ownKey.bytes, encodeAs(savedPeers(this.level), peers)));
@@ -232,7 +242,7 @@ const savedPeers = (level: SecurityLevel) => {
   return z.array(z.strictObject({ name: z.string(), N: modulus, s: modulus, t: modulus }));
 };
 
-/** The set-up that {@link PaillierSetup.save} has saved. */
+/** Restores a setup that {@link PaillierSetup.save} has saved. */
 function restore(curve: Curve, level: SecurityLevel, saved: Secret): PaillierSetup {
   const keyBytes = (4 * level.modulusBits) / 8;
   try {
@@ -245,7 +255,10 @@ function restore(curve: Curve, level: SecurityLevel, saved: Secret): PaillierSet
   }
 }
 
-/** The Paillier multiplication for a curve and a level. `primes` gives the safe primes of each set-up. */
+/**
+ * The Paillier multiplication for a curve and a level. `primes` provides the safe primes of each pairwise
+ * setup.
+ */
 export function paillierMultiplication(
   curve: Curve,
   level: SecurityLevel,

@@ -4,12 +4,15 @@
  */
 import type { Secret } from '../../core/bytes.js';
 
-/** The most secrets kept, whatever `fill` is asked for. So the memory of an idle process does not grow. */
+/**
+ * The maximum number of secrets that are kept, whatever count `fill` is called with. This limits the memory
+ * of an idle process.
+ */
 export const MAX_PRECOMPUTED = 32;
 
 export class Precomputed implements Disposable {
   readonly #secrets: Secret[] = [];
-  /** How many are being made. */
+  /** The number of secrets that are being computed. */
   #pending = 0;
   #disposed = false;
 

@@ -1,7 +1,7 @@
 /**
- * The search for a safe prime, as a job for worker threads. It stands apart from what the primes are for,
- * because it is the first work of a party that has just started: a thread that looks for primes loads no
- * proofs.
+ * The search for a safe prime, as a job for worker threads. It is separate from the other Paillier jobs
+ * because it is the first work of a party that has just started. This way, a thread that searches for primes
+ * need not load the proofs.
  */
 import { bigintToBytes } from '../../core/bytes.js';
 import { type SecurityBits, securityLevel } from '../../crypto/math/params.js';

@@ -9,8 +9,8 @@ export const brokeProtocol = (culprits: readonly PartyName[], what: string): Mpc
   new MpcError('PROTOCOL', `${culprits.join(', ')} broke the protocol: ${what}`, { culprits });
 
 /**
- * Parties hold different values for `what`, which must be equal. Any of them may have caused it, so nobody is
- * named.
+ * The error for parties that hold different values for `what`, which must be equal. Any of them may have
+ * caused the difference, so nobody is named.
  */
 export const viewsDiffer = (self: PartyName, peers: readonly PartyName[], what: string): MpcError =>
   new MpcError(
@@ -18,7 +18,7 @@ export const viewsDiffer = (self: PartyName, peers: readonly PartyName[], what: 
     `${self}'s view of ${what} differs from ${peers.map((peer) => `${peer}'s`).join(', ')}: someone equivocated`,
   );
 
-/** `peer` is gone, and the session still needed it. `loss` is the network's error. */
+/** The error for a peer that is gone while the session still needed it. `loss` is the network's error. */
 export const peerLeft = (peer: PartyName, place: string, loss: MpcError): MpcError =>
   new MpcError('PEER_LEFT', `${loss.message}, while ${peer} was waited for in ${place}`, {
     culprits: [peer],
@@ -56,7 +56,7 @@ function describeNote(peer: PartyName, note: WaitingFrame, parties: readonly Par
   return `${peer} says that it waits for ${names.join(', ')} (${printable(note.place)})`;
 }
 
-/** Error codes of a party that leaves without having found a fault. */
+/** The error codes with which a party leaves a session without having found a protocol violation. */
 const LEAVING = new Set<string>(['INTERRUPTED', 'TIMEOUT', 'UNREACHABLE', 'PEER_LEFT'] satisfies ErrorCode[]);
 
 /** Whether the abort only means that its sender gave up or went away. */
@@ -64,8 +64,8 @@ export const isLeaving = (frame: AbortFrame): boolean => LEAVING.has(frame.code)
 
 /**
  * The error of a party that receives an abort: `sender` has left or aborted. The reason that the sender gives
- * cannot be verified and is quoted as its claim; only names in `parties` are repeated. This party waits for
- * `waitedFor`.
+ * cannot be verified and is quoted as its claim; only names in `parties` are repeated. `waitedFor` are the
+ * peers that this party is waiting for.
  */
 export function abortReceived(
   sender: PartyName,
@@ -78,7 +78,8 @@ export function abortReceived(
   const code = Object.hasOwn(ERROR_CODES, frame.code) ? frame.code : 'something unknown';
   const hearsay = `it reports ${code}${blaming}: ${quotedText(frame.reason)}`;
   if (!isLeaving(frame)) return new MpcError('PEER_ABORTED', `${sender} aborted; ${hearsay}`);
-  // A peer that both parties wait for is the one that fell silent, not the one that gave up first.
+  // If this party and the sender both wait for the same peer, blame that silent peer, and not the sender,
+  // which only gave up first.
   const missed = waitedFor.filter((peer) => peer !== sender && named.includes(peer));
   const also = missed.length === 0 ? '' : `; this party waits for ${missed.join(', ')} as well`;
   // A sender that left because of others is not named: it did answer. Its claim about the others is not
@@ -89,8 +90,8 @@ export function abortReceived(
 }
 
 /**
- * Errors whose message the peers may see. Other messages may reveal details of this machine: peers get their
- * code.
+ * The codes of errors whose message the peers may see. Other messages may reveal details of this machine, so
+ * peers get only the general meaning of the code.
  */
 const SHARED = new Set<ErrorCode>([
   'DISAGREEMENT',

@@ -52,7 +52,7 @@ interface Received<F> {
   readonly bytes: Uint8Array;
 }
 
-/** What follows from all hellos together. */
+/** The values that are derived from all hellos together. */
 interface Agreement {
   readonly sid: Uint8Array;
   readonly sharing: HeldSharing | undefined;
@@ -65,13 +65,13 @@ interface Agreement {
 /** The state of one peer, except for its hello. */
 interface Peer {
   helloEcho?: Uint8Array;
-  /** Whether its hello echo equals this party's. */
+  /** Whether the peer's hello echo equals this party's. */
   agrees?: boolean;
-  /** Its message of the first round, if that arrived before all hellos. */
+  /** The peer's message of the first round, if it arrived before all hellos. */
   early?: Received<RoundFrame>;
-  /** Its latest note about whom it waits for. */
+  /** The peer's latest note about the parties that it waits for. */
   waiting?: WaitingFrame;
-  /** Why it will send nothing more. */
+  /** The reason why the peer will send nothing more, if it is lost. */
   loss?: MpcError;
 }
 
@@ -82,7 +82,10 @@ export class Channel {
   readonly peers: readonly PartyName[];
   /** This party's encoded hello. */
   readonly hello: Uint8Array;
-  /** Parties that do not take part (any more), sent a hello, and got an answer. */
+  /**
+   * The parties whose hello was already answered with an abort, because they do not take part, or no longer
+   * do.
+   */
   readonly answered = new Set<PartyName>();
   readonly #network: Network;
   readonly #notice: Notice;
@@ -121,14 +124,15 @@ export class Channel {
   // --- Sending
 
   /**
-   * Sends `frame` to `peers`. If one is lost, that is an error only where something of it is still needed.
+   * Sends `frame` to `peers`. The loss of a peer is an error only if this party still needs a message from
+   * it.
    */
   send(peers: readonly PartyName[], frame: SentFrame): void {
     this.throwIfFailed();
     this.#post(peers, encodeFrame(frame));
   }
 
-  /** Tells every peer whom this party waits for. */
+  /** Notifies every peer of the parties that this party waits for. */
   announceWaiting(): void {
     const pending = this.#waits.pending;
     const [place = this.#slots.currentPlace] = pending.values();
@@ -136,7 +140,7 @@ export class Channel {
     this.#post(this.peers, encodeFrame({ kind: 'waiting', operation: this.operation, place, peers }));
   }
 
-  /** Tells every peer that this party has ended the operation because of `error`. */
+  /** Notifies every peer that this party has ended the operation because of `error`. */
   sendAbort(error: MpcError): void {
     this.#post(this.peers, encodeFrame(abortFrame(this.operation, error)));
   }
@@ -260,7 +264,7 @@ export class Channel {
     if (this.#hellos.size === this.parties.length) this.#agree();
   }
 
-  /** Evaluates the hellos when all have arrived, and processes what arrived before them. */
+  /** Evaluates the hellos when all have arrived, and processes the frames that arrived before that. */
   #agree(): void {
     const hellos = peerMap(this.parties, (party) => ofPeer(this.#hellos, party));
     const frames = peerMap(this.parties, (party) => ofPeer(hellos, party).frame);
@@ -335,9 +339,10 @@ export class Channel {
   }
 
   /**
-   * An abort ends the operation. One exception: after an abort for a disagreement, this party waits for
-   * further hellos, which may show it the same disagreement. A sender that aborts without a hello of its own
-   * has compared none: it refuses the operation, and that is final.
+   * An abort ends the operation, with one exception. After an abort for a disagreement, this party waits for
+   * further hellos, because they may show it the same disagreement. The exception does not apply to a sender
+   * that aborts without a hello of its own. That sender has compared no hellos: it refuses the operation, and
+   * that is final.
    */
   #judgeAborts(): void {
     for (const [sender, abort] of this.#aborts) {

@@ -15,7 +15,8 @@ import { invariant } from '../../core/errors.js';
 import { DIGEST_BYTES } from './run.js';
 
 /**
- * The version of docs/security/protocol.md that this program speaks. Parties refuse peers of other versions.
+ * The version of docs/security/protocol.md that this release implements. Parties refuse peers of other
+ * versions.
  */
 export const PROTOCOL_VERSION = 5;
 
@@ -28,8 +29,9 @@ export const MAX_SHARINGS = 64;
 export const MAX_PARTIES = 64;
 
 /**
- * Maximum length of a name in a frame: operation, step, round, party, place or descriptor field. The name of
- * an operation has the id of a request, the number of an attempt with up to 16 digits, and some words.
+ * Maximum length of a name in a frame: an operation, step, round, party, descriptor field, or the round in
+ * which a party waits (`place`). The name of an operation has the id of a request, the number of an attempt
+ * with up to 16 digits, and some words.
  */
 export const MAX_LABEL = 128;
 
@@ -85,7 +87,7 @@ const roundHeader = z.strictObject({
   sid: bytesField(DIGEST_BYTES),
   step: label,
   round: label,
-  /** Length of each part in bytes; null: the message does not have this part. */
+  /** Length of each part in bytes, or null if the message does not have this part. */
   broadcast: partLength,
   direct: partLength,
 });
@@ -206,7 +208,7 @@ export function decodeFrame(bytes: Uint8Array): Frame {
   }
 }
 
-/** Decodes a hello of another protocol version; `undefined`: `head` is something else. */
+/** Decodes a hello of another protocol version. Returns undefined if `head` is something else. */
 function asForeignHello(head: Uint8Array): ForeignHelloFrame | undefined {
   try {
     const { operation, version } = decodeAs(foreignHello, head, HEADER_MAX_BYTES);

@@ -13,9 +13,7 @@ import { type HeldSharing, ofPeer, type PeerMap, peerMap } from './run.js';
 const SHOWN_DIFFERENCES = 5;
 const HINT = 'start every party with the same version, configuration, key and message';
 
-/**
- * The error for a peer whose program speaks another version of the protocol, or of the transport below it.
- */
+/** The error for a peer that runs another version of the protocol, or of the transport below it. */
 export const versionsDiffer = (
   peer: PartyName,
   theirs: number,
@@ -69,7 +67,7 @@ export function chooseSharing(hellos: PeerMap<HelloFrame>): HeldSharing | undefi
   });
 }
 
-/** The highest epoch of a sharing that each participant lists; 0: it lists none. */
+/** The highest epoch of a sharing that each participant lists, or 0 if it lists none. */
 export const highestEpochs = (hellos: PeerMap<HelloFrame>): PeerMap<number> =>
   peerMap(hellos.keys(), (party) => Math.max(0, ...ofPeer(hellos, party).sharings.map(({ epoch }) => epoch)));
 

@@ -4,11 +4,11 @@ import type { MpcError, PartyName } from '../../core/errors.js';
 /** Authenticated, reliable, ordered delivery of byte strings between the parties of the cluster. */
 export interface Network {
   readonly self: PartyName;
-  /** All parties of the cluster, this one included. Further ones may join them at any time. */
+  /** All parties of the cluster, this one included. Further parties may be added at any time. */
   readonly parties: readonly PartyName[];
   /**
-   * Queues `bytes`, which the caller must not change afterwards. The network limits what waits for a peer:
-   * one that takes too little is lost. Rejects with `PEER_LEFT` while the peer is lost.
+   * Queues `bytes`, which the caller must not change afterwards. The network limits the queue for each peer,
+   * and a peer that receives too slowly counts as lost. Rejects with `PEER_LEFT` while the peer is lost.
    */
   send(to: PartyName, bytes: Uint8Array): Promise<void>;
   /** Passes all later messages and losses to `handler`, until the returned function is called. */

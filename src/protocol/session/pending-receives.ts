@@ -43,7 +43,10 @@ export class PendingReceives {
     });
   }
 
-  /** Calls the `ready` function of every wait. Throws what it throws. */
+  /**
+   * Calls the `ready` function of every wait. An error that such a function throws is passed on to the
+   * caller.
+   */
   poll(): void {
     for (const wait of this.#waits) wait.poll();
   }

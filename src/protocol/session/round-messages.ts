@@ -12,7 +12,7 @@ import { type AnyRound, DIGEST_BYTES, directRound, type Round } from './run.js';
 
 interface Stored {
   readonly frame: RoundFrame;
-  /** The whole frame as received. Tells a repetition from a second message. */
+  /** The whole frame as received. It is kept to distinguish a repetition from a different second message. */
   readonly bytes: Uint8Array;
 }
 

@@ -18,7 +18,7 @@ export const peerMap = <T>(peers: Iterable<PartyName>, value: (peer: PartyName) 
 export const toEach = <T>(peers: Iterable<PartyName>, message: T): PeerMap<T> =>
   peerMap(peers, () => message);
 
-/** As {@link peerMap}, but waits for all values, which are computed concurrently. */
+/** Like {@link peerMap}, but waits for all values, which are computed concurrently. */
 export async function peerMapAsync<T>(
   peers: Iterable<PartyName>,
   value: (peer: PartyName) => Promise<T>,
@@ -53,7 +53,7 @@ export interface Round<B, D> {
 
 export type AnyRound = Round<unknown, unknown>;
 
-/** What a party receives from each peer in a round `R`: its one part, or both. */
+/** The message that a party receives from each peer in a round `R`: the round's only part, or both parts. */
 export type MessageOf<R> =
   R extends Round<infer B, infer D>
     ? [D] extends [never]
@@ -145,7 +145,7 @@ export interface Run {
   readonly sid: Uint8Array;
   /** The newest sharing that every participant holds; `undefined` when the hellos listed none. */
   readonly sharing?: HeldSharing | undefined;
-  /** The highest epoch of a sharing that each participant lists in its hello; 0: it lists none. */
+  /** The highest epoch of a sharing that each participant lists in its hello, or 0 if it lists none. */
   readonly epochs: PeerMap<number>;
   /** Aborted when the session fails or its caller cancels it. */
   readonly signal: AbortSignal;
@@ -209,8 +209,8 @@ export interface Run {
   compute<I, O>(job: Job<I, O>, input: I, options?: { readonly toTheEnd?: boolean }): Promise<O>;
 
   /**
-   * From now on, if the session fails, its caller gets the error that `describe` returns. Peers are told the
-   * failure itself.
+   * From this call on, if the session fails, its caller gets the error that `describe` returns. Peers still
+   * receive the original failure.
    */
   onFailure(describe: (failure: MpcError) => MpcError): void;
 

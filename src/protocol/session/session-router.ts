@@ -16,17 +16,18 @@ const EARLY_OPERATIONS = 64;
 const EARLY_BYTES = 8 * 1024 * 1024;
 
 /**
- * Limit for each peer on the control messages that are being handled, in bytes. Each counts with
- * `HANDLING_BYTES` more than it has: so there are at most 1,023, since each may wait for something, and
- * Node.js looks through all that wait for one signal. The requests that a daemon keeps of a peer need a third
- * of it.
+ * Limit for each peer on the control messages that are being handled, in bytes. Each message counts as its
+ * own size plus `HANDLING_BYTES`, so there are at most 1,023 messages. Their number must be limited because
+ * each may wait for something, and Node.js scans all listeners that wait for the same signal. The requests
+ * that a daemon keeps for one peer need a third of this limit.
  */
 const HANDLED_BYTES = 64 * 1024 * 1024;
 const HANDLING_BYTES = 64 * 1024;
 
 /**
- * Hello, hello echo, first round and abort. A fifth frame breaks the protocol; it is kept so that its sender
- * is named.
+ * Limit for each peer on the frames kept for one operation that is not open yet. An honest peer sends at most
+ * four: hello, hello echo, first round and abort. A fifth frame breaks the protocol, and is kept so that its
+ * sender can be named.
  */
 const EARLY_FRAMES = 5;
 
@@ -36,20 +37,21 @@ const ENDED_OPERATIONS = 1024;
 /** Maximum number of refused operations that are remembered for each peer. */
 const REFUSED_OPERATIONS = 64;
 
-/** What this party needs to answer a hello for an operation that it does not run with the sender. */
+/** The data that this party needs to answer a hello for an operation that it does not run with the sender. */
 type Answering = Pick<Channel, 'operation' | 'hello' | 'answered'>;
 
 export interface SessionRouterOptions {
-  /** Logs that something of a peer was dropped which no honest peer sends. */
+  /** Called to log that a peer's frame was dropped, and that no honest peer sends such a frame. */
   readonly notice?: Notice;
   /** Called when a peer has aborted an operation that is not open here. Opening it shows the reason. */
   readonly abortedEarly?: (operation: string) => void;
   /**
-   * Receives the control messages of peers. Errors that it throws are logged. Resolves when nothing holds the
-   * message any more: a peer with too many that are not yet handled gets further ones dropped.
+   * Receives the control messages of peers. Errors that it throws are logged. Its result must resolve when
+   * nothing holds the message any more. While a peer has too many messages that are not yet handled, its
+   * further messages are dropped.
    */
   readonly control?: (from: PartyName, subject: string, body: Uint8Array) => unknown;
-  /** Called when a peer is lost, after the open operations have been told. */
+  /** Called when a peer is lost, after the open operations have been notified. */
   readonly lost?: (peer: PartyName, error: MpcError) => void;
   /**
    * Called for a peer's hello in an operation that has been neither opened nor ended here. If it returns an
@@ -113,14 +115,14 @@ export class SessionRouter {
 
   /**
    * Sends a control message with a body of at most `MAX_CONTROL` bytes. Resolves when the network has
-   * accepted it, which keeps it until the peer is there. Nothing confirms that the peer has handled it.
-   * Rejects with `PEER_LEFT` when the peer is lost.
+   * accepted the message. The network keeps it until the peer is connected. Nothing confirms that the peer
+   * has handled it. Rejects with `PEER_LEFT` when the peer is lost.
    */
   async sendControlMessage(to: PartyName, subject: string, body: Uint8Array): Promise<void> {
     await this.network.send(to, encodeFrame({ kind: 'control', subject, body }));
   }
 
-  /** Tells the peers of every open operation whom this party waits for. */
+  /** Notifies the peers of every open operation of the parties that this party waits for. */
   announceWaiting(): void {
     for (const channel of this.#open.values()) channel.announceWaiting();
   }
@@ -173,12 +175,15 @@ export class SessionRouter {
     }
   }
 
-  /** A handler has thrown, which is a bug. */
+  /** Logs that a handler has thrown, which is a bug. */
   #noteFailure(from: PartyName, error: unknown): void {
     this.#notice(from, `an event whose handler failed (${printable(asMpcError(error).message, 100)})`);
   }
 
-  /** Decodes a frame. Every operation with a peer that sends something else fails, naming the peer. */
+  /**
+   * Decodes a frame. If the bytes are not a valid frame, every open operation with that peer fails, and names
+   * the peer as the culprit.
+   */
   #decode(from: PartyName, bytes: Uint8Array): Frame | undefined {
     try {
       return decodeFrame(bytes);
@@ -209,11 +214,12 @@ export class SessionRouter {
     if (isHello(frame) && hasAbort(operations.get(frame.operation))) operations.delete(frame.operation);
     const kept = operations.get(frame.operation) ?? [];
     if (kept.length >= EARLY_FRAMES || kept.some((other) => equalBytes(other, bytes))) return;
-    // Copy: the network's array may be a small part of a large buffer.
+    // Copy the bytes, because the network's array may be a small part of a large buffer.
     operations.set(frame.operation, [...kept, Uint8Array.from(bytes)]);
     while (operations.size > EARLY_OPERATIONS || sizeOf(operations) > EARLY_BYTES) {
       const [oldest = ''] = operations.keys();
-      // An honest peer aborts the session that it has opened early for a request that this party has refused.
+      // Dropping an aborted operation is not logged, because honest peers cause this too: a peer opens a
+      // session early for a request, and aborts it when this party refuses the request.
       const isOver = hasAbort(operations.get(oldest));
       operations.delete(oldest);
       if (isOver) continue;
@@ -226,8 +232,8 @@ export class SessionRouter {
   }
 
   /**
-   * Whether this party refuses the operation of `frame`. The peer is told once, and all its later frames for
-   * the operation are dropped.
+   * Whether this party refuses the operation of `frame`. The peer is notified once, and all its later frames
+   * for the operation are dropped.
    */
   #refuses(from: PartyName, frame: OperationFrame): boolean {
     const { operation } = frame;
@@ -266,7 +272,7 @@ export class SessionRouter {
   }
 
   #lost(peer: PartyName, error: MpcError): void {
-    // Of the kept frames only an abort still matters: it tells why the peer has left.
+    // Of the kept frames only an abort still matters, because it explains why the peer has left.
     const operations = this.#early.get(peer) ?? new Map<string, Uint8Array[]>();
     for (const [operation, frames] of operations) if (!hasAbort(frames)) operations.delete(operation);
     // When the peer returns it is a new process, which does not know what was refused.

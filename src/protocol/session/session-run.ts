@@ -187,7 +187,7 @@ export class SessionRun implements Run {
     this.#describe = describe;
   }
 
-  /** What the session's caller gets in the place of `failure`. */
+  /** Returns the error that the session's caller gets instead of `failure`. */
   describe(failure: MpcError): MpcError {
     return this.#describe(failure);
   }
@@ -211,8 +211,8 @@ export class SessionRun implements Run {
   }
 
   /**
-   * Resolves when all callbacks of {@link onArrival} have finished. A failed session waits for them: jobs
-   * that run to the end may still have consequences, such as a void set-up.
+   * Resolves when all callbacks of {@link onArrival} have finished. A failed session waits for them, because
+   * jobs that run to the end may still have consequences, such as invalidating a pairwise setup.
    */
   async idle(): Promise<void> {
     await Promise.allSettled(this.#begun);
@@ -227,7 +227,8 @@ export class SessionRun implements Run {
   ): Promise<PeerMap<T>> {
     const unknown = [...sent.keys(), ...from].filter((party) => !this.peers.includes(party));
     invariant(unknown.length === 0, `not participants of this session: ${unknown.join(', ')}`);
-    // Otherwise this party could get two rounds ahead of another, which would blame it.
+    // Rounds must not overlap. Otherwise this party could get two rounds ahead of a peer, which would then
+    // blame this party.
     invariant(!this.#exchanging, `${placeOf(round)} starts before the last round has ended`);
     this.#exchanging = true;
     try {

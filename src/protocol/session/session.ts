@@ -1,6 +1,15 @@
 /**
  * Opens a session: the participants exchange hellos, check that they agree, and derive the session's
  * identifier.
+ *
+ * This folder implements the sessions in which all protocols run (docs/security/protocol.md §1):
+ *
+ * - `run.ts` is the interface that protocol code uses, and `session-run.ts` implements it.
+ * - `session-router.ts` routes frames from the network (`network.ts`) to the open operations, and `frames.ts`
+ *   encodes them.
+ * - `channel.ts` exchanges the frames of one operation, with `hello.ts`, `round-messages.ts` and
+ *   `pending-receives.ts`.
+ * - `blame.ts` creates the errors that name the parties that caused a failure.
  */
 
 import { whenAborted } from '../../core/abort-signal.js';
@@ -11,7 +20,10 @@ import type { AnyRound, Compute, HeldSharing, Progress, Run } from './run.js';
 import type { SessionRouter } from './session-router.js';
 import { SessionRun } from './session-run.js';
 
-/** Printable, because error messages show both values when they differ. Bytes are given in hex. */
+/**
+ * A value in a descriptor. It is printable, because error messages show both values when they differ. Bytes
+ * are given in hex.
+ */
 export type DescriptorValue = string | number;
 
 /** Everything that the participants must agree on. Errors list differences in the order of the fields. */
@@ -19,13 +31,13 @@ export type Descriptor = Readonly<Record<string, DescriptorValue>>;
 
 export interface SessionOptions {
   /**
-   * Tells concurrent operations apart. Unique in the life of a process; printable ASCII, at most 128
-   * characters.
+   * The name that distinguishes this operation from concurrent ones. It must be unique in the life of a
+   * process, and consist of at most 128 printable ASCII characters.
    */
   readonly operation: string;
   /** Participants, this party included. The session takes them in the order of their names. */
   readonly parties: readonly PartyName[];
-  /** The session adds the field `parties`. */
+  /** The values that the participants must agree on. The session adds the field `parties`. */
   readonly descriptor: Descriptor;
   /** Sharings held, newest first; absent or empty where there is no key yet. */
   readonly sharings?: readonly HeldSharing[];
@@ -41,10 +53,10 @@ export interface SessionOptions {
  * Opens a session, runs `body` in it, and returns what `body` returns.
  *
  * The first failure, here or at a peer, ends the session: everything that `body` waits for is rejected with
- * it, the peers are told, and it is thrown. Errors: `DISAGREEMENT` when descriptors differ, `EQUIVOCATION`
- * when the participants received different hellos, `PEER_LEFT`, `PEER_ABORTED`, `PROTOCOL` and `TIMEOUT` as
- * in docs/security/protocol.md §11, and what `body` threw. A failure after `body` has received its last
- * message does not affect the result.
+ * that failure, the peers are notified, and the failure is thrown. Errors: `DISAGREEMENT` when descriptors
+ * differ, `EQUIVOCATION` when the participants received different hellos, `PEER_LEFT`, `PEER_ABORTED`,
+ * `PROTOCOL` and `TIMEOUT` as in docs/security/protocol.md §11, and any error that `body` threw. A failure
+ * after `body` has received its last message does not affect the result.
  */
 export async function withSession<T>(
   router: SessionRouter,
