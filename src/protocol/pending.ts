@@ -52,7 +52,8 @@ export interface Completed {
 
 /**
  * Looks for a sharing that all parties have stored and at least one holds as pending. All parties then
- * confirm that sharing. Returns undefined if there is none. All parties of the cluster take part.
+ * confirm that sharing. Returns undefined if there is none. All parties of the key's signing policy take
+ * part.
  */
 export async function completePending(
   run: Run,
