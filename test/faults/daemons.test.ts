@@ -1,6 +1,6 @@
-// Four daemons over TLS are asked for signatures by several callers at once, while they are killed and
-// started again at random moments and the shares renewed: every request ends signed or refused, none twice,
-// none in silence, and the audit logs agree.
+// Several callers request signatures from four daemons over TLS, while the daemons are killed and restarted
+// at random moments and the key is refreshed. Every request must end with a signature or an error, no request
+// may be signed twice, and the audit logs must agree.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
@@ -19,36 +19,45 @@ const PARTIES = ['alice', 'bob', 'charlie', 'dave'];
 const makeFolder = clusterFolders();
 
 const SIGNATURES = either(24, 150);
-/** Callers at each party, each of which asks again as soon as it has been answered. */
+/** The number of callers at each party. Each sends its next request as soon as it has an answer. */
 const CALLERS = 2;
-/** Who keeps a pool of presignatures: they are made anew after every kill, and that is much of the work. */
+/**
+ * The parties that keep a pool of presignatures. There are few, because pools are refilled after every kill,
+ * which takes much of the test's time.
+ */
 const WITH_POOL = ['alice'];
-/** So many requests, from and below, are made between two kills, two refreshes, two cuts of a line. */
+/**
+ * The number of requests between two kills, two refreshes, and two cut connections. Each range includes its
+ * lower bound and excludes its upper bound.
+ */
 const BETWEEN = {
   kills: [5, 11],
   refreshes: either([12, 16] as const, [25, 40] as const),
   cuts: [1, 4],
 } as const;
-/** How long the next of these may take to come: daemons that were killed have much to do. */
+/**
+ * How long to wait for the next of these events. The limit is generous, because restarted daemons have a lot
+ * of work to do.
+ */
 const LONGEST_SECONDS = 600;
 
 /**
- * What a request that did not end well may end with, while daemons are killed: somebody was not there any
- * more, or went on to use the key alone, because it had not learnt yet that somebody was not there.
+ * The error codes with which a request may fail while daemons are being killed. Either a party was gone, or a
+ * party went on to use the key exclusively because it had not yet learned that another party was gone.
  */
 const FAIR_ENDS: readonly ErrorCode[] = ['UNREACHABLE', 'PEER_LEFT', 'PEER_ABORTED', 'DISAGREEMENT'];
 
 interface Asked {
   readonly self: PartyName;
-  /** Of a signature. */
+  /** The message to sign. It is undefined for a refresh. */
   readonly message?: string;
-  /** Once the daemon has said it. */
+  /** The request id, once the daemon has reported it. */
   id?: string;
   signature?: string;
   error?: MpcError;
 }
 
-/** Requests, and what befalls the daemons meanwhile. */
+/** Sends requests while it kills daemons, refreshes the key and cuts connections. */
 class Storm {
   readonly #daemons: DaemonProcesses;
   readonly #chance: Chance;
@@ -56,7 +65,7 @@ class Storm {
   readonly #proxies: readonly TcpProxy[];
   readonly #configs: (self: PartyName) => readonly string[];
   readonly asked: Asked[] = [];
-  /** Who is being killed or started just now. */
+  /** The parties that are currently being killed or restarted. */
   readonly #down = new Set<PartyName>();
   kills = 0;
   cuts = 0;
@@ -81,7 +90,7 @@ class Storm {
     this.#configs = configs;
   }
 
-  /** Until all signatures have been asked for and every caller has been answered. */
+  /** Runs until all signatures have been requested, and every caller has its answer. */
   async rage(): Promise<void> {
     const callers = PARTIES.flatMap((self) => Array.from({ length: CALLERS }, () => this.#call(self)));
     await Promise.all([
@@ -100,7 +109,10 @@ class Storm {
     return this.#signaturesAsked >= SIGNATURES;
   }
 
-  /** Does `act` whenever some more signatures have been asked for, until they all have. */
+  /**
+   * Runs `act` each time that a random number of further signatures has been requested, until all have been
+   * requested.
+   */
   async #nowAndThen([from, below]: readonly [number, number], act: () => Promise<void>): Promise<void> {
     for (let next = 0; ; ) {
       next = this.#signaturesAsked + this.#chance.between(from, below);
@@ -132,7 +144,7 @@ class Storm {
     return [self, ...others.slice(0, this.#quorum - 1)];
   }
 
-  /** Makes a request as soon as its daemon is up, and notes how it ends. */
+  /** Sends a request as soon as its daemon is running, and records the result. */
   async #ask(asked: Asked, request: (asked: Asked, emit: EventSink) => Promise<unknown>): Promise<void> {
     await until(() => !this.#down.has(asked.self), `${asked.self} is up`, LONGEST_SECONDS);
     this.asked.push(asked);
@@ -180,7 +192,10 @@ const isEnd = (record: AuditRecord): boolean =>
   ['done', 'failed', 'undecided'].includes(record.event) ||
   (record.event === 'decided' && record.decision === 'rejected');
 
-/** Checks that all that was asked for is accounted for in the logs, and alike. */
+/**
+ * Checks that every request has a final record in the audit logs, and that the logs agree with each other and
+ * with the answers.
+ */
 function assertAccounted(
   asked: readonly Asked[],
   logs: ReadonlyMap<PartyName, readonly AuditRecord[]>,
@@ -200,7 +215,8 @@ function assertAccounted(
     }
   }
   for (const { self, id, signature, error, message } of asked) {
-    // Without an id its daemon was gone before it has recorded anything, or has refused to ask for it.
+    // A request has no id if its daemon was killed before it recorded anything, or refused to start the
+    // request.
     if (id === undefined) assert.ok(error, `${message} has neither an id nor an error`);
     else {
       const end = about(logs.get(self)!, id).at(-1);
@@ -212,7 +228,7 @@ function assertAccounted(
 }
 
 interface Kind {
-  /** How many of the four sign. */
+  /** The number of parties, out of four, that must sign. */
   readonly quorum: number;
   readonly multiplication: 'ot' | 'paillier';
   readonly isCut?: boolean;
@@ -278,6 +294,6 @@ async function endure(t: TestContext, kind: Kind): Promise<void> {
   if (isCut) count(t, 'lines between daemons cut', cuts);
 }
 
-describe('signatures of daemons that are killed and started again are all accounted for', () => {
+describe('every request is accounted for while daemons are killed and restarted', () => {
   for (const kind of either(KINDS.slice(0, 1), KINDS)) test(textOf(kind), (t) => endure(t, kind));
 });

@@ -1,5 +1,6 @@
-// A client pays over HTTPS with idempotency keys, and repeats whatever fails. Daemons are killed at random
-// moments, also the one that it asks. Each payment is signed once and counted once.
+// A client pays over HTTPS with idempotency keys, and retries every call that fails. Daemons are killed at
+// random moments, including the one that the client calls. Each payment must be signed once, and counted once
+// in the spend totals.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -25,18 +26,21 @@ import { Chance, count, either } from '../support/torture.js';
 import { until } from '../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
-/** How many payments a key on each curve makes. */
+/** The number of payments for the key on each curve. */
 const PAYMENTS: Readonly<Record<CoinCurve, number>> = either(
   { secp256k1: 48, Ed25519: 24, 'BIP-340': 0 },
   { secp256k1: 1000, Ed25519: 300, 'BIP-340': 300 },
 );
-/** Payments that the client has under way at a time. */
+/** The number of payments that the client has in progress at a time. */
 const AT_A_TIME = 6;
-/** So many payments, from and below, begin between two kills. */
+/**
+ * The number of payments that begin between two kills. The range includes its lower bound and excludes its
+ * upper bound.
+ */
 const BETWEEN_KILLS = either([6, 12] as const, [6, 24] as const);
-/** Who is killed together. Each group has its turn before any has another one. */
+/** The groups of parties that are killed together. Every group is used once before any is used again. */
 const VICTIMS = [['alice'], ['bob'], ['charlie'], ['alice', 'bob'], ['bob', 'charlie'], ['alice'], PARTIES];
-/** How long one payment may take, with all its repetitions. */
+/** How long one payment may take, including all retries. */
 const LONGEST_SECONDS = 600;
 
 const rulesFor = ({ rule }: Coin) => [
@@ -58,21 +62,24 @@ interface Reply {
 
 interface Payment {
   readonly idempotencyKey: string;
-  /** With 18 decimals, whatever the coin is. */
+  /** The amount with 18 decimals, for every coin. */
   readonly amount: bigint;
   readonly message: Buffer;
-  /** All that the daemon has answered to it. */
+  /** All replies of the daemon for this payment. */
   readonly replies: Reply[];
 }
 
-/** No two payments have the same amount, so that one counted twice does not make up for another. */
+/**
+ * Creates a payment with a unique amount. Otherwise, a payment that is counted twice could hide another that
+ * is not counted at all.
+ */
 function paymentOf(coin: Coin, key: Uint8Array, number: number): Payment {
   const amount = BigInt(number + 1) * parseEther('0.0001');
   const message = Buffer.from(coin.payment(key, formatEther(amount)));
   return { idempotencyKey: `invoice-${number}`, amount, message, replies: [] };
 }
 
-/** A program that knows nothing but HTTPS. */
+/** A client application that uses only the HTTPS API. */
 class Shop {
   readonly #url: string;
   readonly #ca: Buffer;
@@ -85,7 +92,7 @@ class Shop {
     this.#authorization = `Bearer ${token}`;
   }
 
-  /** Orders the payment again and again, until it is signed or undecided. */
+  /** Submits the payment repeatedly, until it is signed or its outcome is reported as unknown. */
   async pay(payment: Payment): Promise<void> {
     const deadline = performance.now() + LONGEST_SECONDS * 1000;
     for (; ; this.repetitions += 1) {
@@ -124,7 +131,9 @@ class Shop {
   }
 }
 
-/** Waits until the audit log of `self` has one more record `signing`, or until none is to come. */
+/**
+ * Waits until the audit log of `self` has a new `signing` record, or until `isOver` says that none will come.
+ */
 async function nextSigning(daemons: DaemonProcesses, self: PartyName, isOver: () => boolean): Promise<void> {
   await using log = await open(join(daemons.stateOf(self), AUDIT_FILE));
   const { size } = await log.stat();
@@ -136,7 +145,9 @@ async function nextSigning(daemons: DaemonProcesses, self: PartyName, isOver: ()
   await until(async () => isOver() || (await hasCome()), `${self} signs`, LONGEST_SECONDS);
 }
 
-/** Has the shop make all payments, and kills daemons in the middle of them. Returns the number of kills. */
+/**
+ * Lets the shop make all payments, and kills daemons while they are in progress. Returns the number of kills.
+ */
 async function storm(
   daemons: DaemonProcesses,
   shop: Shop,
@@ -145,7 +156,8 @@ async function storm(
 ): Promise<number> {
   let [begun, ended, allowed, kills] = [0, 0, 0, 0];
   const pay = async (): Promise<void> => {
-    // Otherwise the two parties that are left would sign all the rest while the third starts.
+    // Start only as many payments as are allowed before the next kill. Otherwise, the two remaining parties
+    // would sign all payments while the third restarts.
     while (
       await until(() => begun < allowed || begun === payments.length, 'the next kill', LONGEST_SECONDS)
     ) {
@@ -162,7 +174,8 @@ async function storm(
       allowed = Math.min(payments.length, allowed + chance.between(BETWEEN_KILLS[0], BETWEEN_KILLS[1]));
       const last = allowed - chance.between(0, AT_A_TIME);
       await until(() => begun >= last, `${last} payments have begun`, LONGEST_SECONDS);
-      // A signing takes a few milliseconds, so every second kill waits for a share that is about to leave.
+      // A signing takes only a few milliseconds, so random kills seldom hit it. Half of the kills therefore
+      // wait until a partial signature is about to be sent.
       if (chance.between(0, 2) === 0) await sleep(chance.between(0, 80));
       else await nextSigning(daemons, chance.pick(PARTIES), () => ended === allowed);
       await Promise.all(victims.map((self) => daemons.kill(self)));
@@ -177,7 +190,10 @@ async function storm(
 
 const distinct = <T>(all: readonly T[]): T[] => [...new Set(all)];
 
-/** The records of one party about each payment, whatever the ids of its requests are. */
+/**
+ * Groups one party's audit records by payment. Payments are matched by message hash, so their request ids do
+ * not matter.
+ */
 function recordsOf(
   records: readonly AuditRecord[],
   payments: readonly Payment[],
@@ -195,7 +211,7 @@ function recordsOf(
   return found;
 }
 
-/** How many signings had begun and not ended at a party when its daemon was killed. */
+/** Counts the signings that were in progress at some party when its daemon was killed. */
 function cutOffIn(logs: readonly (readonly AuditRecord[])[]): number {
   const cutOff = new Set<string>();
   for (const records of logs) {
@@ -248,7 +264,7 @@ async function payThroughKills(context: TestContext, curve: CoinCurve): Promise<
 
   const kills = await storm(daemons, shop, payments, new Chance(context));
   const { repetitions } = shop;
-  // The shop has lost its books, and orders everything once more.
+  // Submit all payments once more, as a shop would that has lost its records.
   for (const payment of payments) await shop.pay(payment);
   await daemons.atRest();
   await daemons.stopAll();
@@ -261,8 +277,8 @@ async function payThroughKills(context: TestContext, curve: CoinCurve): Promise<
     const answered = replies.flatMap(({ signatures = [] }) => signatures);
     const logged = records.flatMap((record) => (record.event === 'done' && record.signatures) || []);
     const signatures = distinct([...answered.map(({ der, signature }) => der ?? signature), ...logged]);
-    // No reason that docs/develop/requests.md names for `undecided` applies: all daemons come back, with
-    // their own folders.
+    // No outcome may be unknown. None of the reasons for `undecided` in docs/develop/requests.md applies,
+    // because all daemons restart with their own state folders.
     assert.ok(!replies.some(({ code }) => code === 'UNDECIDED'), told);
     assert.equal(signatures.length, 1, told);
     assert.ok(answered.length > 0 && coin.isSigned(key, message, Buffer.from(signatures[0]!, 'hex')), told);

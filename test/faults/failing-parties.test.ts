@@ -1,5 +1,5 @@
-// A party that is killed, frozen, cut off, stuck or interrupted in any step: the others end in time, with
-// status 3 and its name, and no half-written file stays behind.
+// Tests ceremonies in which one party is killed, frozen, cut off, stuck or interrupted during any step. The
+// other parties must exit in time with status 3 and name that party, and no half-written file may remain.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
@@ -25,32 +25,35 @@ import { Chance, count, either } from '../support/torture.js';
 const makeFolder = clusterFolders();
 
 /**
- * From the last sign of life of a party until the others have ended, on a machine that is busy with other
- * tests.
+ * The maximum time from a party's last sign of life until the other parties have exited. It includes an
+ * allowance for a machine that is busy with other tests.
  */
 const HEARTBEAT_LIMIT_MILLIS = DEFAULT_LIMITS.goneMillis + 15_000;
 
 interface Disaster {
   readonly parties: readonly PartyName[];
-  /** Steps of the ceremony in which it strikes. */
+  /** The ceremony steps in which the failure is injected, with one ceremony per step. */
   readonly steps: readonly StepName[];
-  /** Arguments of all parties. */
+  /** Additional command-line arguments for all parties. */
   readonly args?: readonly string[];
-  /** The victim's environment when it is to strike in `step`. */
+  /** Returns the victim's environment variables for a failure in `step`. */
   readonly env?: (step: StepName) => NodeJS.ProcessEnv;
   readonly strike: (victim: PartyProcess, lines: Lines) => Promise<void> | void;
-  /** What becomes of the victim. */
+  /** Checks how the victim's process has ended. */
   readonly victim: (ended: Ended, others: readonly PartyName[]) => void;
-  /** How the others end. */
+  /** The error codes with which the other parties may exit. */
   readonly codes: readonly ErrorCode[];
-  /** By when, milliseconds after the disaster. */
+  /** The time after the failure by which the other parties must have exited, in milliseconds. */
   readonly within: number;
 }
 
-/** These a party does by itself, in a moment. */
+/** The steps that a party performs on its own, and that take only a moment. */
 const BRIEF_STEPS: readonly StepName[] = ['policy', 'backup', 'verify', 'recover', 'backup-again'];
 
-/** In these nothing more may be needed of the victim: the others can have all that they want of it. */
+/**
+ * In these steps, the other parties may still succeed, because they may already have all that they need from
+ * the victim.
+ */
 const LAST_STEPS: readonly StepName[] = ['sign-again', 'backup-again'];
 
 async function befalls(t: TestContext, what: string, disaster: Disaster): Promise<void> {
@@ -68,7 +71,8 @@ async function befalls(t: TestContext, what: string, disaster: Disaster): Promis
     });
     const victim = running.find(({ self }) => self === name)!;
     const others = running.filter((party) => party !== victim);
-    // Whoever has not met the victim yet waits for it to come, as long as for anybody.
+    // Wait until all parties are connected. A party that has not yet met the victim would keep waiting for
+    // it, as it does for any party that starts late.
     await Promise.all(running.map((party) => party.begins('policy')));
     await victim.begins(step);
     await sleep(chance.between(0, BRIEF_STEPS.includes(step) ? 30 : 300));
@@ -98,22 +102,24 @@ async function befalls(t: TestContext, what: string, disaster: Disaster): Promis
   }
 }
 
-/** Checks that a party has ended with status 3, and named `victim` and nobody else. */
+/** Checks that a party has exited with status 3, and has named `victim` and no other party. */
 function assertNames(ended: Ended, victim: PartyName, codes: readonly ErrorCode[], context: string): void {
   const error = errorOf(ended);
   const told = `${context}: ${ended.stderr}`;
   assert.equal(ended.status, 3, told);
-  // Who is told by another before it noticed itself knows it from hearsay only.
+  // The list of culprits may be empty. A party that learns of the failure from a peer, before it notices the
+  // failure itself, has no evidence of its own.
   assert.ok(
     error.culprits.every((culprit) => culprit === victim),
     told,
   );
-  // All are receivers: a party that has given out its share does not know whether the victim could use it.
+  // `UNDECIDED` is also allowed. All parties are receivers, so a party that has sent its partial signature
+  // does not know whether the victim could use it.
   assert.ok([...codes, 'UNDECIDED'].includes(error.code), told);
   assert.match(unfolded(ended), new RegExp(`(^|\n)ecdsa-mpc: .*\\b${victim}\\b`), told);
 }
 
-/** All steps in the long form, and `step` in the short one. */
+/** Returns all steps in torture mode, and otherwise only `step`. */
 const stepsOr = (step: StepName): readonly StepName[] => either<readonly StepName[]>([step], STEPS);
 
 const was = (signal: NodeJS.Signals) => (victim: PartyProcess) => {
@@ -121,7 +127,7 @@ const was = (signal: NodeJS.Signals) => (victim: PartyProcess) => {
 };
 const isDead = ({ status }: Ended) => assert.equal(status, null);
 
-describe('in a ceremony', { concurrency: 5 }, () => {
+describe('the other parties of a ceremony exit in time, and name', { concurrency: 5 }, () => {
   test('a party that is killed', (t) =>
     befalls(t, 'killed', {
       parties: ['alice', 'bob', 'charlie'],
@@ -142,7 +148,7 @@ describe('in a ceremony', { concurrency: 5 }, () => {
       within: HEARTBEAT_LIMIT_MILLIS,
     }));
 
-  test('a party whose network is gone, and which takes the others to be', (t) =>
+  test('a party that loses its network connection', (t) =>
     befalls(t, 'cut off', {
       parties: ['alice', 'bob'],
       steps: stepsOr('setup'),
@@ -156,9 +162,9 @@ describe('in a ceremony', { concurrency: 5 }, () => {
       within: HEARTBEAT_LIMIT_MILLIS,
     }));
 
-  // Every peer answers its pings: nothing but the time-out can end this.
+  // The stuck party still answers pings, so only the timeout can end the ceremony.
   const timeoutSeconds = either(40, 120);
-  test('a party that lives and never gets on with its work', (t) =>
+  test('a party that stays connected but makes no progress', (t) =>
     befalls(t, 'stuck', {
       parties: ['alice', 'bob', 'charlie'],
       steps: either<readonly StepName[]>(['setup'], ['setup', 'sign', 'refresh', 'sign-again']),
@@ -166,12 +172,12 @@ describe('in a ceremony', { concurrency: 5 }, () => {
       env: (step) => ({ [STUCK_IN]: step }),
       strike: () => {},
       victim: (ended) => assert.ok([3, null].includes(ended.status), ended.stderr),
-      // The first to give up tells the others, who then name the same one.
+      // The first party that times out notifies the others, which then name the same stuck party.
       codes: ['TIMEOUT', 'PEER_LEFT'],
       within: (timeoutSeconds + 5) * 1_000,
     }));
 
-  test('a party that its user interrupts', (t) => {
+  test('a party that is interrupted by its user', (t) => {
     const signal = new Chance(t).pick(['SIGINT', 'SIGTERM', 'SIGHUP'] as const);
     return befalls(t, 'interrupted', {
       parties: ['alice', 'bob'],

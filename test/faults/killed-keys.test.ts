@@ -1,6 +1,6 @@
-// One-shot commands are killed at any moment, above all at and between the calls that change their state
-// folders. The next command can use what they leave: all parties still sign under the same public key, and no
-// share that the key needs is lost.
+// Kills one-shot commands at any moment, especially at and between the file system calls that change their
+// state folders. The next command must be able to use whatever they leave behind. All parties must still sign
+// under the same public key, and no share that the key needs may be lost.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readdirSync, rmSync } from 'node:fs';
@@ -19,20 +19,23 @@ import { Chance, count, either, TORTURE } from '../support/torture.js';
 
 const makeFolder = clusterFolders();
 
-/** Kills of one life, and the time after which it makes no further one. */
+/** A test starts no further round once it has reached this number of kills, or the time budget below. */
 const KILLS = 130;
 const BUDGET_MILLIS = 10 * 60_000;
 
 const shidsOf = (key: StoredKey | undefined): string[] =>
   (key?.sharings ?? []).map(({ sharing }) => toHex(sharing.shid));
 
-/** The lives of keys among some parties, whose processes are killed all the time. */
+/**
+ * Runs keys through their life cycle (generation, signing, recovery and refresh) while the parties' processes
+ * are killed repeatedly.
+ */
 class Lives {
   readonly #parties: readonly PartyName[];
   readonly #quorum: number;
   readonly #processes: KilledParties;
   readonly #chance: Chance;
-  /** The key that lives, as it was made. */
+  /** The result of generating the current key. */
   #key!: PrintedResult;
   #messages = 0;
   #backups = 0;
@@ -52,7 +55,7 @@ class Lives {
     return this.#processes.history;
   }
 
-  /** A key from its making on. */
+  /** Runs one key through its life cycle, starting with its generation. */
   async live(goesOn: () => boolean): Promise<void> {
     await this.keygen();
     const years = either(1, 3);
@@ -64,7 +67,10 @@ class Lives {
     }
   }
 
-  /** Makes the key, in new folders. Others may be left, on the way to it: pending ones, and of no harm. */
+  /**
+   * Generates the key in new state folders. Interrupted attempts may leave other keys behind, which are
+   * pending and harmless.
+   */
   async keygen(): Promise<void> {
     for (const self of this.#parties) await this.#processes.renewState(self);
     const ended = await this.#processes.insist(this.#parties, {
@@ -89,7 +95,10 @@ class Lives {
     await this.#assertLiving();
   }
 
-  /** Signs; mostly with a new set-up, for one of the quorum has lost those that it had. */
+  /**
+   * Signs a message. Usually, one party of the quorum first loses its pairwise setups, so that the signing
+   * has to create new ones.
+   */
   async sign(): Promise<void> {
     const quorum = this.#anyQuorum();
     const loser = this.#processes.stateOf(quorum[0]!);
@@ -101,8 +110,8 @@ class Lives {
   }
 
   /**
-   * The machine of a party is lost, and its share recovered on another, from a backup; a refresh has to
-   * follow.
+   * Simulates the loss of one party's machine, and recovers its share from a backup on a new machine. A
+   * refresh must follow.
    */
   async recover(): Promise<void> {
     const self = this.#chance.pick(this.#parties);
@@ -123,10 +132,13 @@ class Lives {
     await this.#assertHeld();
   }
 
-  /** A backup of one party's share in force, made by itself or with a refresh; the file. */
+  /**
+   * Backs up one party's current share, either with `backup create` or as part of a refresh. Returns the name
+   * of the file.
+   */
   async #backUp(self: PartyName, publicKey: string): Promise<string> {
     let file = '';
-    // What a try that was cut off has written stays.
+    // Use a new file name for each attempt, because the file of an interrupted attempt remains.
     const target = (option: string): string[] => {
       file = `backup-${++this.#backups}`;
       return [`--${option}to=${publicKey}`, `--${option}out=${file}`];
@@ -165,8 +177,8 @@ class Lives {
   }
 
   /**
-   * Checks that all parties hold good shares of one sharing, whether they know it or not; and returns their
-   * keys.
+   * Checks that all parties hold valid shares of a common sharing, whether or not they have confirmed it.
+   * Returns each party's stored key.
    */
   async #assertHeld(): Promise<StoredKey[]> {
     const keys = await Promise.all(
@@ -192,7 +204,10 @@ class Lives {
     return keys;
   }
 
-  /** Checks that all parties are at one again: they hold one sharing, in force, and nothing else is left. */
+  /**
+   * Checks that the parties agree again: they all hold the same single, confirmed sharing, and have no
+   * leftover files.
+   */
   async #assertWhole(): Promise<void> {
     for (const self of this.#parties) await this.#processes.assertTidy(self);
     const [first, ...others] = await this.#assertHeld();
@@ -202,7 +217,7 @@ class Lives {
     for (const { sharings } of [first!, ...others]) assert.ok(sharings[0]!.confirmed);
   }
 
-  /** Checks that, and that a quorum signs with it. */
+  /** Checks that the parties agree on one sharing, and that a quorum can sign with it. */
   async #assertLiving(): Promise<void> {
     await this.#assertWhole();
     await this.#assertSigning();
@@ -213,7 +228,7 @@ class Lives {
     this.#assertSigned(await this.#processes.together(quorum, ...this.#signing(quorum)));
   }
 
-  /** Checks by OpenSSL the last message's signature, which each of the quorum has got. */
+  /** Uses OpenSSL to verify the signature of the last message that each party of the quorum has received. */
   #assertSigned(quorum: readonly Ended[]): void {
     for (const ended of quorum) {
       const result = resultIn(ended);
@@ -225,7 +240,7 @@ class Lives {
 
 interface Cluster {
   readonly parties: readonly PartyName[];
-  /** How many of them sign. */
+  /** The number of parties that must sign. */
   readonly quorum: number;
   readonly multiplication: 'ot' | 'paillier';
 }
@@ -248,7 +263,7 @@ async function live(t: TestContext, { parties, quorum, multiplication }: Cluster
   count(t, 'keys’ parties killed', lives.kills);
 }
 
-describe('killed at any moment, they all sign under the same public key', { concurrency: 2 }, () => {
+describe('parties that are killed at any moment still sign under the same public key', { concurrency: 2 }, () => {
   const pair: Cluster = { parties: ['alice', 'bob'], quorum: 2, multiplication: 'ot' };
   test('two of two parties', (t) => live(t, pair));
   const trio: Cluster = { parties: ['alice', 'bob', 'charlie'], quorum: 2, multiplication: 'paillier' };

@@ -1,5 +1,6 @@
-// Lines between the parties that are cut, stalled, slow, or deliver bytes that nobody sent: TLS over them
-// ends, a new connection takes over, and every message arrives once and in order.
+// Tests network paths between parties that are cut, stalled or slow, or that deliver corrupted bytes. The TLS
+// connection must end, a new connection must take over, and every message must arrive exactly once and in
+// order.
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { test } from 'node:test';
@@ -21,7 +22,7 @@ import { until } from '../support/until.js';
 
 const makeFolder = clusterFolders();
 
-/** What befalls a line, by name. Each ends by itself. */
+/** The network failures that a proxy can inject, by name. Each failure is temporary. */
 const FAULTS: Readonly<Record<string, (proxy: TcpProxy, chance: Chance) => Promise<void> | void>> = {
   'cut at both ends': (proxy) => proxy.cut(),
   'cut at one end': (proxy) => proxy.cutNear(),
@@ -49,7 +50,7 @@ const FAULTS: Readonly<Record<string, (proxy: TcpProxy, chance: Chance) => Promi
   ),
 };
 
-/** What a line is like throughout, by name. */
+/** The conditions that apply to a network path for a whole ceremony, by name. */
 const LINES: Readonly<Record<string, (proxy: TcpProxy, chance: Chance) => void>> = {
   fast: () => {},
   'far away': (proxy, chance) => {
@@ -64,7 +65,7 @@ const LINES: Readonly<Record<string, (proxy: TcpProxy, chance: Chance) => void>>
   },
 };
 
-test('two parties finish although their line fails in every step', async (t) => {
+test('two parties complete a ceremony although their connection fails in every step', async (t) => {
   const chance = new Chance(t);
   const parties = ['alice', 'bob'];
   const kinds = either([chance.pick(Object.keys(LINES))], Object.keys(LINES));
@@ -97,10 +98,10 @@ test('two parties finish although their line fails in every step', async (t) => 
   }
 });
 
-// What is lost is waited for until the time is over.
+// If a message is lost, the test waits for it until this timeout.
 const TIMEOUT = { timeout: either(2, 20) * 60_000 };
 
-test('a line that fails again and again loses, repeats and alters no message', TIMEOUT, async (t) => {
+test('a repeatedly failing connection does not lose, repeat or alter any message', TIMEOUT, async (t) => {
   const chance = new Chance(t);
   const cluster = await TestCluster.create(['alice', 'bob']);
   const proxy = await TcpProxy.start(cluster.port('alice'));
@@ -122,14 +123,14 @@ test('a line that fails again and again loses, repeats and alters no message', T
     const faults = Object.keys(FAULTS);
     for (let number = 0; number < either(30, 400); number += 1) {
       await sleep(chance.between(0, 60));
-      // Each at least twice, the others as it comes; no long pauses here.
+      // Inject each failure twice, and then choose randomly. Skip the slow failures among the random choices.
       const fault = number < 2 * faults.length ? faults[number % faults.length]! : chance.pick(faults);
       if (/while/.test(fault) && number >= 2 * faults.length) continue;
       const { accepted, spoilt } = proxy;
       await FAULTS[fault]!(proxy, chance);
       if (!fault.startsWith('bytes')) continue;
       await until(() => proxy.spoilt > spoilt, 'bytes are spoilt');
-      // No message gets through what was spoilt: the connection ends, and there is another one.
+      // No message can pass after corrupted bytes, so the connection must end and a new one must be opened.
       await until(() => proxy.accepted > accepted, 'there is another connection');
     }
     proxy.cutAfter = Number.POSITIVE_INFINITY;

@@ -1,5 +1,6 @@
-// Daemons as processes over TLS: a key with an address on Ethereum gets other holders, while processes are
-// killed at any moment. In the end the new holders pay from the old address, and nobody else has a share.
+// Reshares an Ethereum key to different holders, with daemon processes that talk over TLS and are killed at
+// any moment. In the end, the new holders must be able to pay from the old address, and no other party may
+// have a share.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -20,7 +21,7 @@ const OLD = { threshold: 3, of: ['alice', 'bob', 'charlie', 'dave'] };
 const NEW = { threshold: 2, of: ['alice', 'erin', 'frank'] };
 const makeFolder = clusterFolders();
 
-/** Six daemons, and a key of the first four. */
+/** Starts six daemons, and creates a key that the first four hold. */
 async function start(name: string) {
   const fields = { multiplication: 'ot', policy: { threshold: 2, of: ALL } };
   const { cwd } = await makeFolder(name, ALL, fields);
@@ -41,7 +42,7 @@ const accountAt = async (daemons: DaemonProcesses, self: PartyName) =>
 const addressAt = async (daemons: DaemonProcesses, self: PartyName): Promise<string> =>
   (await accountAt(daemons, self)).address;
 
-/** Has `self` pay with the key, and checks from which address. */
+/** Signs a payment at `self`, and checks that it comes from `address`. */
 async function assertPays(daemons: DaemonProcesses, self: PartyName, address: string): Promise<void> {
   const account = await accountAt(daemons, self);
   const payment = { type: 'eip1559', chainId: 1, nonce: 9, gas: 21_000n, maxFeePerGas: 10n ** 9n } as const;
@@ -51,7 +52,7 @@ async function assertPays(daemons: DaemonProcesses, self: PartyName, address: st
   assert.equal(sender, address);
 }
 
-/** Who has a share, of those whose daemons run. */
+/** Returns those of `parties` that hold a share. Their daemons must be running. */
 async function holders(daemons: DaemonProcesses, parties = ALL): Promise<PartyName[]> {
   const found = await Promise.all(
     parties.map(async (self) => ((await daemons.order(self, 'keys', {})).keys.length > 0 ? [self] : [])),
@@ -59,7 +60,7 @@ async function holders(daemons: DaemonProcesses, parties = ALL): Promise<PartyNa
   return found.flat();
 }
 
-test('3 of 4 become 2 of 3, with one old party dead and two new ones, and pay from the old address', async () => {
+test('reshares from 3 of 4 to 2 of 3 with one holder down and two new ones, and keeps the address', async () => {
   const { daemons, address } = await start('one-dead');
   await assertPays(daemons, 'bob', address);
   await daemons.kill('dave');
@@ -73,7 +74,8 @@ test('3 of 4 become 2 of 3, with one old party dead and two new ones, and pay fr
   await until(async () => (await holders(daemons, running)).join() === NEW.of.join(), 'three holders');
   await assertPays(daemons, 'erin', address);
 
-  // Its machine comes back. The others do nothing with its share, and its user erases it.
+  // The old holder's machine comes back. The other parties do not accept its share, and its operator erases
+  // the share.
   await daemons.start('dave');
   await daemons.linked('dave');
   await assert.rejects(assertPays(daemons, 'dave', address));
@@ -84,11 +86,11 @@ test('3 of 4 become 2 of 3, with one old party dead and two new ones, and pay fr
   await daemons.stopAll();
 });
 
-// Long form only. In the short form, test/daemon/keys/reshare.test.ts ends parties in the middle of a
-// resharing.
+// These tests run only in torture mode. In a normal run, test/daemon/keys/reshare.test.ts covers parties that
+// stop in the middle of a resharing.
 describe('processes are killed while the holders change', () => {
   for (let life = 1; life <= either(0, 12); life += 1)
-    test(`life ${life}`, async (context) => {
+    test(`run ${life}`, async (context) => {
       const chance = new Chance(context);
       const { daemons, address } = await start(`life-${life}`);
       for (const [policy, parties] of [
@@ -106,11 +108,11 @@ describe('processes are killed while the holders change', () => {
           await sleep(chance.between(0, 1_500));
           await Promise.all(victims.map((self) => daemons.kill(self)));
           count(context, 'daemons killed', victims.length);
-          // The request waits for those who were killed.
+          // Restart the killed daemons, because the request waits for them.
           await daemons.startAll();
           await asked;
           await daemons.atRest();
-          // Confirmations are handed on now.
+          // Give the daemons time to pass on their confirmations.
           await sleep(500);
         }
         await assertPays(daemons, parties[1]!, address);

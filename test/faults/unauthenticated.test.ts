@@ -1,5 +1,5 @@
-// Strangers at every party's endpoint throughout a ceremony: it ends well, and the log has a few lines about
-// them.
+// Unauthenticated clients connect to every party throughout a ceremony. The ceremony must succeed, and the
+// log must have only a few lines about those clients.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,7 +20,10 @@ import { Chance, count, either } from '../support/torture.js';
 const makeFolder = clusterFolders();
 const FLOOD = 1_000;
 
-/** Sends one visitor after the other to `port`, in every manner; the number of visits. */
+/**
+ * Connects to `port` repeatedly until `stop` is aborted, cycling through all types of unauthenticated client.
+ * Returns the number of connections.
+ */
 async function knock(port: number, manners: readonly Visit[], stop: AbortSignal): Promise<number> {
   let visited = 0;
   for (; !stop.aborted; visited += 1) {
@@ -30,7 +33,7 @@ async function knock(port: number, manners: readonly Visit[], stop: AbortSignal)
   return visited;
 }
 
-test('a ceremony ends well although strangers come to every endpoint throughout', async (t) => {
+test('a ceremony succeeds although unauthenticated clients keep connecting to every party', async (t) => {
   const chance = new Chance(t);
   const sizes = either([2], [2, 3, 4]);
   for (const [round, size] of sizes.entries()) {

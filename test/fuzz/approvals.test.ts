@@ -1,6 +1,6 @@
 /**
- * Approval policies and personal approvals as others may send them: sound, or refused in the one way in which
- * they may.
+ * Fuzzes approval policies and passkey approvals, which come from untrusted senders. Each must be valid, or
+ * be refused with the expected error code.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -34,7 +34,7 @@ const values = fc.oneof(
   ),
 );
 
-test('a spoiled approval policy is another one that can judge, or a CONFIG error', () => {
+test('a mutated approval policy can be evaluated, or is refused with a CONFIG error', () => {
   const texts = fc.oneof(
     spoiledData<unknown>(fc.constant(file), values).map((value) => JSON.stringify(value)),
     spoiledText(fc.constant(JSON.stringify(file))),
@@ -60,7 +60,8 @@ test('a spoiled approval policy is another one that can judge, or a CONFIG error
       summaryOf(policy);
       assert.ok([...warningsOf(policy)].every((warning) => warning.length > 0));
       const { decision } = evaluatePolicy(policy, request, given, { now: new Date(), spent: () => '0' });
-      // No spoiled file lets one person of another name sign.
+      // `constructor` is not an approver, so there is only one real approval. It must not suffice unless a
+      // rule needs fewer than two.
       assert.notEqual(decision, policy.rules.some(({ approvals }) => approvals < 2) ? '' : 'approved');
     }),
     cases(),
@@ -68,7 +69,7 @@ test('a spoiled approval policy is another one that can judge, or a CONFIG error
   assert.ok(read > 0);
 });
 
-test('a spoiled approval is refused', () => {
+test('a mutated approval is refused', () => {
   const policy = parseApprovalPolicy(JSON.stringify(file), 'approvals.json');
   const id = '5a'.repeat(32);
   const decided = { person: 'ann', decision: 'approved', until: 9, policy: policy.hash } as const;

@@ -1,6 +1,6 @@
 /**
- * Audit logs, spoiled: what is read as a record is one in its only text, and all else is refused or told as a
- * fault.
+ * Fuzzes audit logs. A line is accepted only if it is the canonical text of its record. Everything else must
+ * be refused, or reported as a problem.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -29,7 +29,7 @@ after(remove);
 const lines = forgedLines('alice', everything('alice'));
 const records = lines.map((line) => JSON.parse(line) as Record<string, unknown>);
 
-/** The line of a record whose hash is right, whatever else it says. */
+/** Returns a record's line with a correct hash, however invalid its other fields are. */
 function lineOf(record: unknown): string {
   if (typeof record !== 'object' || record === null || Array.isArray(record)) return JSON.stringify(record);
   const { hash: _hash, ...rest } = record as Record<string, unknown>;
@@ -39,14 +39,14 @@ function lineOf(record: unknown): string {
   return JSON.stringify({ ...rest, hash: own });
 }
 
-/** Throws unless that is the one text of the record. */
+/** Throws unless `line` is the canonical text of `record`. */
 function isItsText(record: AuditRecord, line: Uint8Array): void {
   const { n, time, previous, hash: own, ...event } = record;
   const made = recordLine(event, { n: n - 1, hash: previous }, new Date(time));
   assert.deepEqual([Buffer.from(made.line), made.head], [Buffer.from(line), { n, hash: own }]);
 }
 
-test('a line', () => {
+test('a mutated line is a record in canonical form, or gives a short, printable error', () => {
   const value = fc.oneof(
     fc.jsonValue({ maxDepth: 3 }),
     fc.constantFrom<unknown>('alice', 'f'.repeat(64), 0, -0, 1e15),
@@ -72,19 +72,20 @@ test('a line', () => {
 });
 
 /**
- * Whether a log has what only a copy for `audit verify` may have: a CR, a byte order mark, empty lines, or
- * spaces around a line.
+ * Whether a log has formatting that `audit verify` tolerates in a copy, but that the daemon refuses: a CR, a
+ * byte order mark, empty lines, or spaces around a line.
  */
 const isResaved = (bytes: Uint8Array): boolean =>
   /\r|(^|\n)[\n\t \ufeff]|[\t ]\n/.test(Buffer.from(bytes).toString());
 
-test('a log', async () => {
+test('a mutated log is refused and left unchanged, or opens and then verifies', async () => {
   const path = join(folder, AUDIT_FILE);
   const honest = fc.nat(lines.length).map((length) => Buffer.from(textOf(lines.slice(0, length))));
   let opened = 0;
   await fc.assert(
     fc.asyncProperty(anythingFor(honest), async (bytes) => {
-      // The marker of an earlier case would show that this log has lost records.
+      // Remove the marker that an earlier test case has left. Otherwise, this log would appear to have lost
+      // records.
       rmSync(join(folder, 'last-write'), { force: true });
       writeFileSync(path, bytes, { mode: 0o600 });
       const { logs, faults } = await verifyLogs([path]);
@@ -95,7 +96,7 @@ test('a log', async () => {
         return assert.deepEqual(readFileSync(path), Buffer.from(bytes));
       }
       opened += 1;
-      // All that is left out is what has no newline.
+      // Opening the log may drop only the incomplete line after the last newline.
       const whole = bytes.subarray(0, bytes.lastIndexOf(10) + 1);
       assert.deepEqual(readFileSync(path).subarray(0, whole.length), Buffer.from(whole));
       assert.deepEqual((await verifyLogs([path])).faults, []);

@@ -1,4 +1,7 @@
-/** Backup files and recovery keys from anywhere: what they say, or a BACKUP or FILE error. */
+/**
+ * Fuzzes backup files and recovery keys. Each must be parsed correctly, or be refused with a BACKUP or FILE
+ * error.
+ */
 import assert from 'node:assert/strict';
 import { createPublicKey, generateKeyPairSync } from 'node:crypto';
 import { before, test } from 'node:test';
@@ -60,7 +63,7 @@ for (const scheme of SCHEMES) {
     const file = files.get(scheme)!;
     const plain = decode(file, 1 << 16) as { readonly [name: string]: PlainData };
     const shapes = spoiledData(fc.constant(plain), plainData as fc.Arbitrary<typeof plain>);
-    // The long parts are most of the places in the file: the others get their turn, too.
+    // Also mutate the file without its long fields. Otherwise, almost all mutations would hit those fields.
     const { rows: _rows, seeds: _seeds, ...head } = plain;
     const heads = spoiledData(fc.constant(head as typeof plain), plainData as fc.Arbitrary<typeof plain>);
     return fc.oneof(
@@ -70,7 +73,7 @@ for (const scheme of SCHEMES) {
     );
   };
 
-  test(`a spoiled ${scheme} backup is refused, or read, shown and judged`, () => {
+  test(`a mutated ${scheme} backup is refused, or can be parsed, described and verified`, () => {
     let read = 0;
     fc.assert(
       fc.property(spoiledFiles(), (file) => {
@@ -84,7 +87,7 @@ for (const scheme of SCHEMES) {
         assert.ok(JSON.stringify(describeBackup(backup)).length > 0);
         const x = unlessRefused(() => recoverShare(backup, keys.get(scheme)!.privateKey), isRefusal);
         x?.dispose();
-        // Verifying takes long: some of them.
+        // Verification is slow, so verify only every 16th backup.
         if (read % 16 !== 0) return;
         const verified = verify(statementOf(backup.subject, backup.recipient), backup.ciphertext);
         assert.equal(verified, Buffer.compare(file, files.get(scheme)!) === 0);
@@ -95,7 +98,7 @@ for (const scheme of SCHEMES) {
   });
 }
 
-test('the text of a backup is read from the hex of its bytes only', () => {
+test("the text form of a backup is accepted only if it is the hex of the backup's bytes", () => {
   const honest = fc.constantFrom(...SCHEMES).map((scheme) => backupToText(files.get(scheme)!));
   const others = fc.oneof(
     spoiledText(honest),
@@ -117,7 +120,7 @@ test('the text of a backup is read from the hex of its bytes only', () => {
   );
 });
 
-test('a backup that announces 4 GiB of anything allocates nothing near it', () => {
+test('a backup that declares a length of 4 GiB allocates less than 1 MiB', () => {
   for (const scheme of SCHEMES) {
     const file = files.get(scheme)!;
     for (const head of [0x5a, 0x7a, 0x9a, 0xba]) {
@@ -131,7 +134,7 @@ test('a backup that announces 4 GiB of anything allocates nothing near it', () =
   }
 });
 
-/** Keys of every kind that OpenSSL makes, good and bad ones, as PEM. */
+/** Generates PEM keys of all types that OpenSSL creates, both suitable and unsuitable as recovery keys. */
 function keyPems(): { publicPems: string[]; privatePems: string[] } {
   const pairs = [
     generateKeyPairSync('rsa', { modulusLength: 3072, publicExponent: 65537 }),
@@ -163,7 +166,7 @@ function keyPems(): { publicPems: string[]; privatePems: string[] } {
 
 const { publicPems, privatePems } = keyPems();
 
-test('a spoiled list of trustees is refused, or names different keys', () => {
+test('a mutated list of trustees is refused, or has distinct keys', () => {
   const pem = (scheme: Scheme): string =>
     createPublicKey(keys.get(scheme)!.privatePem).export({ type: 'spki', format: 'pem' }).toString();
   const file = { policy: { or: ['ann', 'ben'] }, keys: { ann: pem('rsa-oaep'), ben: pem('hpke-p256') } };
@@ -189,7 +192,7 @@ test('a spoiled list of trustees is refused, or names different keys', () => {
   );
 });
 
-test('a spoiled recovery key is refused, or can be used', () => {
+test('a mutated recovery key is refused, or can be used', () => {
   const pems = spoiledPem([...publicPems, ...privatePems]);
   const plaintext = new Uint8Array(32).fill(7);
   const info = new Uint8Array(32);
@@ -216,13 +219,13 @@ test('a spoiled recovery key is refused, or can be used', () => {
   assert.ok(seen.public > 0 && seen.private > 0);
 });
 
-test('a private key that was spoiled is not quoted in the error', () => {
+test('the error for a mutated private key does not quote the key', () => {
   const { privatePems } = keyPems();
   fc.assert(
     fc.property(fc.constantFrom(...privatePems), spoiled(fc.constant(new Uint8Array(60))), (pem, noise) => {
       const lines = pem.split('\n');
       lines[2] = Buffer.from(noise).toString('base64');
-      // Here and there it is a key all the same, if another one.
+      // Occasionally, the result is still a valid key, although a different one.
       unlessRefused(
         () => privateKeyFromPem(Buffer.from(lines.join('\n'))),
         (error) =>

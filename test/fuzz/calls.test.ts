@@ -1,6 +1,6 @@
 /**
- * Calls, declarations and ABI files, spoiled and at their limits: each is refused in words that can be shown,
- * or read as viem reads it.
+ * Fuzzes contract calls, function declarations and ABI files, and tests their limits. Each must be refused
+ * with a printable message, or be decoded in the same way as viem decodes it.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -33,7 +33,7 @@ import {
 
 const library = await loadLibrary();
 
-test('a spoiled call is refused, or is what viem encodes for its values', async () => {
+test("a mutated call is refused, or equals viem's encoding of its values", async () => {
   const calls = randomCall.chain((call) =>
     fc.tuple(fc.constant(call), spoiled(fc.constant(hexToBytes(call.data)))),
   );
@@ -45,7 +45,7 @@ test('a spoiled call is refused, or is what viem encodes for its values', async 
       );
       if (decoded?.facts.function !== 'run') return;
       for (const line of describe(decoded)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
-      // viem would repair a string that is not UTF-8.
+      // Treat strings as bytes, because viem would replace invalid UTF-8 in a string.
       const types = JSON.parse(JSON.stringify(inputs).replaceAll('string', 'bytes')) as typeof inputs;
       const rest = decoded.fields.find(({ name }) => name === 'unread bytes')?.value ?? '0x';
       const encoded = encodeAbiParameters(
@@ -58,7 +58,7 @@ test('a spoiled call is refused, or is what viem encodes for its values', async 
   );
 });
 
-test('a spoiled declaration is refused, or has the selector that viem computes', () => {
+test('a mutated declaration is refused, or has the selector that viem computes', () => {
   fc.assert(
     fc.property(spoiledText(randomCall.map(({ declaration }) => declaration)), (declaration) => {
       const signature = unlessRefused(() => parseSignature(declaration), refusalWith('CONFIG'));
@@ -69,7 +69,7 @@ test('a spoiled declaration is refused, or has the selector that viem computes',
   );
 });
 
-test('a spoiled ABI file is refused, or gives functions that can be listed', () => {
+test('a mutated ABI file is refused, or gives functions that can be listed', () => {
   const abi = parseAbi([
     'function pay((address to, uint256[2] sums)[] all, bytes)',
     'event Paid(address to)',
@@ -91,7 +91,7 @@ test('a spoiled ABI file is refused, or gives functions that can be listed', () 
 const words = (numbers: readonly number[]): Uint8Array =>
   hexToBytes(concatHex(['0x00000000', ...numbers.map((number) => toHex(number, { size: 32 }))]));
 
-test('a short call that stands for very many values is refused before any is decoded', () => {
+test('a short call that expands to a huge number of values is refused before any is decoded', () => {
   // Each of four lists has 500 items, which all point to the next list.
   const level = [500, ...Array<number>(500).fill(500 * 32)];
   const bombs: readonly (readonly [declaration: string, data: Uint8Array])[] = [
@@ -109,7 +109,7 @@ test('a short call that stands for very many values is refused before any is dec
   }
 });
 
-test('the largest calls are read whole, with memory in proportion to their size', async () => {
+test('the largest calls are decoded completely, with memory proportional to their size', async () => {
   const abi = 'pay(address[] to, uint256[] sums)';
   const data = calldata(abi, Array(2000).fill(BOB), Array(2000).fill(1_000_000n));
   const { facts, fields } = await readSent(

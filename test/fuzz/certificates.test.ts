@@ -1,4 +1,4 @@
-/** Certificates and requests as authorities issue them: spoiled, and at their limits. */
+/** Fuzzes the decoders of certificates and CSRs with mutations of real ones, and tests their limits. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -11,7 +11,7 @@ import { anythingFor, cases, refusalWith } from '../support/input/fuzz.js';
 
 const skip = lacks('openssl');
 
-test('a spoiled certificate or request is refused, or is safe to show and reads like no other', {
+test('a mutated certificate or CSR is refused, or is shown safely and differently from any other', {
   skip,
 }, async () => {
   const honest = {
@@ -22,7 +22,8 @@ test('a spoiled certificate or request is refused, or is safe to show and reads 
   };
   for (const kind of ['certificate', 'certificate-request'] as const) {
     const seen = new Map<string, string>();
-    // One other byte keeps most lengths, so that the readers of the extensions get it.
+    // Changing a single byte usually keeps the DER lengths valid, so the mutation reaches the decoders of the
+    // extensions.
     const withByte = fc
       .tuple(fc.constantFrom(...honest[kind]), fc.nat(), fc.nat(255))
       .map(([der, at, byte]) => Uint8Array.from(der).with(at % der.length, byte));
@@ -42,7 +43,7 @@ test('a spoiled certificate or request is refused, or is safe to show and reads 
   }
 });
 
-test('certificates and requests are read up to their limits, and no further', { skip }, async () => {
+test('certificates and CSRs are decoded up to their limits, and refused beyond them', { skip }, async () => {
   const plain = profile('kubeadm');
   const list = (count: number, each: (at: number) => Uint8Array) =>
     Buffer.concat(Array.from({ length: count }, (_, at) => each(at)));
@@ -90,7 +91,7 @@ test('certificates and requests are read up to their limits, and no further', { 
     await decodeMessage(kind, make(most), context);
     await refused(kind, make(most + 1), context, why);
   }
-  // As many elements as fit.
+  // Use as many elements as fit into the size limit.
   const empty = list(65_000, () => hex('0500'));
   await decodeMessage(
     'certificate',

@@ -1,4 +1,7 @@
-/** Bytes that should be canonical CBOR: plain data that encodes to just them, or an UndecodableError. */
+/**
+ * Fuzzes the decoder of canonical CBOR. Any input must decode to plain data that encodes to exactly the same
+ * bytes, or cause an `UndecodableError`.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -36,7 +39,7 @@ const isRefusal = (error: unknown): boolean =>
 
 const encodings = plainData.map(encode);
 
-test('what decodes encodes to the same bytes', () => {
+test('decoded data encodes back to the same bytes', () => {
   let decoded = 0;
   fc.assert(
     fc.property(anythingFor(encodings), (bytes) => {
@@ -50,7 +53,7 @@ test('what decodes encodes to the same bytes', () => {
   assert.ok(decoded > 0);
 });
 
-test('bytes above the limit are refused unread', () => {
+test('input above the size limit is refused without decoding', () => {
   fc.assert(
     fc.property(encodings, fc.nat(50), (bytes, missing) => {
       const limit = bytes.length - 1 - missing;
@@ -62,7 +65,7 @@ test('bytes above the limit are refused unread', () => {
   );
 });
 
-test('an announced length, count or depth costs nothing', () => {
+test('a huge declared length, count or depth is refused without a large allocation', () => {
   const heads = fc
     .tuple(
       fc.constantFrom(0x5a, 0x5b, 0x7a, 0x7b, 0x9a, 0x9b, 0xba, 0xbb),
@@ -92,7 +95,7 @@ const fields = {
   list: listField(naturalField(16), 3),
 };
 
-test('a field is read from one encoding only', () => {
+test('each field value is accepted in only one encoding', () => {
   const number = fc.bigInt({ min: -(2n ** 200n), max: 2n ** 200n });
   const bytes = fc.oneof(
     fc.uint8Array({ maxLength: 34 }),
@@ -124,7 +127,7 @@ test('a field is read from one encoding only', () => {
   assert.deepEqual(Object.keys(read).sort(), Object.keys(fields).sort());
 });
 
-test('plain data is a policy of one plain form, or undecodable', () => {
+test('plain data is the canonical form of a signing policy, or is undecodable', () => {
   const honest = policies().map(policyToPlain);
   const deep = fc.nat(12).map((depth) => {
     let node: PlainData = 'alice';

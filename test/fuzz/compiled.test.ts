@@ -1,4 +1,5 @@
-// Compiled schemas read what peers send. They must accept exactly what the schemas themselves accept.
+// Messages from peers are parsed with compiled schemas, which must accept exactly the same data as the
+// original schemas.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
@@ -9,7 +10,7 @@ import { header, PROTOCOL_VERSION } from '#src/protocol/session/frames.js';
 import { MESSAGES } from '../support/daemons/control-messages.js';
 import { cases, plainData, spoiledData } from '../support/input/fuzz.js';
 
-/** What `schema` makes of `data`; `undefined` if it refuses it in any way. */
+/** Returns the result of parsing `data` with `schema`, or undefined if parsing fails or throws. */
 function parsed(schema: z.ZodType, data: PlainData): unknown {
   try {
     return schema.safeParse(data).data;
@@ -29,11 +30,11 @@ function assertSame(schema: z.ZodType, honest: PlainData): void {
   );
 }
 
-test('control messages', () => {
+test('compiled schemas of control messages agree with the originals', () => {
   for (const [subject, bytes] of MESSAGES) assertSame(CONTROL_SCHEMAS[subject], decode(bytes, bytes.length));
 });
 
-test('headers of frames', () => {
+test('the compiled schema of frame headers agrees with the original', () => {
   const [operation, bytes] = ['sign', new Uint8Array(32)];
   const headers: readonly PlainData[] = [
     {

@@ -1,6 +1,6 @@
 /**
- * cluster.json, certificates, TLS keys and durations as users may have them: read, or refused with the right
- * code.
+ * Fuzzes the files and values that users supply: cluster.json, certificates, TLS keys and durations. Each
+ * must be accepted, or be refused with the right error code.
  */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -24,14 +24,14 @@ import { TestAuthority } from '../support/network/certs.js';
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-fuzz-'));
 after(() => rmSync(folder, { recursive: true }));
 
-/** The path of a file of this folder that holds `contents`, for its owner only. */
+/** Writes `contents` to a file in the test folder that only its owner can read, and returns the path. */
 function put(name: string, contents: string | Uint8Array): string {
   const path = join(folder, name);
   writeFileSync(path, contents, { mode: 0o600 });
   return path;
 }
 
-/** Stands for a value nested deeper than a stack is. */
+/** A placeholder for a value that is nested deeply enough to overflow the stack. */
 const DEEP = 'nested very deeply';
 
 type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
@@ -62,7 +62,7 @@ const honest: readonly Json[] = [
   },
 ];
 
-/** Values that stand in such files, and others. */
+/** Values that appear in cluster files, mixed with arbitrary JSON. */
 const json: fc.Arbitrary<Json> = fc.oneof(
   fc.jsonValue({ maxDepth: 4 }) as fc.Arbitrary<Json>,
   fc.constantFrom<Json>(
@@ -80,7 +80,10 @@ const json: fc.Arbitrary<Json> = fc.oneof(
   fc.constant(DEEP),
 );
 
-/** Put in where a text says {@link DEEP}, so that counterexamples stay readable. */
+/**
+ * The value that replaces {@link DEEP} just before the file is written. The placeholder keeps counterexamples
+ * readable.
+ */
 const NESTED = `${'[{"and":'.repeat(6_000)}[]${'}]'.repeat(6_000)}`;
 
 const texts = fc.oneof(
@@ -97,12 +100,13 @@ const texts = fc.oneof(
   fc.constantFrom('', '[]', '\ufeff{}', 'null', '{', '['.repeat(99), JSON.stringify(DEEP)),
 );
 
-test('a spoiled cluster.json is another cluster, or a CONFIG error that names the file', () => {
+test('a mutated cluster.json is a valid cluster, or gives a CONFIG error that names the file', () => {
   let read = 0;
   fc.assert(
     fc.property(texts, (text) => {
       const path = put('cluster.json', text.replaceAll(JSON.stringify(DEEP), NESTED));
-      // Names of the file's own stand in messages as they are; the command line escapes what it prints.
+      // Do not require a printable message. Names from the file appear in it unchanged, and the command line
+      // escapes them when it prints.
       const isRefusal = (error: unknown) =>
         error instanceof MpcError && error.code === 'CONFIG' && error.message.includes('cluster.json');
       const config = unlessRefused(() => loadCluster(path), isRefusal);
@@ -115,7 +119,7 @@ test('a spoiled cluster.json is another cluster, or a CONFIG error that names th
   assert.ok(read > 0);
 });
 
-test('JSON is a policy of just these parties, or a CONFIG error', () => {
+test('any JSON is a signing policy of exactly these parties, or gives a CONFIG error', () => {
   const policies: readonly Json[] = [
     { and: NAMES },
     { threshold: 2, of: NAMES },
@@ -131,7 +135,7 @@ test('JSON is a policy of just these parties, or a CONFIG error', () => {
   );
 });
 
-test('a text is a duration, or none', () => {
+test('any text parses to a valid duration, or to undefined', () => {
   const units = fc.constantFrom('h', 'm', 's', 'ms', 'us', '', 'H');
   const numbers = fc.oneof(
     fc.nat().map(String),
@@ -151,7 +155,7 @@ test('a text is a duration, or none', () => {
   );
 });
 
-test('spoiled certificates and TLS keys are refused with CERTIFICATE, or fit together', async () => {
+test('mutated certificates and TLS keys are refused with CERTIFICATE, or match each other', async () => {
   const authority = await TestAuthority.create();
   const other = await TestAuthority.create('another authority');
   const alice = await authority.issue(['alice']);
@@ -170,7 +174,7 @@ test('spoiled certificates and TLS keys are refused with CERTIFICATE, or fit tog
   const isRefusal = refusalWith('CERTIFICATE');
   const seen = { certificate: 0, key: 0, identity: 0 };
   fc.assert(
-    // Now and then no file is replaced.
+    // Occasionally, no file is replaced, so that the valid case also occurs.
     fc.property(files, fc.option(pems, { freq: 9 }), (name, pem) => {
       for (const [file, original] of Object.entries(originals))
         put(file, file === name && pem !== null ? Buffer.from(pem, 'latin1') : original);
@@ -184,7 +188,7 @@ test('spoiled certificates and TLS keys are refused with CERTIFICATE, or fit tog
   for (const [what, count] of Object.entries(seen)) assert.ok(count > 0, `no ${what} was read`);
 });
 
-test('a spoiled certificate request is refused with CERTIFICATE, or gets a certificate of its party alone', async () => {
+test('a mutated CSR is refused with CERTIFICATE, or gets a certificate for only its own party', async () => {
   mkdirSync(join(folder, 'signing'));
   const config = loadCluster(put('signing/cluster.json', JSON.stringify(cluster)));
   await makeAuthorityAlone(config);

@@ -1,6 +1,6 @@
 /**
- * Messages to sign, spoiled: a reader refuses them in words that can be shown, or reads the same in them as
- * an independent library does.
+ * Fuzzes the decoders of messages to sign. A decoder must refuse a mutated message with a printable error, or
+ * find the same values in it as an independent library does.
  */
 
 import assert from 'node:assert/strict';
@@ -61,7 +61,8 @@ async function unlessRefused(read: Promise<DecodedMessage>): Promise<DecodedMess
 }
 
 /**
- * Reads spoiled copies of `honest` messages, and has `agrees` compare what others read in those that pass.
+ * Decodes mutated copies of the `honest` messages. For each copy that is accepted, `agrees` compares the
+ * result with that of another library.
  */
 async function fuzz(
   kind: MessageTypeName,
@@ -105,7 +106,7 @@ test('bytes, texts and digests', async () => {
   await fuzz('bitcoin-message', secp256k1, texts);
 });
 
-test('tokens, beside jose', async () => {
+test('JWTs, compared with jose', async () => {
   const claims = {
     iss: 'login',
     sub: 'ann',
@@ -125,11 +126,11 @@ test('tokens, beside jose', async () => {
   });
 });
 
-/** The X.509 structure that is signed in a PEM file. */
+/** Returns the signed part of the X.509 structure in a PEM file. */
 const signedPart = (pem: string): Uint8Array =>
   sequenceOf(new Uint8Array(Buffer.from(pem.replace(/-----[^-]+-----/g, ''), 'base64')))![0]!.whole;
 
-test('certificates and requests, beside OpenSSL', async () => {
+test('certificates and CSRs, compared with OpenSSL', async () => {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'prime256v1' });
   const own = createPrivateKey(privateKey.export({ type: 'pkcs8', format: 'pem' }));
   const secret = BigInt(`0x${Buffer.from(own.export({ format: 'jwk' }).d!, 'base64url').toString('hex')}`);
@@ -144,15 +145,17 @@ test('certificates and requests, beside OpenSSL', async () => {
   const unusual = hex(toHex(signedPart(leaf)).replace(/0603550403(?:0c|13)/, '06032a030402'));
   const honest = [signedPart(authority), signedPart(leaf), unusual];
   await fuzz('certificate', context, honest, (message, { facts, fields, riskFlags }) => {
-    // An irregular name has a prefix, and an unknown extension has no facts.
+    // Skip certificates with risk flags. An irregular name is shown with a prefix, and an unknown extension
+    // has no decoded fields, so neither can be compared.
     if (riskFlags?.length) return;
-    // RFC 5280 allows any value for an unknown attribute of a name, but OpenSSL parses only some.
+    // RFC 5280 allows any value for an unknown attribute of a name, but OpenSSL parses only some values.
     if (fields.some(({ name }) => name.endsWith(';DER'))) return;
     const signature = Uint8Array.of(3, 9, 0, 0x30, 6, 2, 1, 1, 2, 1, 1);
     const content = concatBytes(message, algorithm, signature);
     const head = Uint8Array.of(0x30, 0x82, content.length >> 8, content.length & 255);
     const certificate = new X509Certificate(concatBytes(head, content));
-    // Other programs take more certificates for those of a CA than OpenSSL does.
+    // The decoder may report a CA where OpenSSL does not, because other software accepts more certificates as
+    // CA certificates than OpenSSL does.
     assert.ok(facts.ca || !certificate.ca);
     const millis = Date.parse(certificate.validTo) - Date.parse(certificate.validFrom);
     assert.equal(Math.ceil(millis / 86_400_000), facts.days);
@@ -168,11 +171,11 @@ test('certificates and requests, beside OpenSSL', async () => {
   await fuzz('certificate-request', context, [signedPart(await createCsrPem('alice', privateKey))]);
 });
 
-/** An IPv6 address in its one short form; any other text as it is. */
+/** Normalises an IPv6 address to its canonical short form, and returns any other text unchanged. */
 const address = (text: string): string =>
   isIPv6(text) ? new URL(`http://[${text}]`).hostname.slice(1, -1) : text;
 
-test('revocation lists and OCSP answers', async () => {
+test('CRLs and OCSP responses', async () => {
   const scope = extension('2.5.29.28', sequence(hex('8101ff83020560')), true);
   await fuzz('crl', p256, [crlOf({ entries: [entry('1001', [because(1)])], extensions: [scope] })]);
   await fuzz('ocsp', p256, [ocspOf({ answers: [single(), single({ status: revoked(1) })] })]);
@@ -188,7 +191,7 @@ test('SSH logins and signatures', async () => {
 
 const bob = '0x3535353535353535353535353535353535353535';
 
-test('Ethereum transactions, beside viem', async () => {
+test('Ethereum transactions, compared with viem', async () => {
   const tokens = [{ chain: 1, address: getAddress(`0x${'ab'.repeat(20)}`), symbol: 'USDC', decimals: 6 }];
   const common = { chainId: 1, to: bob, value: 10n ** 17n, gas: 21_000n, nonce: 7 } as const;
   const data = encodeFunctionData({ abi: erc20Abi, functionName: 'transfer', args: [bob, 5n] });
@@ -206,14 +209,14 @@ test('Ethereum transactions, beside viem', async () => {
     assert.equal(`0x${toHex(digests[0]!.digest)}`, keccak256(serialized));
     const hasData = call !== undefined && call !== '0x';
     if (hasData && getAddress(to!) === tokens[0]!.address) return assert.equal(facts.asset, 'USDC');
-    // Other data is the reference of a payment.
+    // Any other call data counts as a payment reference, and must have a risk flag.
     if (hasData) assert.ok(riskFlags?.length);
     assert.deepEqual(facts.to, [getAddress(to!)]);
     assert.equal(facts.amount, formatEther(value));
   });
 });
 
-test('typed data, beside viem', async () => {
+test('typed data, compared with viem', async () => {
   const data = {
     types: {
       Order: [
@@ -230,16 +233,16 @@ test('typed data, beside viem', async () => {
     message: { to: [bob], item: { amount: '5', name: 'x' } },
   };
   await fuzz('ethereum-typed-data', secp256k1, [utf8(JSON.stringify(data))], (message, { digests }) => {
-    // Viem refuses an address in capitals, which has no checksum.
+    // Convert upper-case addresses to lower case. They have no checksum, and viem refuses them.
     const text = Buffer.from(message).toString();
     const read = JSON.parse(text.replace(/"0x[0-9A-F]{40}"/g, (address) => address.toLowerCase()));
-    // Viem needs the primary type. The reader finds one that is left out, as ethers does.
+    // viem needs the primary type. If it is omitted, the decoder infers it as ethers does.
     const primaryType = read.primaryType ?? TypedDataEncoder.getPrimaryType(read.types);
     assert.equal(`0x${toHex(digests[0]!.digest)}`, hashTypedData({ ...read, primaryType }));
   });
 });
 
-test('Bitcoin transactions, beside bitcoinjs-lib', async () => {
+test('Bitcoin transactions, compared with bitcoinjs-lib', async () => {
   const master = HDKey.fromMasterSeed(new Uint8Array(32).fill(7));
   const pubkey = master.publicKey!;
   const key = {
@@ -291,6 +294,6 @@ test('dsse', async () => {
   await fuzz('dsse', { key: keyOn('P-256') }, [pae(statement()), pae('hello', 'text/plain')]);
 });
 
-test('every kind is fuzzed', () => {
+test('every message type is fuzzed', () => {
   assert.deepEqual([...fuzzed].sort(), Object.keys(MESSAGE_TYPES).sort());
 });

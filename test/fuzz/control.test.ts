@@ -1,5 +1,5 @@
-// What a malicious party can send to a daemon outside of sessions: spoiled messages, and honest ones in any
-// order.
+// Fuzzes the control messages that a malicious party can send to a daemon outside of sessions. The tests use
+// mutated messages, and valid messages in any order.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -20,7 +20,7 @@ import { DaemonsWithKey, nobody, refreshContent, signContent } from '../support/
 import { anythingFor, cases, plainData, spoiledData, unlessRefused } from '../support/input/fuzz.js';
 
 for (const [subject, honest] of MESSAGES)
-  test(`a spoiled message ${subject} of ${honest.length} bytes is another one, or undecodable`, () => {
+  test(`a mutated ${subject} message of ${honest.length} bytes is another valid message, or is undecodable`, () => {
     const shapes = spoiledData(fc.constant(decode(honest, honest.length)), plainData);
     const bytes = fc.oneof(anythingFor(fc.constant(honest)), shapes.map(encodeOrNothing));
     fc.assert(
@@ -35,7 +35,7 @@ for (const [subject, honest] of MESSAGES)
     );
   });
 
-/** Copies of `value`, each with a byte string in the place of one of its maps. */
+/** Returns copies of `value`, each with one of its maps replaced by a byte string. */
 function withBytesForMap(value: PlainData): PlainData[] {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return [];
   if (Array.isArray(value))
@@ -46,7 +46,7 @@ function withBytesForMap(value: PlainData): PlainData[] {
   return [new Uint8Array(1000), ...inner];
 }
 
-test('no byte string is parsed as a map, at any place of any message', () => {
+test('a byte string is never parsed as a map, anywhere in any message', () => {
   for (const [subject, honest] of MESSAGES)
     for (const spoiled of withBytesForMap(decode(honest, honest.length)))
       assert.throws(
@@ -55,7 +55,7 @@ test('no byte string is parsed as a map, at any place of any message', () => {
       );
 });
 
-/** Spoiled data may hold what has no encoding. */
+/** Encodes the data, or returns no bytes if the mutated data contains a value that cannot be encoded. */
 function encodeOrNothing(plain: PlainData): Uint8Array {
   try {
     return encode(plain);
@@ -67,10 +67,10 @@ function encodeOrNothing(plain: PlainData): Uint8Array {
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
 after(() => shared[Symbol.dispose]());
 
-test('whatever a party sends, and in whatever order, the daemon lives, and forgets it with the party', async () => {
+test('a daemon survives any sequence of messages from a peer, and drops their state when the peer is lost', async () => {
   const { daemons, sharing } = await shared.make();
   const clock = new TestClock();
-  // alice has a certificate and no daemon. What she sends is made here.
+  // alice has a certificate but runs no daemon. The test creates her messages.
   const bob = await daemons.start('bob', { clock });
   const step = fc.record({
     subject: fc.constantFrom(...SUBJECTS),
@@ -87,7 +87,7 @@ test('whatever a party sends, and in whatever order, the daemon lives, and forge
       { ...refreshContent(sharing), ...made() },
     ];
     const ids = contents.map((content) => fromHex(describeRequest('alice', content).id)!);
-    // The last one is a request of bob's own.
+    // The last id belongs to a request that bob has initiated himself.
     const caller = new AbortController();
     const own = signContent(sharing, { ...made(), receivers: ['bob'] });
     const asked = bob.daemon.ask(own, nobody(caller.signal)).catch(() => {});
@@ -110,7 +110,7 @@ test('whatever a party sends, and in whatever order, the daemon lives, and forge
       };
       const body = Object.fromEntries(
         Object.entries(BODIES[subject]).map(([name, value]) => {
-          // Freezes have their key and their id as text.
+          // Replace a field only if the types match, because freezes have their key and id as text.
           const change = { ...changes }[name];
           return [name, typeof change === typeof value ? change : value];
         }),
@@ -122,7 +122,7 @@ test('whatever a party sends, and in whatever order, the daemon lives, and forge
     caller.abort(new Error('enough'));
     await daemons.lose('alice');
     await asked;
-    // A lasting request outlives its party until it expires.
+    // Let time pass, because a durable request outlives the loss of its initiator until it expires.
     clock.pass(60_000);
     for (let tick = 0; tick < 50 && bob.context.running.list().length > 0; tick += 1)
       await new Promise(setImmediate);

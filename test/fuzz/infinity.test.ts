@@ -1,4 +1,7 @@
-/** Node.js reads some damaged keys, and ends the process when it is asked for their details. */
+/**
+ * Node.js parses some damaged keys, but then aborts the process when it is asked for their details. These
+ * tests check that such keys are refused without a crash.
+ */
 import assert from 'node:assert/strict';
 import { createPublicKey } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -18,7 +21,7 @@ const hex = (text: string): Buffer => Buffer.from(text, 'hex');
 const pemOf = (label: string, der: Uint8Array): string =>
   `-----BEGIN ${label}-----\n${Buffer.from(der).toString('base64')}\n-----END ${label}-----\n`;
 
-test('the point at infinity ends no process that reads a key', () => {
+test('a public key at infinity does not crash the process that reads it', () => {
   const der = hex('3019301306072a8648ce3d020106082a8648ce3d03010703020000');
   const pem = pemOf('PUBLIC KEY', der);
   assert.throws(() => publicKeyFromPem(pem), { code: 'FILE' });

@@ -1,5 +1,5 @@
-// What a client can send to the endpoint for JSON-RPC: any body gives calls and answers, and any parameters
-// are read or refused.
+// Fuzzes the requests that a client can send to the JSON-RPC endpoint. Any body must result in calls with
+// valid answers, and any parameters must be parsed or refused.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -38,7 +38,7 @@ const CALLS = [
 ].map((params, id) => ({ jsonrpc: '2.0', id, method: 'any', params }));
 const encoded = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
 
-/** Gives the parameters to each reader. Returns how many have taken them. */
+/** Passes the parameters to each parser, and returns how many parsers have accepted them. */
 async function readers(params: readonly string[]): Promise<number> {
   const transaction = async () => {
     const { order } = parseTransactionParams(params, 1);
@@ -71,17 +71,17 @@ async function check(body: Uint8Array): Promise<void> {
   }
 }
 
-test('the honest calls are read', async () => {
+test('the valid sample calls are parsed', async () => {
   for (const call of parseCalls(encoded(CALLS)).calls)
     assert.ok('params' in call && (await readers(call.params)) > 0);
 });
 
-test('a spoiled body gives calls, whose parameters are read or refused', async () => {
+test('a mutated body results in calls whose parameters are parsed or refused', async () => {
   const honest = fc.constantFrom(...[CALLS, ...CALLS].map(encoded));
   await fc.assert(fc.asyncProperty(anythingFor(honest), check), cases(500));
 });
 
-test('a transaction with any value in any field is read or refused', async () => {
+test('a transaction with any value in any field is parsed or refused', async () => {
   const hex = fc.bigInt(0n, 2n ** 260n).map((number) => `0x${number.toString(16)}`);
   const field = fc.constantFrom(...Object.keys(TRANSACTION), 'gasPrice', 'data', 'gasLimit', '__proto__');
   const changes = fc.array(fc.tuple(field, fc.oneof(hex, fc.jsonValue())), { minLength: 1, maxLength: 3 });
@@ -93,7 +93,7 @@ test('a transaction with any value in any field is read or refused', async () =>
   );
 });
 
-test('the parts of any JSON are the texts of its values', () => {
+test('splitting any JSON array or object gives the texts of its values', () => {
   fc.assert(
     fc.property(fc.jsonValue(), fc.constantFrom('', ' ', '\r\n\t'), (generated, space) => {
       const text = space + JSON.stringify(generated, null, space) + space;
@@ -108,7 +108,7 @@ test('the parts of any JSON are the texts of its values', () => {
   );
 });
 
-test('a body of the greatest size and depth is read', async () => {
+test('handles a body of the maximum size and depth', async () => {
   const deep = `${'['.repeat(350_000)}${']'.repeat(350_000)}`;
   await check(
     new TextEncoder().encode(`{"jsonrpc":"2.0","id":${deep},"method":"any","params":["${ADDRESS}",${deep}]}`),

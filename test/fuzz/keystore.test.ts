@@ -1,6 +1,7 @@
 /**
- * The files of a state folder, spoiled: the header, which anybody can read and write, and what lies behind
- * the encryption, which only a fault here or a holder of the passphrase could spoil.
+ * Fuzzes the files of a state folder. The header is not encrypted, so anybody with access to the folder can
+ * change it. The encrypted contents could be corrupted only by a bug in ecdsa-mpc, or by somebody who knows
+ * the passphrase.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -36,7 +37,7 @@ const info = {
 } as const;
 const manifest = { ...emptyManifest(sharing), sharings: [info], backups: [testBackup(share)] };
 
-test('a manifest', () => {
+test('a mutated manifest is undecodable, or encodes back to the same bytes', () => {
   const honest = encodeManifest(manifest);
   const shapes = spoiledData(fc.constant(decode(honest, honest.length)), plainData).map((plain) => {
     try {
@@ -57,7 +58,7 @@ test('a manifest', () => {
   );
 });
 
-test('a header', async () => {
+test('a mutated header is parsed, or refused with a FILE error', async () => {
   using passphrase = Secret.own(new TextEncoder().encode('a passphrase of tests'));
   const { text, fileKey } = await newHeader('alice', passphrase, { N: 2 ** 14, r: 8, p: 1 });
   fileKey.dispose();
@@ -70,7 +71,7 @@ test('a header', async () => {
   );
 });
 
-test('a sealed file', () => {
+test('a sealed file opens only if it is unchanged', () => {
   using key = Secret.own(randomBytes(32));
   const place = { party: 'alice', keyId: sharing.keyId, file: 'a.share' };
   const honest = seal(key, place, share.x.bytes);

@@ -1,7 +1,7 @@
 /**
- * The message of every round of every protocol, spoiled in its bytes and in its shape: it is undecodable, or
- * a value of the round's schema that encodes to the same bytes. The honest messages are those of a real key,
- * made, refreshed and used.
+ * Fuzzes the message of every round of every protocol, by mutating its bytes and its structure. The result
+ * must be undecodable, or be a value of the round's schema that encodes to the same bytes. The original
+ * messages come from generating, refreshing and signing with a real key.
  */
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
@@ -34,7 +34,7 @@ const PARTIES = ['alice', 'bob'];
 const POLICY: Policy = parsePolicy({ and: PARTIES }, PARTIES);
 const MULTIPLICATION = testMultiplication(curve, 0);
 
-/** What alice sent in each round: its parts, encoded. */
+/** The encoded parts of the message that alice sent in each round. */
 const sent = new Map<string, { broadcast?: Uint8Array; direct?: Uint8Array }>();
 
 const placeOf = (round: { readonly step: string; readonly name: string }) => `${round.step}/${round.name}`;
@@ -58,7 +58,8 @@ before(async () => {
     using refreshed = await party.session({ rounds: refreshRounds(share.sharing, multiplication) }, (run) =>
       refresh(run, share, multiplication),
     );
-    // Alice sends a partial signature where bob is the receiver, and an answer where she is.
+    // Sign once for each receiver. Alice sends a partial signature when bob is the receiver, and an answer
+    // when she is the receiver.
     for (const receiver of PARTIES) {
       const name = `for ${receiver}`;
       using presignature = await presignAt(party, PARTIES, refreshed, multiplication, `presign ${name}`);
@@ -121,7 +122,10 @@ for (const round of ROUNDS) {
   }
 }
 
-/** Spoiled data may hold what has no encoding: fractions, say. */
+/**
+ * Encodes the data, or returns no bytes if the mutated data contains a value that cannot be encoded, such as
+ * a fraction.
+ */
 function encodeOrNothing(plain: PlainData): Uint8Array {
   try {
     return encode(plain);
@@ -130,7 +134,7 @@ function encodeOrNothing(plain: PlainData): Uint8Array {
   }
 }
 
-test('a message longer than its round allows is refused before anything of it is read', () => {
+test('a message that is longer than its round allows is refused before it is decoded', () => {
   for (const round of ROUNDS) {
     for (const schema of [round.broadcast, round.direct]) {
       if (schema === undefined) continue;

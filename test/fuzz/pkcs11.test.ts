@@ -1,5 +1,5 @@
-// What a program can send to the PKCS#11 endpoint: frames cut anywhere, spoiled calls, and honest calls in
-// any order.
+// Fuzzes the input that an application can send to the PKCS#11 endpoint: streams that are split anywhere,
+// mutated calls, and valid calls in any order.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -17,7 +17,7 @@ import { DaemonsWithKey } from '../support/daemons/daemons.js';
 import { allocatedBy, anythingFor, cases, unlessRefused } from '../support/input/fuzz.js';
 import { CLASS, calls, ECDSA, frame, ID, LABEL, replyIn, u32, VALUE } from '../support/programs/pkcs11.js';
 
-/** The frames in `stream`, which comes in chunks of these sizes. */
+/** Returns the frames in `stream`, which is fed to the splitter in chunks of the given sizes. */
 function framesIn(stream: Uint8Array, sizes: readonly number[]): (readonly [number, string])[] {
   const frames = new Pkcs11FrameSplitter();
   const found = [];
@@ -36,7 +36,7 @@ const sent = fc.array(fc.tuple(fc.nat(), fc.uint8Array(), fc.stringMatching(/^[a
 const streamOf = (frames: readonly (readonly [number, Uint8Array, string])[]): Uint8Array =>
   Buffer.concat([Buffer.of(1), ...frames.map((each) => frame(...each))]);
 
-test('frames come out as they were sent, wherever the stream is cut', () => {
+test('frames arrive unchanged, wherever the stream is split', () => {
   const property = fc.property(sent, sizes, (frames, cuts) => {
     const expected = frames.map(([tag, body]) => [tag, Buffer.from(body).toString('hex')]);
     assert.deepEqual(framesIn(streamOf(frames), cuts), expected);
@@ -44,7 +44,7 @@ test('frames come out as they were sent, wherever the stream is cut', () => {
   fc.assert(property, cases());
 });
 
-test('a spoiled stream gives the same frames or the same refusal, wherever it is cut', () => {
+test('a mutated stream gives the same frames or the same refusal, wherever it is split', () => {
   const property = fc.property(anythingFor(sent.map(streamOf)), sizes, (stream, cuts) => {
     const [whole, cut] = [[Infinity], cuts].map((each) =>
       unlessRefused(
@@ -57,7 +57,7 @@ test('a spoiled stream gives the same frames or the same refusal, wherever it is
   fc.assert(property, cases());
 });
 
-test('the length in a header takes no memory before its bytes have come', () => {
+test('the length in a header allocates no memory before its bytes have arrived', () => {
   const header = Buffer.concat([Buffer.of(1), u32(1), u32(0), u32(MAX_FRAME_BYTES), Buffer.of(0)]);
   assert.ok(allocatedBy(() => framesIn(header, [Infinity])) < MAX_FRAME_BYTES / 4);
 });
@@ -68,7 +68,7 @@ after(() => shared[Symbol.dispose]());
 test('every call gets an answer, and only the parts that were accepted are signed', async (context) => {
   const { daemons } = await shared.make();
   const token = new Pkcs11Token((await daemons.start('alice')).keystore, {}, assert.fail);
-  // Session 1 and the private key 1 are there from the start.
+  // Every test case starts with session 1 open, and with the private key that has handle 1.
   assert.equal(token.find([]).length, 3);
   const [session, small, data] = [fc.constantFrom(1, 1, 1, 2), fc.nat(4), fc.uint8Array({ maxLength: 40 })];
   const room = fc.constantFrom(0, 1, 64, 64, 0xffffffff);
@@ -100,7 +100,7 @@ test('every call gets an answer, and only the parts that were accepted are signe
         new TestClock(),
       );
       const application = new Pkcs11Application(token, requests);
-      /** By session, what the endpoint has accepted since `C_SignInit`. */
+      /** For each session, the data that the endpoint has accepted since `C_SignInit`. */
       const accepted = new Map<string, Buffer>();
       for (const sentBody of [calls.open(), calls.signInit(1, 1), ...bodies]) {
         const body = Buffer.from(sentBody);

@@ -1,4 +1,6 @@
-/** Points and PEM public keys from others are accepted in one encoding only. */
+/**
+ * Fuzzes points and PEM public keys from untrusted sources. A point must be accepted in only one encoding.
+ */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, type KeyPairKeyObjectResult } from 'node:crypto';
 import { test } from 'node:test';
@@ -14,7 +16,7 @@ for (const name of CURVES) {
   const curve = curveByName(name);
   const scalar = fc.bigInt({ min: 1n, max: curve.q - 1n });
 
-  test(`${name}: bytes are the one encoding of a point, or of none`, () => {
+  test(`${name}: bytes are accepted only as the canonical encoding of a point`, () => {
     const encodings = scalar.chain((k) => {
       const point = curve.multiplyBase(k);
       return fc.constantFrom(point.toBytes(), point.toUncompressed());
@@ -32,7 +34,7 @@ for (const name of CURVES) {
   });
 }
 
-test('a PEM public key is a point of one of the curves, or a FILE error', () => {
+test('a PEM public key is a point on a supported curve, or gives a FILE error', () => {
   const spki = ({ publicKey }: KeyPairKeyObjectResult): string =>
     publicKey.export({ type: 'spki', format: 'pem' }).toString();
   const ofP256 = generateKeyPairSync('ec', { namedCurve: 'P-256' });

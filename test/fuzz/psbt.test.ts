@@ -1,4 +1,4 @@
-/** PSBTs with other scripts, and descriptors: spoiled, and at their limits. */
+/** Fuzzes PSBTs with P2PKH, multisig and data scripts, and wallet descriptors. Also tests their limits. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Psbt, Transaction } from 'bitcoinjs-lib';
@@ -23,7 +23,7 @@ import {
 const context = { key: keyOf(own), wallets: [{ descriptor: descriptorOf() }] };
 const payment = { address: PAYEE, value: 1000n };
 
-test('a spoiled PSBT is refused, or gets the digest that bitcoinjs-lib computes and a signed form', async () => {
+test('a mutated PSBT is refused, or has the digest that bitcoinjs-lib computes and can be signed', async () => {
   const data = { script: Buffer.from('6a026869', 'hex'), value: 0n };
   const [legacy, multisig] = [single('m/0/1', 'pkh'), shared('m/0/5')];
   const drafts = [
@@ -51,7 +51,7 @@ test('a spoiled PSBT is refused, or gets the digest that bitcoinjs-lib computes 
   );
 });
 
-test('a spoiled descriptor is read, or has one fault in words that can be shown', () => {
+test('a mutated descriptor is accepted, or gives a short, printable error', () => {
   const honest = fc.constantFrom(descriptorOf(), descriptorOf({ isWrapped: true }, '/0/*'));
   fc.assert(
     fc.property(spoiledText(honest), (descriptor) => {
@@ -62,7 +62,7 @@ test('a spoiled descriptor is read, or has one fault in words that can be shown'
   );
 });
 
-test('64 inputs of a wallet of 15 keys are read, and 65 are not', async () => {
+test('accepts 64 inputs from a wallet of 15 keys, and refuses 65', async () => {
   const shape = { roots: Array.from({ length: 15 }, (_, at) => rootOf(7 + at)), threshold: 11 };
   const listed = { ...context, wallets: [{ descriptor: descriptorOf(shape) }] };
   const coins = Array.from({ length: 65 }, (_, at) => shared(`m/1/${at % 8}`, shape));
@@ -71,7 +71,7 @@ test('64 inputs of a wallet of 15 keys are read, and 65 are not', async () => {
   await refused('bitcoin', psbtOf(coins, [payment]).toBuffer(), listed, /65 inputs/);
 });
 
-test('a PSBT cannot have keys derived without end', async () => {
+test('limits the number of key derivations that a PSBT can cause', async () => {
   const {
     script,
     bip32Derivation: [named],
@@ -83,7 +83,7 @@ test('a PSBT cannot have keys derived without end', async () => {
     bip32Derivation: [{ ...named!, path: `m${'/0'.repeat(9)}/${at}` }],
   }));
   const coins = [deep, single(`m${'/0'.repeat(9)}`)];
-  // Only the count matters here, so that all keys but those of the inputs are the same.
+  // Only the number of derivations matters here, so all keys except those of the inputs can be the same.
   const key = {
     ...context.key,
     publicKey: (path: readonly number[]) =>

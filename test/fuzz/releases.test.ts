@@ -1,6 +1,6 @@
 /**
- * Attestations, headers of tokens and calls of cosign, spoiled or at their limits: each is refused in words,
- * or read whole.
+ * Fuzzes attestations, JWT headers and calls from cosign, and tests their limits. Each must be refused with a
+ * readable message, or be decoded completely.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -28,7 +28,7 @@ async function readOrRefused(
   return decoded;
 }
 
-test('the facts of a spoiled statement are what JSON.parse reads', async () => {
+test('the decoded fields of a mutated in-toto statement match the result of JSON.parse', async () => {
   await fc.assert(
     fc.asyncProperty(spoiledJson(statement()), async (text) => {
       const names = (await readOrRefused('dsse', pae(text)))?.facts.names;
@@ -42,7 +42,7 @@ test('the facts of a spoiled statement are what JSON.parse reads', async () => {
   );
 });
 
-test('any predicate is shown whole', async () => {
+test('any predicate is shown in full', async () => {
   const unescaped = (text: string): string =>
     text.replace(/\\u\{(\w+)(?:\*(\d+))?\}/g, (_, code, count = 1) =>
       String.fromCodePoint(Number.parseInt(code, 16)).repeat(count),
@@ -58,7 +58,7 @@ test('any predicate is shown whole', async () => {
   );
 });
 
-test('a spoiled header that is read has the key that signs', async () => {
+test('a mutated JWT header is accepted only if any key in it is the signing key', async () => {
   const jwk = jwkOf('P-256', curveByName('P-256').multiplyBase(7n).toUncompressed());
   const claims = Buffer.from(signingInput({})).toString().split('.')[1];
   await fc.assert(
@@ -72,7 +72,7 @@ test('a spoiled header that is read has the key that signs', async () => {
   );
 });
 
-test('a spoiled call of cosign is refused, or names a key', () => {
+test('a mutated call from cosign is refused, or names a key', () => {
   const signOptions = {
     rpcOptions: { ctxDeadline: '2026-03-02T09:30:00Z' },
     messageOptions: { hashFunc: 5 },
@@ -91,7 +91,7 @@ test('a spoiled call of cosign is refused, or names a key', () => {
   );
 });
 
-test('an attestation past a limit is refused', async () => {
+test('an attestation that exceeds a limit is refused', async () => {
   const subjects = (count: number) => Array(count).fill({ name: 'a', digest: { sha256: SHA256 } });
   assert.ok(await readOrRefused('dsse', pae(statement({ subject: subjects(1024) }))));
   const limits: readonly (readonly [Uint8Array, RegExp])[] = [
@@ -104,7 +104,7 @@ test('an attestation past a limit is refused', async () => {
   for (const [message, why] of limits) await refused('dsse', message, context, why);
 });
 
-test('what is shown of the largest attestations is at most ten times as long', async () => {
+test('the text shown for the largest attestations is at most ten times their size', async () => {
   const nested = (depth: number): unknown => (depth === 0 ? Array(500_000).fill(0) : [nested(depth - 1)]);
   for (const predicate of [nested(5), nested(29), 'a'.repeat(1_000_000), '"'.repeat(500_000)]) {
     const message = pae(statement({ predicate }));

@@ -1,6 +1,6 @@
 /**
- * Revocation lists and OCSP answers at their limits, and spoiled: the ASN.1 library finds the same entries in
- * what is read.
+ * Tests the limits of CRLs and OCSP responses, and fuzzes CRLs. If a mutated CRL is accepted, the ASN.1
+ * library must find the same entries in it.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -26,7 +26,7 @@ import {
 const context = { key: keyOn('P-256') };
 const serialOf = (index: number): string => `7f${index.toString(16).padStart(38, '0')}`;
 
-test('100,000 entries are all shown, in few fields, and the one that is taken back comes first', async () => {
+test('shows all of 100,000 entries in a few fields, and names a reinstated certificate first', async () => {
   const entries = Array.from({ length: 100_000 }, (_, at) =>
     entry(serialOf(at), [because(at === 77_777 ? 8 : 1)]),
   );
@@ -42,7 +42,7 @@ test('100,000 entries are all shown, in few fields, and the one that is taken ba
   assert.ok(describe(decoded).length > 100_000);
 });
 
-test('what passes a limit is refused', async () => {
+test('refuses a CRL or OCSP response that exceeds a limit', async () => {
   const many = (count: number, make: (at: number) => Uint8Array) =>
     Array.from({ length: count }, (_, at) => make(at));
   const large = crlOf({ extensions: [extension('1.2.3', Buffer.alloc(6 * 1024 * 1024))] });
@@ -58,7 +58,7 @@ test('what passes a limit is refused', async () => {
     await refused(kind, sequence(Buffer.alloc(100_000, hex('3000'))), context, /not encoded in DER/);
 });
 
-test('a spoiled list is refused, or has the entries that the library finds', async () => {
+test('a mutated CRL is refused, or has the entries that the ASN.1 library finds', async () => {
   const honest = crlOf({
     entries: [entry('1001', [because(1)]), entry('1002'), entry('00ff', [because(8)])],
   });

@@ -1,7 +1,8 @@
 /**
- * Whatever a peer sends: a session ends well or with a known error, no honest party is named, nothing is
- * thrown at the network, nothing else breaks, and what is kept stays within bounds. (node:test fails a test
- * for whose sake a rejection goes unhandled.)
+ * Fuzzes sessions with arbitrary input from peers. A session must succeed, or fail with a known error that
+ * blames no honest party. No exception may reach the network layer, other sessions must be unaffected, and
+ * memory use must stay bounded. Unhandled rejections are also detected, because node:test fails the test that
+ * causes one.
  */
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
@@ -47,7 +48,10 @@ const PARTIES = ['alice', 'bob', 'charlie'];
 const HONEST = ['alice', 'charlie'];
 const KNOWN = ['PROTOCOL', 'EQUIVOCATION', 'DISAGREEMENT', 'PEER_ABORTED', 'PEER_LEFT', 'TIMEOUT'];
 
-/** That `error` is one of those that peers cause, names nobody but the `hostile`, and can be shown. */
+/**
+ * Asserts that `error` has a code that peers can cause, has a printable message, and blames only `hostile`
+ * parties.
+ */
 function assertFair(error: MpcError, hostile: readonly PartyName[]): void {
   assert.ok(KNOWN.includes(error.code), `${error.code}: ${error.message}`);
   assert.match(error.message, /^[\x20-\x7e]+$/);
@@ -55,7 +59,7 @@ function assertFair(error: MpcError, hostile: readonly PartyName[]): void {
   assert.ok(error.culprits.length > 0 && error.culprits.every((name) => hostile.includes(name)));
 }
 
-// One frame
+// Tests of a single frame.
 
 const label = fc.stringMatching(/^[ -~]{1,80}$/);
 const digest = fc.uint8Array({ minLength: 32, maxLength: 32 });
@@ -100,7 +104,7 @@ const honestHeaders = frames.map((frame) => {
   return { ...frame, broadcast: frame.broadcast?.length ?? null, direct: frame.direct?.length ?? null };
 });
 
-/** The header `head`, its length before it. */
+/** Prefixes the header `head` with its length. */
 function framed(head: Uint8Array): Uint8Array {
   const bytes = Buffer.alloc(4 + head.length);
   bytes.writeUInt32BE(head.length);
@@ -116,7 +120,7 @@ function encodeOrNothing(plain: Parameters<typeof encode>[0]): Uint8Array {
   }
 }
 
-test('a spoiled frame is another frame, or undecodable', () => {
+test('a mutated frame is another valid frame, or is undecodable', () => {
   const headers = spoiledData(honestHeaders as fc.Arbitrary<Parameters<typeof encode>[0]>, plainData);
   const bytes = fc.oneof(
     anythingFor(frames.map(encodeFrame)),
@@ -136,9 +140,9 @@ test('a spoiled frame is another frame, or undecodable', () => {
   );
 });
 
-// A session of three, whose bob is spoiled on the way
+// Tests of a session of three parties, in which bob's frames are mutated in transit.
 
-/** A way to spoil the frame that bob sends as his `at`-th. */
+/** A mutation of the frame with index `at` among the frames that bob sends. */
 type Spoil = {
   readonly at: number;
   readonly change: (bytes: Uint8Array, earlier: Uint8Array[]) => Uint8Array[];
@@ -165,7 +169,7 @@ const changes: fc.Arbitrary<Spoil['change']> = fc.oneof(
 
 const spoils = fc.array(fc.record({ at: fc.nat(14), change: changes }), { minLength: 1, maxLength: 3 });
 
-/** Applies each spoil to the frames that bob sends in the operation among all. */
+/** Returns an interceptor that applies the mutations to bob's frames in the session of all three parties. */
 function spoiler(list: readonly Spoil[]): Intercept {
   const earlier: Uint8Array[] = [];
   return (from, _to, bytes) => {
@@ -180,7 +184,7 @@ function spoiler(list: readonly Spoil[]): Intercept {
   };
 }
 
-test('spoiled frames of one party', async () => {
+test('mutated frames from one party never get an honest party blamed, or disturb another session', async () => {
   await fc.assert(
     fc.asyncProperty(spoils, async (list) => {
       const timer = new AbortController();
@@ -208,7 +212,7 @@ test('spoiled frames of one party', async () => {
   );
 });
 
-// Alice alone among hostile peers, who know all that honest ones would have sent her
+// Tests of alice alone among hostile peers, who know every message that honest peers would have sent her.
 
 interface Arrival {
   readonly from: PartyName;
@@ -216,7 +220,8 @@ interface Arrival {
 }
 
 /**
- * What arrives at alice in a session in which everybody is honest; the same every time, as her randomness is.
+ * The frames that alice receives in a session in which all parties are honest. They are valid in every run,
+ * because her randomness is seeded.
  */
 const honestly: Arrival[] = [];
 
@@ -232,7 +237,7 @@ before(async () => {
   assert.deepEqual(await aliceAmong(honestly), { value: 3n });
 });
 
-/** A network of which only alice's end is real: what arrives is said by the test. */
+/** Returns a network in which only `self` is real. The test supplies all incoming messages. */
 function arrivalsAt(self: PartyName): { network: Network; handler: () => NetworkHandler } {
   let subscribed: NetworkHandler | undefined;
   const network: Network = {
@@ -247,7 +252,10 @@ function arrivalsAt(self: PartyName): { network: Network; handler: () => Network
   return { network, handler: () => subscribed! };
 }
 
-/** How alice's session ends when these frames arrive; an arrival without bytes is the loss of its sender. */
+/**
+ * Runs alice's session with these incoming frames, and returns its outcome. An entry without bytes means that
+ * its sender is lost.
+ */
 async function aliceAmong(arrivals: readonly (Arrival | Omit<Arrival, 'bytes'>)[]): Promise<Outcome<bigint>> {
   const { network, handler } = arrivalsAt('alice');
   const failing = () => {
@@ -276,12 +284,12 @@ async function aliceAmong(arrivals: readonly (Arrival | Omit<Arrival, 'bytes'>)[
   timer.abort(new MpcError('TIMEOUT', 'timed out'));
   const result = await outcome;
   router.close();
-  // Late ones are heard, too.
+  // Messages that arrive after the router has closed must not cause an exception either.
   for (const { from } of arrivals) handler().message(from, Uint8Array.of(1));
   return result;
 }
 
-test('whatever arrives, in whatever order, alice ends well or with a fair error', async () => {
+test('for any frames in any order, alice succeeds or fails with an expected error', async () => {
   const arrival = fc.record({
     from: fc.constantFrom(...PEERS),
     bytes: fc.oneof(frames.map(encodeFrame), fc.uint8Array({ maxLength: 80 })),
@@ -318,14 +326,15 @@ test('whatever arrives, in whatever order, alice ends well or with a fair error'
     }),
     cases(150),
   );
-  // Otherwise the generator no longer reaches what it is for.
+  // Each of these results must occur. Otherwise, the generator does not reach the cases that it is meant to
+  // test.
   for (const end of ['well', 'PROTOCOL', 'TIMEOUT', 'PEER_LEFT'])
     assert.ok(ends.has(end), `${end} never came`);
 });
 
-// Memory
+// Tests of memory use.
 
-test('a peer that floods a party costs it no more than the bounds, open operations or not', () => {
+test('memory stays bounded when a peer floods a party with frames for open and unopened operations', () => {
   const { network, handler } = arrivalsAt('alice');
   const router = new SessionRouter(network);
   const random = seededRandom('alice');
@@ -356,7 +365,8 @@ test('a peer that floods a party costs it no more than the bounds, open operatio
     }
   };
   const kept = keptBy(flood);
-  // 8 MiB per peer for what is not open here, and bob's one early message of the open operation.
+  // The bound is 8 MiB per peer for operations that are not open here, plus bob's one early message for the
+  // open operation.
   assert.ok(kept <= 2 * 8 * MIB + 4 * MIB + MIB, `${kept} bytes`);
   router.close();
 });

@@ -1,6 +1,6 @@
 /**
- * Sign-ins at the console as strangers may send them: refused in the ways in which they may be, and never
- * taken.
+ * Fuzzes the console's sign-in with input that unauthenticated clients could send. It must never succeed, and
+ * must be refused with the expected error codes.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
@@ -34,7 +34,7 @@ test('any name gets a challenge or a refusal', () => {
   );
 });
 
-test('a proof with one spoiled field is refused', () => {
+test('a proof with one mutated field is refused', () => {
   const { person, ticket, challenge } = signIn.challenge({ person: 'ann' });
   const proof = { person, ticket, ...PEOPLE.ann.sign(challenge, { origin: CONSOLES.alice }) };
   fc.assert(

@@ -1,4 +1,7 @@
-/** Spoiled messages of Solana: each is refused in words, or read as Solana's own library reads it. */
+/**
+ * Fuzzes Solana messages. Each must be refused with a readable message, or be decoded in the same way as
+ * Solana's own library decodes it.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -31,7 +34,9 @@ const HONEST = [
   [true, false].map((isLegacy) => Uint8Array.from(message(instructions, { isLegacy }))),
 );
 
-/** What an instruction moves of SOL and of the token, by Solana's libraries. */
+/**
+ * Returns the amounts of SOL and of the token that an instruction transfers, according to Solana's libraries.
+ */
 function movedBy(instruction: Instruction): readonly [bigint, bigint] {
   if (spl.TOKEN_PROGRAM_ID.equals(instruction.programId))
     return [0n, spl.decodeTransferCheckedInstruction(instruction).data.amount];
@@ -41,7 +46,7 @@ function movedBy(instruction: Instruction): readonly [bigint, bigint] {
   return [isTransfer ? web3.SystemInstruction.decodeTransfer(instruction).lamports : 0n, 0n];
 }
 
-test('a spoiled message that is read has one encoding, and the amounts that web3.js finds', async () => {
+test('a mutated message that is accepted is canonical, and has the amounts that web3.js finds', async () => {
   const honest = fc.constantFrom(...HONEST);
   const flipped = fc
     .tuple(honest, fc.nat(), fc.nat(255))

@@ -1,4 +1,6 @@
-/** SSH certificates and logins, spoiled: the readers refuse them, or show every change. */
+/**
+ * Fuzzes SSH certificates and logins. The decoders must refuse a mutated message, or show every change in it.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
@@ -26,7 +28,7 @@ const server = edwardsKey();
 const context = { key: keyOn('P-256', 7n), hosts: parseKnownHosts(`@cert-authority * ${server.line}`) };
 const isRefusal = refusalWith('CONTENT');
 
-/** All that the approver reads; `undefined` for a message that is refused. */
+/** Returns the complete text that an approver sees, or undefined if the message is refused. */
 async function shown(kind: MessageTypeName, message: Uint8Array): Promise<string | undefined> {
   try {
     const lines = describe(await decodeMessage(kind, message, context));
@@ -44,7 +46,7 @@ const certificate = certificateContent(blob, {
   extensions: options('login@github.com=ann', 'permit-pty'),
 });
 
-test('a spoiled message is refused or shown, and never of both kinds', async () => {
+test('a mutated message is refused or shown, and is never valid as both message types', async () => {
   const issued = (content: Uint8Array) => Buffer.concat([content, string(server.sign(content))]);
   const algorithm = string('ecdsa-sha2-nistp256-cert-v01@openssh.com');
   const own = issued(certificateContent(server.blob, { algorithm, key: strings('nistp256', point) }));
@@ -67,7 +69,7 @@ test('a spoiled message is refused or shown, and never of both kinds', async () 
   );
 });
 
-test('every bit of a certificate but its nonce is shown', async () => {
+test('every bit of a certificate except its nonce affects the text that is shown', async () => {
   const before = await shown('ssh-certificate', certificate);
   const nonce = certificate.indexOf(Buffer.alloc(32, 1));
   for (let bit = 0; bit < 8 * certificate.length; bit += 1) {
@@ -78,7 +80,7 @@ test('every bit of a certificate but its nonce is shown', async () => {
   }
 });
 
-test('a million principals or options are refused by their size', async () => {
+test('a million principals or options are refused because of their size', async () => {
   const many = string(Buffer.alloc(8_000_000));
   for (const field of ['principals', 'criticalOptions', 'extensions'])
     await refused(
@@ -89,7 +91,7 @@ test('a million principals or options are refused by their size', async () => {
     );
 });
 
-test('a spoiled network lies within 10.0.0.0/8 only if it begins so', () => {
+test('a mutated network is within 10.0.0.0/8 only if its text says so', () => {
   const isAllowed = isInNetworks(['10.0.0.0/8']);
   const texts = spoiledText(fc.constantFrom('10.1.0.0/16', '10.2.3.4', '::ffff:10.0.0.1/128'));
   fc.assert(

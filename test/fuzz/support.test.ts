@@ -1,6 +1,6 @@
 /**
- * The tools of the fuzz tests can fail: they spoil what they are given, and they see what is allocated and
- * kept.
+ * Tests the helpers of the fuzz tests, to show that those tests are able to fail. The helpers must really
+ * mutate their input, and must detect memory that is allocated or retained.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -11,21 +11,21 @@ import { allocatedBy, keptBy, plainData, refusalWith, spoiled, spoiledData } fro
 
 const MIB = 1024 * 1024;
 
-test('most of what is spoiled differs from what it was, and some does not', () => {
+test('most mutated values differ from the original, and some do not', () => {
   const honest = encode({ a: [1, 2, new Uint8Array(40)], b: 'text' });
   const sample = fc.sample(spoiled(fc.constant(honest)), 1000).map((bytes) => Buffer.compare(bytes, honest));
   const same = sample.filter((difference) => difference === 0).length;
   assert.ok(same > 10 && same < 500, `${same} of 1000`);
 });
 
-test('data is spoiled in its shape, too', () => {
+test('mutations also change the structure of data', () => {
   const honest: PlainData = { a: [1, 2], b: { c: new Uint8Array(4) } };
   const sample = fc.sample(spoiledData(fc.constant(honest), plainData), 1000);
   const shapes = new Set(sample.map((data) => JSON.stringify(data)));
   assert.ok(shapes.size > 100, `${shapes.size} of 1000`);
 });
 
-test('what a decoder allocates is seen, also when it keeps none of it', () => {
+test('detects an allocation even if the memory is not retained', () => {
   const ways: readonly ((length: number) => Uint8Array | ArrayBuffer)[] = [
     (length) => new Uint8Array(length),
     (length) => new ArrayBuffer(length),
@@ -39,7 +39,7 @@ test('what a decoder allocates is seen, also when it keeps none of it', () => {
   }
 });
 
-test('what is kept is seen, and what is not is not', () => {
+test('detects retained memory, and ignores memory that is released', () => {
   const kept: Uint8Array[] = [];
   const flood = (keep: boolean) => () => {
     for (let k = 0; k < 64; k += 1) {
@@ -52,7 +52,7 @@ test('what is kept is seen, and what is not is not', () => {
   assert.equal(kept.length, 64);
 });
 
-test('a refusal has the right code, and a message that can be shown', () => {
+test('a refusal must have the right code and a printable message', () => {
   const isRefusal = refusalWith('FILE', 'CONFIG');
   assert.ok(isRefusal(new MpcError('CONFIG', 'faulty')));
   for (const error of [

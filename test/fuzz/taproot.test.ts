@@ -1,4 +1,4 @@
-/** PSBTs of Taproot: spoiled, and at their limits. */
+/** Fuzzes Taproot PSBTs, and tests their limits. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Psbt, Transaction } from 'bitcoinjs-lib';
@@ -12,7 +12,7 @@ import { keyOf, own, PAYEE, psbtOf, signedBy, taproot } from '../support/input/p
 const context = { key: keyOf(own, 'BIP-340') };
 const payment = { address: PAYEE, value: 1000n };
 
-test('a spoiled PSBT of Taproot is refused, or gets the digests of bitcoinjs-lib and a signed form', async () => {
+test('a mutated Taproot PSBT is refused, or has the digests that bitcoinjs-lib computes and can be signed', async () => {
   const places = [taproot('m/0/5'), taproot('m')];
   const back = taproot('m/1/6');
   const coins = places.map((place) => ({ ...place, claimed: 9000n }));
@@ -39,7 +39,7 @@ test('a spoiled PSBT of Taproot is refused, or gets the digests of bitcoinjs-lib
   );
 });
 
-test('64 inputs of Taproot are read, and 65 are not', async () => {
+test('accepts 64 Taproot inputs, and refuses 65', async () => {
   const coins = Array.from({ length: 65 }, (_, at) => ({ ...taproot(`m/0/${at}`), claimed: 9000n }));
   const { digests } = await decodeMessage('bitcoin', psbtOf(coins.slice(1), [payment]).toBuffer(), context);
   assert.equal(digests.length, 64);

@@ -1,6 +1,6 @@
 /**
- * Whatever bytes come over a connection: frames or a FrameError, hellos or an UndecodableError, within the
- * limits.
+ * Fuzzes the bytes that arrive over a peer connection. They must decode to frames or cause a `FrameError`,
+ * and a hello must decode or cause an `UndecodableError`. Memory use must stay within the limits.
  */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
@@ -29,14 +29,17 @@ const laterFrames: fc.Arbitrary<Frame> = fc.oneof(
   fc.constant<Frame>({ kind: 'bye' }),
 );
 
-/** What an honest party sends: a hello, and then anything but that. */
+/** The streams that an honest party sends: one hello, followed by frames of any other type. */
 const streams = fc
   .tuple(body(100), fc.array(laterFrames, { maxLength: 6 }))
   .map(([hello, later]) =>
     concatBytes(...[{ kind: 'hello' as const, body: hello }, ...later].flatMap(encodeFrame)),
   );
 
-/** The frames in `stream`, which comes in pieces of these sizes, and what ended them. */
+/**
+ * Decodes `stream` in pieces of the given sizes. Returns the frames, and the error that stopped the decoding,
+ * if any.
+ */
 function read(stream: Uint8Array, sizes: readonly number[]): { frames: Frame[]; error?: unknown } {
   const decoder = new FrameDecoder();
   const frames: Frame[] = [];
@@ -57,12 +60,13 @@ function read(stream: Uint8Array, sizes: readonly number[]): { frames: Frame[]; 
 
 const pieces = fc.array(fc.integer({ min: 1, max: 400 }), { minLength: 1, maxLength: 5 });
 
-test('a spoiled stream gives frames of the format, or a FrameError, however it is cut', () => {
+test('a mutated stream gives valid frames or a FrameError, however it is split', () => {
   fc.assert(
     fc.property(anythingFor(streams), pieces, (stream, sizes) => {
       const { frames, error } = read(stream, sizes);
       assert.ok(error === undefined || error instanceof FrameError, String(error));
-      // What was read is what the bytes say: written again, it is the beginning of the stream.
+      // The decoded frames must match the bytes exactly, so encoding them again must give the beginning of
+      // the stream.
       const again = concatBytes(...frames.flatMap(encodeFrame));
       assert.deepEqual(again, stream.slice(0, again.length));
       assert.ok(
@@ -80,7 +84,7 @@ const lengths = fc.oneof(
   fc.constantFrom(MAX_FRAME_BYTES, MAX_FRAME_BYTES + 1, 2 ** 31, 2 ** 32 - 1),
 );
 
-test('no announced length makes a decoder take more memory than it was sent', () => {
+test('a declared length never makes a decoder allocate more memory than it has received', () => {
   fc.assert(
     fc.property(lengths, fc.nat(9), fc.uint8Array({ maxLength: 64 }), (length, kind, rest) => {
       const head = Buffer.alloc(5);
@@ -99,7 +103,7 @@ test('no announced length makes a decoder take more memory than it was sent', ()
   );
 });
 
-test('a decoder holds the frame under way and a chunk, at most twice, whatever it has read before', () => {
+test('a decoder retains at most twice the size of one frame and one chunk, however much it has read', () => {
   const chunk = 64 * 1024;
   const message = concatBytes(
     ...encodeFrame({ kind: 'message', number: 1, body: randomBytes(MAX_MESSAGE_BYTES) }),
@@ -129,7 +133,7 @@ const hellos = fc
   })
   .map(encodeHello);
 
-test('a spoiled hello is another hello, or undecodable', () => {
+test('a mutated hello is another valid hello, or is undecodable', () => {
   const isRefusal = (error: unknown) => error instanceof UndecodableError;
   fc.assert(
     fc.property(anythingFor(hellos), (bytes) => {
@@ -143,7 +147,7 @@ test('a spoiled hello is another hello, or undecodable', () => {
   );
 });
 
-test('a hello that announces 4 GiB of anything allocates nothing', () => {
+test('a hello that declares a length of 4 GiB allocates less than 1 MiB', () => {
   for (const head of [0x5a, 0x7a, 0x9a, 0xba]) {
     for (const prefix of [[], [0xa1, 0x67, ...Buffer.from('version')]]) {
       const bytes = Uint8Array.of(...prefix, head, 0xff, 0xff, 0xff, 0xff);
@@ -153,7 +157,7 @@ test('a hello that announces 4 GiB of anything allocates nothing', () => {
   }
 });
 
-test('a spoiled certificate names a party, or is refused', async () => {
+test('a mutated certificate of a peer is refused with a known reason', async () => {
   const authority = await TestAuthority.create();
   const issued = [
     await authority.issue(['bob']),
@@ -171,7 +175,8 @@ test('a spoiled certificate names a party, or is refused', async () => {
       );
       if (certificate === undefined) return;
       judged += 1;
-      // What the handshake leaves to be judged: a stranger's certificate comes this far, too.
+      // Fake a socket after the TLS handshake. The certificate of an unauthenticated client also reaches this
+      // check.
       const socket = {
         getPeerX509Certificate: () => certificate,
         getProtocol: () => 'TLSv1.3',

@@ -1,5 +1,6 @@
 /**
- * Typed data and logins, spoiled and at their limits: each is refused, or read as viem and ethers read it.
+ * Fuzzes typed data and Ethereum logins, and tests their limits. Each must be refused, or be decoded in the
+ * same way as viem and ethers decode it.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -47,7 +48,7 @@ const batch = {
   },
 };
 
-test('spoiled typed data never has another digest than in viem or ethers', async () => {
+test('mutated typed data never gets a different digest than in viem or ethers', async () => {
   const value = fc.oneof(
     fc.jsonValue({ maxDepth: 1 }),
     fc.constantFrom(
@@ -80,7 +81,7 @@ test('spoiled typed data never has another digest than in viem or ethers', async
   );
 });
 
-test('typed data is read up to each limit, and refused beyond it', async () => {
+test('typed data is decoded up to each limit, and refused beyond it', async () => {
   const of = (types: object, message: object) => json({ types, primaryType: 'T0', domain: {}, message });
   const chain = (count: number) =>
     Object.fromEntries(
@@ -90,7 +91,7 @@ test('typed data is read up to each limit, and refused beyond it', async () => {
   const limits = [
     [100, (count: number) => of(chain(count), nested(0)), /more than 100 types/],
     [14, (depth: number) => of(chain(1), nested(depth)), /nested too deeply/],
-    // The empty domain is one of the values.
+    // The empty domain counts as one of the values.
     [
       1000,
       (count: number) => of({ T0: membersOf('T1[] all'), T1: [] }, { all: Array(count - 1).fill({}) }),
@@ -108,7 +109,7 @@ test('typed data is read up to each limit, and refused beyond it', async () => {
   }
 });
 
-test('a spoiled login has no domain, or the one that viem reads', async () => {
+test('a mutated login has no domain, or the one that viem finds', async () => {
   const login = createSiweMessage({
     address,
     chainId: 1,
@@ -125,7 +126,7 @@ test('a spoiled login has no domain, or the one that viem reads', async () => {
       const { domain, chain } = (await read('ethereum-message', utf8(text)))?.facts ?? {};
       if (domain === undefined) return;
       const parsed = parseSiweMessage(text);
-      // viem finds no domain where a host has rare characters.
+      // viem finds no domain if the host name has unusual characters.
       if (parsed.domain !== undefined)
         assert.deepEqual([domain, address, chain], [parsed.domain, parsed.address, parsed.chainId]);
     }),

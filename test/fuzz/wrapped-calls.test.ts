@@ -1,5 +1,6 @@
 /**
- * Calls inside calls, spoiled and at their limits: each is refused in words, or shown as no other call is.
+ * Fuzzes calls that wrap other calls, and tests their limits. Each must be refused with a readable message,
+ * or be shown differently from every other call.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -116,7 +117,7 @@ test('two wrapped transactions that differ in any byte never have the same field
   assert.ok(seen.size > 100, `only ${seen.size} transactions were read`);
 });
 
-test('a spoiled call is as grave in a SafeTx as in execTransaction, and is signed at a Safe that is not listed', async () => {
+test('a mutated call has the same risk flags in a SafeTx as in execTransaction, and none at an unlisted Safe', async () => {
   const inner = [multiSend(usdc(1n), addOwner(), multiSend(ether(1n))), usdc(1n), ...HONEST];
   const sents = fc
     .constantFrom(...inner)
@@ -140,7 +141,7 @@ test('a spoiled call is as grave in a SafeTx as in execTransaction, and is signe
   );
 });
 
-test('trees of calls are read whole within the limits, and refused past them', async () => {
+test('nested calls are decoded completely within the limits, and refused beyond them', async () => {
   const widths = fc.array(fc.oneof(fc.integer({ min: 1, max: 3 }), fc.integer({ min: 1, max: 140 })), {
     minLength: 1,
     maxLength: 6,

@@ -1,4 +1,7 @@
-/** Jobs: smart accounts, with EntryPoint 0.8 and the accounts that its makers publish. */
+/**
+ * Treasury jobs with smart accounts. They use EntryPoint 0.8 and the account contracts that its authors
+ * publish.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as viem from 'viem';
@@ -22,7 +25,7 @@ import {
   usdc,
 } from './week.js';
 
-test('job 34: pay by a user operation, which also makes the account', async () => {
+test('job 34: pay with a user operation that also creates the account', async () => {
   const entryPoint = await chain.deploy(published('EntryPoint'));
   const factory = await chain.deploy(published('SimpleAccountFactory'), entryPoint.address);
   const sender = await chain.read<viem.Address>(factory, 'getAddress', own, 0n);
@@ -84,8 +87,8 @@ test('job 34: pay by a user operation, which also makes the account', async () =
   assert.equal(await chain.gain(ACME, usdc, () => chain.send(bundle)), dollars('320'));
 });
 
-// The last job, since the key's address has code from here on.
-test('job 35: delegate by EIP-7702, pay twice in that transaction, and end the delegation', async () => {
+// This must be the last job, because the key's address has contract code from here on.
+test('job 35: delegate with EIP-7702, make two payments in that transaction, and end the delegation', async () => {
   const code = await chain.deploy(published('Simple7702Account'));
   const other = await chain.deploy(published('Simple7702Account'));
   await permit({

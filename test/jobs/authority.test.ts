@@ -1,5 +1,5 @@
-// The commands of docs/integrations/authority.md run in one bash, in their order, while two people approve in
-// a browser. Only ports and the paths of the modules differ.
+// Runs the commands of docs/integrations/authority.md in order in one bash shell, while two approvers approve
+// in a browser. Only the ports and the paths of the modules differ from the guide.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { NO_BROWSER } from '../support/programs/browser.js';
@@ -10,14 +10,14 @@ import { temporaryFolder } from '../support/storage/stored-keys.js';
 const { folder, remove } = temporaryFolder();
 after(remove);
 
-test('docs/integrations/authority.md leads from nothing to a certificate that is revoked', {
+test('the guide docs/integrations/authority.md works, from setup to a revoked certificate', {
   skip: NO_BROWSER || NO_PROVIDER,
 }, async (context) => {
   const { blocks, next } = await blocksOf('integrations/authority.md');
   const shell = new Shell(folder);
   context.after(() => shell.end());
 
-  // Other tests are running the build.
+  // Skip `make build`, because other tests are using the built files.
   const start = next('make build\n').replace('make build\n', '');
   await shell.run(start.replace(/^MODULE=.*\nPROVIDER=.*/m, `MODULE=${MODULE} PROVIDER=${PROVIDER}`));
   for (const words of ['keygen', 'first.json']) await shell.run(next(words));
@@ -25,7 +25,10 @@ test('docs/integrations/authority.md leads from nothing to a certificate that is
   const [ann, bea] = await enrol(shell, next('ecdsa-mpc console'), faults);
   for (const words of ['second.json', 'ca.cnf']) await shell.run(next(words));
 
-  /** The block after the commands has a line for each request. Both people approve each. */
+  /**
+   * Runs the guide's next block of commands, and lets both approvers approve each resulting request. The
+   * block after the commands shows one line per request.
+   */
   const approve = async (words: string): Promise<void> => {
     const done = shell.run(next(words));
     for (const line of next().split('\n')) {
@@ -54,7 +57,8 @@ test('docs/integrations/authority.md leads from nothing to a certificate that is
     assert.match(refusal, /^failed: /m);
     assertShows(refusal, next());
   }
-  // The browsers complain once the consoles are gone.
+  // Check for browser errors before stopping the daemons, because the browsers report errors once the
+  // consoles are gone.
   assert.deepEqual(faults, []);
   await shell.type(next('kill'));
   assert.deepEqual(blocks, []);

@@ -1,6 +1,6 @@
 /**
- * Daemons sign for a multisig wallet of cluster.json, and for P2PKH. Bob allows `other-scripts`, and Charlie
- * does not.
+ * Tests daemons that sign for a multisig wallet listed in cluster.json, and for P2PKH. The settings of bob
+ * allow `other-scripts`, and those of charlie do not.
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -28,7 +28,7 @@ reuseProcesses();
 const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();
 
-test('a party signs other scripts only if it allows them, and usual payments anyway', async () => {
+test('a party signs multisig and P2PKH only if it allows other-scripts, and ordinary payments regardless', async () => {
   const descriptor = descriptorOf({ isWrapped: true });
   const policy = { threshold: 2, of: PARTIES };
   const { cwd } = await makeFolder('psbt', PARTIES, { multiplication: 'ot', policy, wallets: [descriptor] });

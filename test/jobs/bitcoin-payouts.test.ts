@@ -1,5 +1,5 @@
-// Jobs with many inputs or outputs, and a higher fee. bitcoinjs-lib writes the PSBTs, and Bitcoin Core's
-// interpreter judges them.
+// Bitcoin jobs with many inputs, many outputs, or a raised fee. bitcoinjs-lib creates the PSBTs, and Bitcoin
+// Core's script interpreter verifies the signed transactions.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { address, Psbt, Transaction } from 'bitcoinjs-lib';
@@ -14,7 +14,10 @@ after(() => wallets?.close());
 const COIN = 10_000_000n;
 const change = (value: bigint): Output => ({ ...single('m/1/0'), value });
 
-/** Signs a replaceable transaction that spends so many coins of 0.1 BTC. Returns what approvers read. */
+/**
+ * Signs a replaceable transaction that spends `count` coins of 0.1 BTC each. Returns the text that approvers
+ * see.
+ */
 async function spend(count: number, outputs: Output[]): Promise<{ summary: string; text: string }> {
   const coins = Array.from({ length: count }, (_, index) => single(`m/0/${index}`));
   const previous = new Transaction();
@@ -33,7 +36,7 @@ async function spend(count: number, outputs: Output[]): Promise<{ summary: strin
   return { summary, text: fields.map(({ name, value }) => `${name}: ${value}`).join('\n') };
 }
 
-test('job 38: pay 30 people at once, most of them at Taproot addresses', { skip }, async () => {
+test('job 38: pay 30 recipients at once, most of them at Taproot addresses', { skip }, async () => {
   const people = Array.from({ length: 29 }, (_, index) => {
     const key = own.derive(`m/9/${index}`).publicKey!.slice(1);
     return { script: Uint8Array.of(0x51, 32, ...key), address: address.toBech32(key, 1, 'bc') };
@@ -48,7 +51,7 @@ test('job 38: pay 30 people at once, most of them at Taproot addresses', { skip 
   for (const person of people) assert.match(text, new RegExp(`to: ${person.address}: 0\\.001 BTC`));
 });
 
-test('job 39: gather 20 coins into one', { skip }, async () => {
+test('job 39: consolidate 20 coins into one', { skip }, async () => {
   const { summary, text } = await spend(20, [change(20n * COIN - 14_000n)]);
   assert.match(summary, /from the key to itself/);
   assert.match(text, /^back: \w+: 1\.99986 BTC/m);

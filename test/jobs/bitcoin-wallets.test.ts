@@ -1,6 +1,6 @@
 /**
- * Real wallets watch the key, write PSBTs, and finalise the signed ones. The script interpreter of Bitcoin
- * Core judges the finished transactions.
+ * Real wallets watch the key, create PSBTs, and finalise the signed PSBTs. Bitcoin Core's script interpreter
+ * verifies the finished transactions.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -29,7 +29,7 @@ after(() => started?.close());
 const to = 'bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080';
 const [ONE_COIN, TWO_COINS] = [30_000_000, 130_000_000];
 
-/** The first bytes of extended keys on test networks (SLIP-0132). */
+/** The version bytes of extended keys on test networks (SLIP-0132). */
 const VERSIONS = { tpub: 0x043587cf, upub: 0x044a5262, vpub: 0x045f1cf6, Upub: 0x024289ef, Vpub: 0x02575483 };
 
 function extended(key: HDKey, version: keyof typeof VERSIONS = 'tpub'): string {
@@ -44,10 +44,10 @@ const contextOf = (root: HDKey, descriptor?: string): DecoderContext => ({
   wallets: descriptor?.includes('multi') ? [{ descriptor }] : [],
 });
 
-/** A payment that a wallet has written. */
+/** A payment that a wallet has created. */
 interface Written {
   readonly psbt: string;
-  /** The transaction with its coins. */
+  /** The previous transaction, which contains the coins that the payment spends. */
   readonly previous: string;
   readonly descriptor: string;
 }
@@ -59,7 +59,9 @@ interface Expected {
   readonly root?: HDKey;
 }
 
-/** Checks what is read, and signs; for a multisig wallet `ann` signs first. */
+/**
+ * Checks the decoded fields of the PSBT, and signs it. For a multisig wallet, the cosigner `ann` signs first.
+ */
 async function signed(
   { psbt, descriptor }: Written,
   { amount, isHighRisk, root = own }: Expected,
@@ -83,7 +85,7 @@ async function signed(
   return signedBy(root, message, context);
 }
 
-/** Bitcoin Core accepts each input, and none once an output has changed. */
+/** Checks that Bitcoin Core accepts every input, and rejects every input after an output has been changed. */
 async function assertValid(transaction: string, previous: string): Promise<void> {
   const verdictsOf = async (hex: string) =>
     (await ask<{ verdicts: boolean[] }>({ transaction: hex, previous })).verdicts;
@@ -186,13 +188,13 @@ const sparrow = JSON.parse(readFileSync(join(REPOSITORY, 'test/fixtures/sparrow-
 };
 for (const payment of sparrow.payments)
   test(`Sparrow: ${payment.title}`, { skip }, async () => {
-    // Sparrow is not here to finalise: @scure/btc-signer does.
+    // Finalise with @scure/btc-signer, because Sparrow is not available in the tests.
     const draft = transactionOf(Buffer.from(await signed(payment, payment), 'base64'));
     draft.finalize();
     await assertValid(toHex(draft.extract()), payment.previous);
   });
 
-test('the uncompressed key of an old wallet spends from its address', { skip }, async () => {
+test("spends from the address of an old wallet's uncompressed public key", { skip }, async () => {
   const previous = new Transaction();
   previous.addInput(new Uint8Array(32).fill(1), 0);
   const script = payments.p2pkh({ pubkey: secp256k1.getPublicKey(own.privateKey!, false) }).output!;

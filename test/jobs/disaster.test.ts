@@ -1,5 +1,6 @@
 /**
- * "If all machines are lost" in docs/operate/recovery.md, with real daemons that are killed during a refresh.
+ * Follows "If all machines are lost" in docs/operate/recovery.md, with real daemons that are killed during a
+ * refresh.
  */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
@@ -49,7 +50,7 @@ async function startWithBackups(daemons: DaemonProcesses): Promise<void> {
   await daemons.startAll();
 }
 
-/** The properties of each key that must survive. */
+/** Returns the properties of each key that must survive the recovery. */
 async function keysAt(daemons: DaemonProcesses, self: string): Promise<object[]> {
   const { keys } = await daemons.status(self);
   return keys
@@ -142,7 +143,7 @@ test('the backups of two parties restore every key after all machines are lost d
   const signed = await outputOf(sign('vault', '--message-file=payment.psbt', '--format=signed'));
   assert.doesNotThrow(() => finalised(signed.trim()));
 
-  // The new shares have backups, including those of charlie.
+  // The new shares must have backups, including the shares of charlie.
   await outputOf(command(['backup', 'verify', 'backups/bob', 'backups/charlie'], { cwd }));
   for (const { status, stderr } of await daemons.stopAll()) assert.equal(status, 0, stderr);
 });

@@ -1,6 +1,7 @@
-// A treasury's week on a chain node with real contracts. Each job has its effect on the chain, the other
-// party's text has payee, amount and function, and the rules refuse a near miss. test/README.md lists the
-// jobs. SHOW_TEXTS=1 prints what approvers read.
+// Runs a week of a treasury's jobs on an Ethereum node with real contracts. Each job must have its effect on
+// the chain, and the approver at the other party must see the recipient, amount and function. The rules must
+// refuse a request that differs only slightly. test/README.md lists the jobs. SHOW_TEXTS=1 prints the texts
+// that approvers see.
 import '../support/shortcuts.js';
 import './payments.js';
 import './trading.js';
@@ -12,7 +13,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { daemons, key, refused } from './week.js';
 
-test('the key signs no bare digest, and the audit logs of the week verify', async () => {
+test('the key signs no raw digest, and the audit logs of the week verify', async () => {
   await refused(() => key.sign({ kind: 'digest', message: new Uint8Array(32).fill(1) }), /digest/);
   for (const self of daemons.parties) {
     const { status, stdout } = await daemons.run(self, 'audit', 'verify');

@@ -1,5 +1,5 @@
-// The commands of docs/integrations/treasury.md run in one bash, in their order, while two people approve in
-// a browser. Only the ports differ.
+// Runs the commands of docs/integrations/treasury.md in order in one bash shell, while two approvers approve
+// in a browser. Only the ports differ from the guide.
 import assert from 'node:assert/strict';
 import { dirname } from 'node:path';
 import { after, test } from 'node:test';
@@ -11,14 +11,14 @@ import { temporaryFolder } from '../support/storage/stored-keys.js';
 const { folder, remove } = temporaryFolder();
 after(remove);
 
-test('docs/integrations/treasury.md leads from nothing to a swap and a payment of a Safe', {
+test('the guide docs/integrations/treasury.md works, from setup to a swap and a payment from a Safe', {
   skip: NO_BROWSER,
 }, async (context) => {
   const { blocks, next } = await blocksOf('integrations/treasury.md');
   const shell = new Shell(folder, [dirname(foundryProgram('anvil')), dirname(foundryProgram('cast'))]);
   context.after(() => shell.end());
 
-  // Other tests are running the build.
+  // Skip `make build`, because other tests are using the built files.
   await shell.run(next('make build\n').replace('make build\n', ''));
   for (const words of ['keygen', 'anvil', 'serve', 'first.json']) await shell.run(next(words));
 
@@ -31,7 +31,8 @@ test('docs/integrations/treasury.md leads from nothing to a swap and a payment o
     const sent = shell.run(next(words));
     const shown = next();
     for (const { page } of [ann, bea]) {
-      // A console shows a request a moment before its party has judged it.
+      // Also wait for the approval count, because a console shows a request a moment before its party has
+      // evaluated it.
       const request = page
         .getByRole('listitem')
         .filter({ hasText: new RegExp(`${words}.*of 2 approvals`, 's') });

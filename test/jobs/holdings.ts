@@ -1,4 +1,4 @@
-/** Jobs: staking, vaults, NFTs, new contracts, and a vote on the chain. */
+/** Treasury jobs: staking, vaults, NFTs, contract deployments, and an on-chain vote. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as ethers from 'ethers';
@@ -25,7 +25,7 @@ import {
   usdc,
 } from './week.js';
 
-test('job 14: stake ether, within the limit of the day', async () => {
+test('job 14: stake ether within the daily limit', async () => {
   const pool = await chain.deploy(standIn('StakingPool'));
   await permit({
     contracts: [
@@ -99,7 +99,7 @@ test('job 16: withdraw from a vault', async () => {
   );
 });
 
-test('job 17: hand over an NFT', async () => {
+test('job 17: transfer an NFT', async () => {
   const deeds = await chain.deploy(standIn('Deeds'));
   await chain.send(call(deeds, 'mint', [own, 4711n]));
   await permit({
@@ -123,7 +123,7 @@ test('job 17: hand over an NFT', async () => {
   assert.equal(await chain.read(deeds, 'ownerOf', 4711n), ACME);
 });
 
-test('job 18: hand over tokens of ERC-1155', async () => {
+test('job 18: transfer ERC-1155 tokens', async () => {
   const tickets = await chain.deploy(standIn('Tickets'));
   await chain.send(call(tickets, 'mint', [own, 2026n, 500n]));
   await permit({
@@ -167,7 +167,7 @@ test('job 20: deploy with CREATE2, as forge does', async () => {
   assert.equal(await chain.read({ ...published('VestingWallet'), address }, 'owner'), EMIL);
 });
 
-test('job 32: take up the votes of a token, and vote on the chain', async () => {
+test('job 32: self-delegate the votes of a token, and vote on-chain', async () => {
   const shares = await chain.deploy(standIn('Shares'));
   const dao = await chain.deploy(standIn('Dao'), shares.address);
   await chain.send(call(shares, 'mint', [own, ether('800')]));

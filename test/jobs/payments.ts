@@ -1,4 +1,4 @@
-/** Jobs: payments in coin and tokens, with each client, and on another chain. */
+/** Treasury jobs: payments in ether and tokens with each client library, and a payment on another chain. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { test } from 'node:test';
@@ -29,7 +29,7 @@ import {
   usdc,
 } from './week.js';
 
-test('job 1: pay a supplier in ether, within the limit of the day', async () => {
+test('job 1: pay a supplier in ether within the daily limit', async () => {
   await permit({
     rules: [{ asset: 'ETH', function: 'transfer', to: '@suppliers', amount: '2', perDay: '3', fee: '0.01' }],
   });
@@ -53,7 +53,7 @@ test('job 2: pay a supplier in USDC, with ethers', async () => {
   assert.equal(paid, dollars('1250.5'));
 });
 
-test('job 3: pay with the number of the invoice as reference', async () => {
+test('job 3: pay with the invoice number as a reference', async () => {
   await permit({
     rules: [{ allow: ['calls', 'unread-bytes'], asset: 'ETH', function: 'transfer', to: DORA, amount: '1' }],
   });
@@ -83,7 +83,7 @@ test('job 4: pay with `cast send --unlocked`', async () => {
   );
 });
 
-test('job 5: give an allowance, and take it back', async () => {
+test('job 5: grant an allowance, and revoke it', async () => {
   await allowDollars(EMIL, '300');
   assert.equal(await chain.read(usdc, 'allowance', own, EMIL), dollars('300'));
   await refused(() => send(call(usdc, 'approve', [EMIL, viem.maxUint256])));
@@ -125,7 +125,7 @@ test('job 6: pay all salaries with one call', async () => {
   );
 });
 
-test('job 36: pay on a chain that is not built in, in its coin, within the fees of the day', async (context) => {
+test('job 36: pay in the native coin of a chain that is not built in, within the daily fee limit', async (context) => {
   const flare = await Chain.start(14);
   context.after(() => flare.node.stop());
   await flare.node.fund(own);
@@ -133,7 +133,7 @@ test('job 36: pay on a chain that is not built in, in its coin, within the fees 
     chains: [{ chain: 14, name: 'Flare', coin: 'FLR' }],
     rules: [{ chain: 14, asset: 'FLR', to: '@suppliers', amount: '50', feesPerDay: '0.003' }],
   });
-  // Each payment may cost 0.0021 FLR.
+  // Each payment can cost up to 0.0021 FLR in fees, so a second one would exceed the daily fee limit.
   const payment = { to: ACME, value: ether('12.5'), gas: 21_000n, maxFeePerGas: viem.parseGwei('100') };
   await approved(() => flare.send(payment, account), ACME, '12.5 FLR', 'Flare', '0.0021 FLR');
   assert.equal(await flare.balance(ACME), ether('12.5'));

@@ -1,5 +1,5 @@
-// pkcs11-tool, OpenSSL, Java, GnuTLS and libp11 use keys of the cluster through the PKCS#11 endpoint, as
-// docs/integrations/pkcs11.md tells.
+// pkcs11-tool, OpenSSL, Java, GnuTLS and libp11 use the cluster's keys through the PKCS#11 endpoint, as
+// docs/integrations/pkcs11.md describes.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -35,7 +35,7 @@ let daemons: DaemonProcesses;
 
 const write = (name: string, text: string): void => writeFileSync(join(daemons.cwd, name), text);
 
-/** Starts a command whose words have no blanks. */
+/** Starts a command. It is split at spaces, so its arguments must not contain any. */
 function start(command: string, more: NodeJS.ProcessEnv = {}) {
   const [program, ...args] = command.split(' ');
   const env = {
@@ -120,7 +120,7 @@ commonName = supplied
   read();
 });
 
-/** The kind and the summary of each message that bob has been asked for since the last call. */
+/** Returns the type and summary of each message that bob's approval hook has received since the last call. */
 function read(): string[] {
   const path = join(daemons.stateOf('bob'), 'asked');
   const lines = existsSync(path) ? readFileSync(path, 'utf8').split('\n').filter(Boolean) : [];
@@ -144,7 +144,7 @@ test(
   async () => {
     const listed = await run(`${TOOL} --list-objects`);
     assert.match(listed, new RegExp(`Private Key Object; EC\\s+label: +notes\\s+ID: +${ids.get('notes')}`));
-    // A key of Ethereum signs no SHA-256, and neither does one on Ed25519.
+    // The Ethereum key and the Ed25519 key are not listed, because neither signs SHA-256 hashes.
     assert.doesNotMatch(listed, /warning|wallet|edwards/);
     await run(`${TOOL} --read-object --type pubkey --label notes -o notes.der`);
     write('long', 'Pay the rent.\n'.repeat(1000));
@@ -163,7 +163,7 @@ test(
   },
 );
 
-test('OpenSSL runs a root and an issuing authority, and bob reads all', withProvider, async () => {
+test('OpenSSL runs a root CA and an issuing CA, and bob sees every message decoded', withProvider, async () => {
   await openssl(
     'req -new -x509 -key pkcs11:object=root -subj /CN=Root -days 3650 -extensions authority -out issued/root.pem',
   );
@@ -183,7 +183,7 @@ test('OpenSSL runs a root and an issuing authority, and bob reads all', withProv
   await run('openssl verify -CAfile issued/root.pem -untrusted issued/issuing.pem www.pem');
 });
 
-test('OpenSSL signs a file, and nothing by another hash', withProvider, async () => {
+test('OpenSSL signs a file with SHA-256, and cannot use another hash', withProvider, async () => {
   await openssl('pkey -in pkcs11:object=notes -pubout -out notes.pem');
   await openssl('dgst -sha256 -sign pkcs11:object=notes -out note.sig note');
   await run('openssl dgst -sha256 -verify notes.pem -signature note.sig note');
@@ -193,7 +193,7 @@ test('OpenSSL signs a file, and nothing by another hash', withProvider, async ()
 });
 
 test(
-  'keytool asks for a certificate and issues one, with the stand-in and with a real one',
+  'keytool creates a CSR and issues certificates, with the placeholder certificate and with a real one',
   needs('keytool', 'openssl'),
   async () => {
     assert.match(await keytool('-list'), /^shop, PrivateKeyEntry/m);
@@ -215,7 +215,7 @@ test(
   },
 );
 
-test('jarsigner signs with a key of the kind bytes', needs('jarsigner', 'jar'), async () => {
+test('jarsigner signs with a key for the message type bytes', needs('jarsigner', 'jar'), async () => {
   await run('jar cf note.jar note');
   await run(`jarsigner ${STORE} -sigalg SHA256withECDSA note.jar jars`);
   assertRead(/^bytes: .*$/);
@@ -238,7 +238,7 @@ test('certtool sends only a digest, and the log says so', needs('certtool', 'ope
 });
 
 test(
-  'pkcs11-tool waits for a person, asks once, and withdraws its request when it ends',
+  'pkcs11-tool waits for an approver, creates only one request, and withdraws it on exit',
   needs('pkcs11-tool'),
   async () => {
     await daemons.stop('bob');
@@ -247,7 +247,8 @@ test(
     await Promise.all([run(signNote('note')), daemons.approve(['bob'])]);
     await daemons.atRest();
 
-    // After a failure the program sends its message again. A second request would keep it waiting.
+    // After a failure, pkcs11-tool sends its message again. If that created a second request, the tool would
+    // keep waiting instead of failing.
     const rejected = assert.rejects(run(signNote('note')), /C_SignFinal failed: .*0x200/);
     await daemons.order('bob', 'reject', { id: (await daemons.waiting('bob')).id, reason: 'not today' });
     await rejected;

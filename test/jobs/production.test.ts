@@ -1,6 +1,6 @@
-// Follows docs/deploy/production.md, and counts its commands. The machines are folders, and the approvers
-// have only a browser of a phone's size. What runs as root is tried in scripts/package.test.ts.
-// SCREENSHOTS=FOLDER keeps pictures for the manual.
+// Follows docs/deploy/production.md, and counts its commands. Each machine is a folder, and the approvers
+// have only a browser with a phone's screen size. The steps that run as root are tested in
+// scripts/package.test.ts. SCREENSHOTS=FOLDER saves screenshots for the manual.
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -49,7 +49,7 @@ const here = (text: string): string =>
     )
     .replace('mpc.example.org', WEB_DOMAIN);
 
-/** Types one command on the machine of `party`. */
+/** Starts one command on the machine of `party`. */
 function type(party: string, line: string) {
   const env = { ...withoutMachineCas(), ...OPEN_TRANSFERS, PATH: `${root}:${process.env.PATH}` };
   const child = spawn('bash', ['-c', `exec 2>&1; exec ${here(line)}`], { cwd: join(root, party), env });
@@ -84,7 +84,9 @@ async function look(page: Page, name: string): Promise<void> {
   if (TORTURE) assert.deepEqual(await seriousFaults(page), []);
 }
 
-/** The button is on the screen without scrolling, below any notice, and nothing covers it. */
+/**
+ * Checks that the button is visible without scrolling, is below any notice, and is not covered by anything.
+ */
 async function assertReachable(page: Page, name: string): Promise<void> {
   const { x, y, width, height } = (await page.getByRole('button', { name }).boundingBox())!;
   for (const edge of [y + 1, y + height - 1])
@@ -109,7 +111,7 @@ async function approve({ page }: Approver, picture: string): Promise<void> {
   await page.getByRole('dialog').waitFor({ state: 'detached' });
 }
 
-test('the production guide leads to a payment approved on phones, in 24 commands and no edit', {
+test('the production guide leads to a payment approved on phones, with 24 commands and no file edits', {
   skip: NO_BROWSER,
 }, async () => {
   const guide = readFileSync(join(REPOSITORY, 'docs/deploy/production.md'), 'utf8');
@@ -184,7 +186,10 @@ test('the production guide leads to a payment approved on phones, in 24 commands
         )?.link,
       'a notification',
     );
-  /** The second approver follows the same link as the first, and is led to another console. */
+  /**
+   * Lets the second approver follow the same link as the first. The page directs them to another party's
+   * console, where they approve.
+   */
   const second = async (approver: Approver, link: string, party: string): Promise<void> => {
     const { page } = approver;
     await approver.signIn(link);

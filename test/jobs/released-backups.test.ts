@@ -1,6 +1,6 @@
 /**
- * A quorum recovers from the backups that releases have written, without manifests, signs, and gives the
- * third party a share.
+ * Tests the backups that earlier releases have written, without manifests. A quorum recovers from them,
+ * signs, and gives the third party a new share.
  */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';

@@ -1,6 +1,6 @@
 /**
- * Releases and tokens through real daemons: stock cosign with the plug-in, a list of checksums, and jose with
- * the JWKS.
+ * Signs software releases and JWTs through real daemons. The tests cover unmodified cosign with the plug-in,
+ * a list of checksums, and jose with the JWKS.
  */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
@@ -44,7 +44,7 @@ let socket: Environment;
 let https: Environment;
 let client: { readonly accessKeyId: string; readonly secretAccessKey: string };
 
-/** Whatever cosign wants of other machines ends at this proxy. */
+/** The hosts that cosign has tried to reach. The proxy below records and refuses all such connections. */
 const outside: string[] = [];
 const proxy = createServer((_, response) => response.writeHead(502).end()).on(
   'connect',
@@ -72,7 +72,10 @@ async function succeeds(ending: Promise<Ended>): Promise<string> {
 }
 const cosign = (...args: readonly string[]): Promise<string> => succeeds(launch('cosign', args).ended);
 
-/** What bob reads of the request that waits for him, and then approves. */
+/**
+ * Approves the request that is waiting at bob, and waits for the command to succeed. Returns the text that
+ * bob was shown.
+ */
 async function approvedBy(ending: Promise<Ended>): Promise<string> {
   const early = ending.then(({ stdout, stderr }) =>
     assert.fail(`ended without a request: ${stdout}${stderr}`),
@@ -89,7 +92,7 @@ async function approvedBy(ending: Promise<Ended>): Promise<string> {
   return [...shown, request.note].join('\n');
 }
 
-/** The plug-in, as cosign starts it. */
+/** Starts the plug-in in the same way as cosign does. */
 function plugIn(key: string, methodName: string, more: object, input: Uint8Array | string, env = socket) {
   const call = { initOptions: { keyResourceID: key, hashFunc: 5 }, methodName, ...more };
   return launch('sigstore-kms-mpc', ['v1', JSON.stringify(call)], env, input).ended;
@@ -138,7 +141,7 @@ before(async () => {
   await cosign('signing-config', 'create', '--out=no-log.json');
 });
 
-test('cosign signs a text that a person has read, and verifies it without a network', { skip }, async () => {
+test('cosign signs a text that an approver has read, and verifies it without a network', { skip }, async () => {
   assert.equal(
     await cosign('public-key', '--key=mpc://release'),
     readFileSync(join(daemons.cwd, 'release.pub'), 'utf8'),
@@ -153,7 +156,7 @@ test('cosign signs a text that a person has read, and verifies it without a netw
   assert.deepEqual(outside, []);
 });
 
-test('cosign attests a large file over HTTPS, and a person reads the statement', { skip }, async () => {
+test('cosign attests a large file over HTTPS, and an approver sees the in-toto statement', { skip }, async () => {
   const rest = ['--type=slsaprovenance1', '--bundle=shop.bundle', 'shop.tar'];
   const args = ['attest-blob', '--key=mpc://attestations', ...SIGN, '--predicate=provenance.json', ...rest];
   const shown = await approvedBy(launch('cosign', args, https).ended);
@@ -214,7 +217,7 @@ test('cosign signs and attests an image', { skip: skip || lacks('docker-registry
   }
 });
 
-test('cosign signs blind through the KMS endpoint', { skip }, async () => {
+test('cosign signs a raw digest through the KMS endpoint', { skip }, async () => {
   const env = {
     AWS_ACCESS_KEY_ID: client.accessKeyId,
     AWS_SECRET_ACCESS_KEY: client.secretAccessKey,
@@ -244,7 +247,7 @@ test('example: large files are signed by their checksums', async () => {
   assert.deepEqual(outside, []);
 });
 
-test('example: a second release replaces the first one whole, or leaves it whole', async () => {
+test('example: a second release replaces the first one completely, or leaves it unchanged', async () => {
   const release = (...args: readonly string[]) =>
     launch(join(REPOSITORY, 'examples/checksums.sh'), ['alice', ...args]).ended;
   const files = () =>
@@ -275,7 +278,7 @@ test('an approver at the command line sees the name of the key', async () => {
   await succeeds(signing);
 });
 
-test('the error for a large file leads to the list of checksums', async () => {
+test('the error for a large file recommends a list of checksums', async () => {
   write('larger.txt', 'a'.repeat(1_060_000));
   for (const file of ['shop.tar', 'larger.txt']) {
     const { stderr } = await daemons.run('alice', 'sign', '--key=release', `--message-file=${file}`);
@@ -301,7 +304,7 @@ test('the plug-in sends a digest only to a key that signs nothing else', async (
   assert.match(await check('other'), /not one of the key/);
 });
 
-test('the plug-in says why it asks nobody', async () => {
+test('the plug-in explains why it refuses a call, and creates no request', async () => {
   const cases: readonly (readonly [() => Promise<Ended>, RegExp])[] = [
     [
       () => plugIn('release', 'signMessage', {}, pae(statement())),
@@ -324,7 +327,7 @@ test('the plug-in says why it asks nobody', async () => {
   assert.deepEqual(await daemons.requests('bob'), []);
 });
 
-test("a rejection is final, and the end of cosign's time withdraws the request", async () => {
+test("a rejection is final, and cosign's timeout withdraws the request", async () => {
   const requests = () => daemons.records('alice').filter(({ event }) => event === 'requested').length;
   const earlier = requests();
   const rejected = errorOf(plugIn('release', 'signMessage', {}, 'version 2'));
@@ -339,7 +342,7 @@ test("a rejection is final, and the end of cosign's time withdraws the request",
 const exported = (key: string, format: string) =>
   daemons.run('alice', 'keys', 'export-public', key, `--format=${format}`);
 
-test('jose verifies a token by the published set, and only clients get other sets', async () => {
+test('jose verifies a JWT with the published JWKS, and other key sets need authentication', async () => {
   const jwk = JSON.parse(await succeeds(exported('tokens', 'jwk')));
   const unsigned = [{ alg: 'ES256', kid: jwk.kid, jwk }, { sub: 'ann' }].map((part) =>
     Buffer.from(JSON.stringify(part)).toString('base64url'),
@@ -375,13 +378,13 @@ test('jose verifies a token by the published set, and only clients get other set
   });
 });
 
-test('ssh-keygen makes the same line of the PEM', { skip: lacks('ssh-keygen') }, async () => {
+test('the exported SSH key matches what ssh-keygen creates from the PEM', { skip: lacks('ssh-keygen') }, async () => {
   const line = await succeeds(launch('ssh-keygen', ['-i', '-m', 'PKCS8', '-f', 'tokens.pub']).ended);
   assert.ok((await succeeds(exported('tokens', 'ssh'))).startsWith(`${line.trim()} `));
   assert.match((await exported('coins', 'ssh')).stderr, /SSH knows no keys on secp256k1/);
 });
 
-test('export-public writes the derived key that is named', async () => {
+test('export-public writes the requested derived key', async () => {
   const { pem } = await daemons.order('alice', 'public-key', { key: 'tokens', path: '0/5' });
   assert.equal(
     await succeeds(daemons.run('alice', 'keys', 'export-public', '--key=tokens', '--derive=0/5')),

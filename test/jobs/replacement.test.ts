@@ -1,6 +1,6 @@
 /**
- * docs/operate/recovery.md with real daemons: refreshes by schedule, and the replacement of a machine.
- * REPLACED_KEYS sets the number of keys.
+ * Follows docs/operate/recovery.md with real daemons: scheduled refreshes, and the replacement of a machine.
+ * The environment variable REPLACED_KEYS sets the number of keys.
  */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
@@ -33,7 +33,7 @@ async function prepare(
   return { daemons: await DaemonProcesses.prepare(cwd, PARTIES, settingsOf), settingsOf };
 }
 
-test('daemons refresh and back up by schedule after a reload, and tell the age of their shares', async () => {
+test('daemons refresh and back up on schedule after a reload, and report the age of their shares', async () => {
   const { daemons, settingsOf } = await prepare('schedule');
   const monitor = `127.0.0.1:${await freePort()}`;
   daemons.configure('alice', { ...settingsOf('alice'), monitor });
@@ -66,7 +66,7 @@ test('daemons refresh and back up by schedule after a reload, and tell the age o
   assert.deepEqual((await daemons.verifyLogs()).faults, []);
 });
 
-test('six commands from the page replace a machine', async (context) => {
+test('the six commands in the manual replace a lost machine', async (context) => {
   const { daemons } = await prepare('old');
   const { cwd } = daemons;
   const ok = async (args: readonly string[], folder = cwd): Promise<string> => {
@@ -88,7 +88,7 @@ test('six commands from the page replace a machine', async (context) => {
   );
   await daemons.kill('alice');
 
-  // What the page says to bring to the empty machine.
+  // Copy the files that the manual says to bring to the empty machine.
   const fresh = join(cwd, 'new');
   mkdirSync(join(fresh, 'state', 'alice'), { recursive: true, mode: 0o700 });
   for (const path of [
@@ -138,7 +138,8 @@ test('six commands from the page replace a machine', async (context) => {
   assert.equal(backups.complete, KEYS);
   await ok(['sign', `--key=${names.at(-1)}`, '--message=hello', '--quorum=alice,bob'], fresh);
 
-  // A party that begins with nothing is told which keys it lacks, and so are its peers.
+  // If a party starts without its shares, its `status` lists the keys that it lacks, and so does the `status`
+  // of its peers.
   await daemons.stop('charlie');
   for (const file of readdirSync(daemons.stateOf('charlie')).filter((name) => /^[0-9a-f]{32}\./.test(name)))
     rmSync(join(daemons.stateOf('charlie'), file));

@@ -1,5 +1,5 @@
-// Daemons sign revocation lists and OCSP answers for the command line, the KMS endpoint and the package, and
-// OpenSSL takes them.
+// Daemons sign certificate revocation lists (CRLs) and OCSP responses for the command line, the KMS endpoint
+// and the SDK. OpenSSL must accept the results.
 import '../support/shortcuts.js';
 import 'reflect-metadata';
 import assert from 'node:assert/strict';
@@ -31,7 +31,7 @@ describe('a CA whose key the parties hold', { skip: lacks('openssl') }, () => {
   const path = (name: string): string => join(daemons.cwd, name);
   const openssl = (command: string): string => opensslIn(daemons.cwd)(command);
 
-  /** What bob's program has been asked since the last call. */
+  /** Returns the messages that bob's approval hook has received since the last call. */
   function asked(): { kind: string; summary: string; facts: Record<string, unknown> }[] {
     const file = join(daemons.stateOf('bob'), 'asked');
     const lines = readFileSync(file, 'utf8').split('\n').filter(Boolean);
@@ -60,7 +60,7 @@ describe('a CA whose key the parties hold', { skip: lacks('openssl') }, () => {
       crypto,
     );
     writeFileSync(path('real.pem'), root.toString('pem'));
-    // Drafts come from a CA of the same name, whose key nobody trusts.
+    // Create a second CA with the same name, whose key nobody trusts. It signs the drafts.
     opensslAuthority(cwd);
     asked();
   });
@@ -71,13 +71,16 @@ describe('a CA whose key the parties hold', { skip: lacks('openssl') }, () => {
     '--format=signed',
   ];
 
-  /** Extracts `content.der` as the refusal of the draft says. */
+  /**
+   * Submits a draft, which is refused, and extracts `content.der` from it with the command in the error's
+   * hint.
+   */
   async function extract(kind: string, draft: string): Promise<void> {
     const { hint = '' } = errorIn(await daemons.run('alice', 'sign', '--json', ...flags(kind, draft)));
     openssl(hint.replace(/.*: openssl /, '').replace(/FILE\.\w+/, draft));
   }
 
-  test('sign takes the content of a draft list', async () => {
+  test('sign accepts the content of a draft CRL', async () => {
     openssl('ca -config ca.cnf -gencrl -out draft.pem');
     await extract('crl', 'draft.pem');
     resultIn(await daemons.run('alice', 'sign', '--json', ...flags('crl', 'content.der'), '--out=list.pem'));
@@ -90,7 +93,7 @@ describe('a CA whose key the parties hold', { skip: lacks('openssl') }, () => {
     assert.match(stdout, /"statuses":\["good","revoked"\]/);
   });
 
-  test('sign writes an answer in DER to a file and to a pipe, and in base64 into JSON', async () => {
+  test('sign writes an OCSP response as DER to a file and to a pipe, and as base64 in JSON', async () => {
     const about = '-issuer real.pem -serial 0x1001 -no_nonce';
     openssl(
       `ocsp -index index.txt -CA real.pem -rsigner ca.pem -rkey ca.key -ndays 1 ${about} -noverify -respout draft.der`,
@@ -119,7 +122,7 @@ describe('a CA whose key the parties hold', { skip: lacks('openssl') }, () => {
     assert.match(asked()[0]!.summary, /^an OCSP answer that calls 1001 good, until/);
   });
 
-  test('a list that fills a request is signed, and a longer one is refused', async () => {
+  test('signs a CRL close to the size limit of a request, and refuses a longer one', async () => {
     const list = (length: number) =>
       crlOf({
         entries: Array.from({ length }, (_, at) =>
@@ -132,7 +135,7 @@ describe('a CA whose key the parties hold', { skip: lacks('openssl') }, () => {
     await assert.rejects(key.sign({ kind: 'crl', message: list(22_000) }), { message: /1 MiB|bytes/ });
   });
 
-  test('the KMS endpoint finds the kind of a RAW message', async () => {
+  test('the KMS endpoint detects the message type of a RAW message', async () => {
     const credentials = await daemons.order('alice', 'add-client', {
       name: 'app',
       keys: ['issuing'],
@@ -166,7 +169,7 @@ describe('a CA whose key the parties hold', { skip: lacks('openssl') }, () => {
     kms.destroy();
   });
 
-  test('X509CrlGenerator makes lists with the keys of the package', async () => {
+  test('X509CrlGenerator creates CRLs with keys from the SDK', async () => {
     const { keys, crypto } = await certificateKeysOf(key);
     const signingAlgorithm = { name: 'ECDSA', hash: 'SHA-256' };
     const usual = { issuer: 'CN=Issuing', signingKey: keys.privateKey, signingAlgorithm };

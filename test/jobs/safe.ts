@@ -1,4 +1,7 @@
-/** Jobs: the key is one of two owners of a Safe 1.4.1. Safe's own protocol-kit makes the transactions. */
+/**
+ * Treasury jobs in which the key is one of two owners of a Safe 1.4.1. Safe's own protocol-kit creates the
+ * transactions.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -31,7 +34,10 @@ import {
   usdc,
 } from './week.js';
 
-/** As much of protocol-kit as the jobs use. The compiler cannot see its package, which tests install. */
+/**
+ * The types of protocol-kit that these jobs use. They are declared here because the tests install that
+ * package separately, so the compiler cannot see it.
+ */
 interface SafeTransaction {
   readonly data: object;
 }
@@ -45,8 +51,8 @@ interface Kit {
 }
 
 /**
- * A provider of EIP-1193 for the endpoint. With a URL, protocol-kit would need NODE_EXTRA_CA_CERTS at the
- * start of this process.
+ * An EIP-1193 request function for the JSON-RPC endpoint. If protocol-kit got a URL instead,
+ * NODE_EXTRA_CA_CERTS would have to be set before this process starts.
  */
 async function askEndpoint(asked: { method: string; params?: unknown }): Promise<unknown> {
   const sent = request(endpoint.url, { method: 'POST', ca: readFileSync(endpoint.ca), agent: false });
@@ -71,7 +77,7 @@ const contracts = shared(async () => {
   return { singleton, factory, multiSend };
 });
 
-/** The call that makes a Safe which both owners must sign for. */
+/** Returns the call that creates a Safe which needs the signatures of both owners. */
 async function creation(other: viem.Address, salt: bigint, singletonAddress?: viem.Address): Promise<Call> {
   const { singleton, factory } = await contracts();
   const none = viem.zeroAddress;
@@ -85,8 +91,8 @@ const safeIn = ({ logs }: viem.TransactionReceipt): Contract => ({
 });
 
 /**
- * A Safe with money and a rule for payments. `ours` signs through the JSON-RPC endpoint, `theirs` is the
- * other owner.
+ * A funded Safe, with a rule that allows payments from it. `ours` signs through the JSON-RPC endpoint, and
+ * `theirs` is the other owner.
  */
 const funded = shared(async () => {
   const safe = safeIn(await chain.send(await creation(chain.stranger.address, 1n)));
@@ -154,14 +160,15 @@ test('job 21: create a Safe', async () => {
   assert.deepEqual(await chain.read(safe, 'getOwners'), [own, DORA]);
 });
 
-test('job 22: sign a payment of a Safe as an owner', async () => {
+test('job 22: sign a payment from a Safe as an owner', async () => {
   const { ours, propose, execute } = await funded();
   const sign =
     (calls: Call[], options = {}) =>
     async () =>
       ours.signTransaction(await propose(calls, options));
   await refused(sign([payment(THIEF, '12000')]));
-  // The same bytes as a delegatecall, and with a refund that would empty the Safe.
+  // The allowed payment must be refused as a delegatecall, and also with a gas refund that would empty the
+  // Safe.
   await refused(sign([{ ...payment(ACME, '12000'), operation: 1 } as Call]));
   await refused(
     sign([payment(ACME, '12000')], {
@@ -181,7 +188,7 @@ test('job 22: sign a payment of a Safe as an owner', async () => {
   assert.equal(await chain.gain(ACME, usdc, () => execute(signed)), dollars('12000'));
 });
 
-test('job 23: execute a payment of a Safe that the other owner has signed', async () => {
+test('job 23: execute a payment from a Safe that the other owner has signed', async () => {
   const { ours, theirs, propose } = await funded();
   const execute = (amount: string) => async () => {
     const signed = await theirs.signTransaction(await propose([payment(ACME, amount)]));
@@ -192,7 +199,7 @@ test('job 23: execute a payment of a Safe that the other owner has signed', asyn
   assert.equal(await chain.gain(ACME, usdc, () => approved(execute('8000'), ...words)), dollars('8000'));
 });
 
-test('job 24: sign a batch of a Safe, whose payments meet different rules', async () => {
+test('job 24: sign a Safe batch whose payments match different rules', async () => {
   const { safe, ours, propose, execute } = await funded();
   const usual = {
     allow: ['calls', 'delegatecalls'],

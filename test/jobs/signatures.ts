@@ -1,4 +1,4 @@
-/** Jobs: signatures that others take to the chain, or that stay off it. */
+/** Treasury jobs with signatures that somebody else submits to the chain, or that stay off-chain. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as ethers from 'ethers';
@@ -26,7 +26,7 @@ import {
   weth,
 } from './week.js';
 
-/** The members of a type, from `address to, uint256 value`. */
+/** Parses the members of an EIP-712 type from a text such as `address to, uint256 value`. */
 export const members = (text: string): { name: string; type: string }[] =>
   text.split(', ').map((member) => {
     const [type = '', name = ''] = member.split(' ');
@@ -38,7 +38,7 @@ function split(signature: string): unknown[] {
   return [v, r, s];
 }
 
-test('job 27: give an allowance by Permit2', async () => {
+test('job 27: grant an allowance with Permit2', async () => {
   const permit2 = await permit2WithAllowance();
   const spender = chain.stranger.address;
   await permit({ rules: [{ allow: [], contract: PERMIT2, asset: 'USDC', to: spender, amount: '1000' }] });
@@ -61,7 +61,7 @@ test('job 27: give an allowance by Permit2', async () => {
   assert.equal(await chain.gain(spender, usdc, () => chain.send(take)), dollars('750'));
 });
 
-test('job 28: pay USDC without gas, by EIP-3009, with ethers', async () => {
+test('job 28: pay USDC without gas through EIP-3009, with ethers', async () => {
   const domain = { name: 'USD Coin', version: '2', chainId: CHAIN, verifyingContract: usdc.address };
   const types = {
     TransferWithAuthorization: members(
@@ -77,7 +77,7 @@ test('job 28: pay USDC without gas, by EIP-3009, with ethers', async () => {
     nonce: ethers.id('invoice 18'),
   };
   const rule = { asset: 'USDC', to: '@suppliers', amount: '100' };
-  // A rule without `allow` was written for transactions.
+  // A rule without `allow` applies only to transactions, so it must not allow this typed data.
   await permit({ rules: [rule] });
   await refused(() => signer.signTypedData(domain, types, payment));
   await permit({ rules: [{ ...rule, allow: [], type: 'TransferWithAuthorization' }] });
@@ -92,7 +92,7 @@ test('job 28: pay USDC without gas, by EIP-3009, with ethers', async () => {
   assert.equal(await chain.gain(ACME, usdc, () => chain.send(relayed)), dollars('99.95'));
 });
 
-test("job 29: give an allowance by DAI's permit", async () => {
+test("job 29: grant an allowance with DAI's permit", async () => {
   const dai = await chain.deploy(standIn('Dai'));
   await permit({
     tokens: [{ address: dai.address, symbol: 'DAI', decimals: 18 }],
@@ -133,7 +133,7 @@ test('job 30: log in with Ethereum', async () => {
   assert.ok(await verifySiweMessage(chain.client, { message, signature, domain: 'app.example.com' }));
 });
 
-test('job 31: place an order as CoW Protocol takes it', async () => {
+test('job 31: place an order in the format of CoW Protocol', async () => {
   const settlement = await chain.deploy(standIn('Settlement'));
   await supply(settlement);
   await permit({

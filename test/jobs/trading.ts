@@ -1,4 +1,4 @@
-/** Jobs: WETH and Uniswap, with the contracts that Uniswap publishes. */
+/** Treasury jobs with WETH and Uniswap. They use the contracts that Uniswap publishes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as viem from 'viem';
@@ -23,12 +23,12 @@ import {
 } from './week.js';
 
 /**
- * A pool needs more gas in a later second than in that of its last change. So an estimate may be too low once
- * people have approved.
+ * Sends a swap with a fixed gas limit. A pool needs more gas once the clock has moved past the second of its
+ * last change, so an estimate may be too low by the time that the request is approved.
  */
 const trade = (swap: Call): Promise<unknown> => send({ ...swap, gas: 500_000n });
 
-/** Gives the stranger 2,000,000 USDC and 1000 WETH, which `spender` may take. */
+/** Gives the chain's outside account 2,000,000 USDC and 1000 WETH, and allows `spender` to take them. */
 export async function supply(spender: Contract): Promise<void> {
   await chain.send(call(usdc, 'mint', [chain.stranger.address, dollars('2000000')]));
   await chain.send(call(weth, 'deposit', [], ether('1000')));
@@ -64,7 +64,10 @@ const version2 = shared(async () => {
   return { factory, router };
 });
 
-/** Uniswap v3 with such a pool, listed as `contracts entry` prints its router. */
+/**
+ * Uniswap v3 with a pool in which 1 ETH costs 2000 USDC. Its router is listed in the approval policy with the
+ * entry that `contracts entry` prints.
+ */
 const version3 = shared(async () => {
   const factory = await chain.deploy(published('UniswapV3Factory'));
   const positions = await chain.deploy(
@@ -184,7 +187,7 @@ test('job 10: buy WETH at Uniswap v3', async () => {
   assert.ok((await chain.gain(own, weth, () => approved(swap('4000'), ...words))) > ether('1.9'));
 });
 
-test('job 11: buy USDC with ether in a multicall that returns the rest', async () => {
+test('job 11: buy USDC with ether in a multicall that refunds the unused ether', async () => {
   const router = await version3();
   const usual = { allow: ['calls'], contract: router.address, value: '1' };
   await permit({
@@ -205,7 +208,7 @@ test('job 11: buy USDC with ether in a multicall that returns the rest', async (
   assert.equal(await chain.gain(own, usdc, () => approved(swap(refund, '0.8'), ...words)), dollars('1500'));
 });
 
-test('job 12, which does not count: a swap at the Universal Router is signed only as unread bytes', async () => {
+test('job 12 (not counted): a swap at the Universal Router is signed only as unread bytes', async () => {
   const { factory } = await version2();
   const unused = Array(14).fill(viem.zeroAddress);
   const pairHash = viem.keccak256(published('UniswapV2Pair').bytecode);

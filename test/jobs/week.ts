@@ -1,7 +1,7 @@
 /**
- * The treasury of all jobs: two daemons, one key that signs no bare digests, a chain, and an approval policy.
- * Each job adds its contracts and rules to that policy. alice asks, and bea reads and approves at the console
- * of bob.
+ * The treasury that all Ethereum jobs share: two daemons, one key that signs no raw digests, a chain, and an
+ * approval policy. Each job adds its contracts and rules to that policy. Requests start at alice, and the
+ * approver bea reads and approves them at bob's console.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -30,7 +30,10 @@ const KINDS = [
   'ethereum-authorization',
 ] as MessageTypeName[];
 
-/** Payees with names in the policy's lists, and somebody who is in no list. */
+/**
+ * Three recipients that are named in the approval policy's allowlists, and one (`THIEF`) that is in none of
+ * them.
+ */
 export const [ACME, DORA, EMIL, THIEF] = [newAddress(), newAddress(), newAddress(), newAddress()];
 export const FAR_AHEAD = 4_102_444_800n;
 export const ether = viem.parseEther;
@@ -39,15 +42,14 @@ export const dollars = (amount: string): bigint => viem.parseUnits(amount, 6);
 export let chain: Chain;
 export let daemons: DaemonProcesses;
 export let key: Key;
-/** The key as viem and ethers use it, and its address. */
+/** The key as a viem account and as an ethers signer, and the key's address. */
 export let account: viem.LocalAccount;
 export let signer: KeySigner;
 export let own: viem.Address;
 export let usdc: Contract;
 export let weth: Contract;
 /**
- * The URL of the JSON-RPC endpoint with the secret of a client, and the file of the authority that its
- * clients must trust.
+ * The URL of the JSON-RPC endpoint, including a client's secret, and the CA file that its clients must trust.
  */
 export let endpoint: { readonly url: string; readonly ca: string };
 
@@ -74,8 +76,8 @@ let policy = {
 };
 
 /**
- * Adds to the approval policy of both parties. Each rule is for the treasury's key and chain, and needs one
- * person.
+ * Adds rules, tokens, chains and contracts to the approval policy of both parties. By default, each rule
+ * applies to the treasury's key and chain, and needs one approval.
  */
 export async function permit({ rules = [], ...catalog }: Additions): Promise<void> {
   const next = structuredClone(policy);
@@ -87,7 +89,10 @@ export async function permit({ rules = [], ...catalog }: Additions): Promise<voi
   policy = next;
 }
 
-/** What `ecdsa-mpc contracts entry` makes of the file that the maker of a contract publishes. */
+/**
+ * Runs `ecdsa-mpc contracts entry` on the published artifact file of a contract, and returns the entry that
+ * it prints.
+ */
 export async function entryOf(file: PublishedName, { address }: Contract, name: string): Promise<object> {
   const options = [`--chain=${CHAIN}`, `--address=${address}`, `--name=${name}`];
   const { status, stdout, stderr } = await daemons.run(
@@ -101,11 +106,14 @@ export async function entryOf(file: PublishedName, { address }: Contract, name: 
   return JSON.parse(stdout);
 }
 
-/** The treasury sends a transaction with viem. */
+/** Sends a transaction from the treasury with viem. */
 export const send = (transaction: Transaction): Promise<viem.TransactionReceipt> =>
   chain.send(transaction, account);
 
-/** Runs `action` while bea approves all that waits at bob. Returns the texts that she has read. */
+/**
+ * Runs `action` while bea approves every request that waits at bob. Returns the action's result, and the
+ * texts that bea was shown.
+ */
 async function attend<Result>(
   action: () => Promise<Result>,
 ): Promise<[PromiseSettledResult<Result>, string[]]> {
@@ -118,7 +126,8 @@ async function attend<Result>(
     const waiting = (await daemons.requests('bob')).find(
       ({ id, state }) => state === 'waiting' && !texts.has(id),
     );
-    // A request is listed a moment before its party has read the messages.
+    // Try again later if there are no messages yet. A request is listed a moment before its party has decoded
+    // them.
     const messages = waiting ? (await daemons.order('bob', 'request', { id: waiting.id })).messages : [];
     if (waiting === undefined || messages.length === 0) await sleep(20);
     else {
@@ -134,7 +143,7 @@ async function attend<Result>(
   return [end, [...texts.values()]];
 }
 
-/** Runs `action`, for which bea must have read all of `words` at bob. */
+/** Runs `action`, and checks that the text that bea approved at bob contains all of `words`. */
 export async function approved<Result>(
   action: () => Promise<Result>,
   ...words: (string | RegExp)[]
@@ -150,7 +159,10 @@ export async function approved<Result>(
   return end.value;
 }
 
-/** Runs `action`, which must be refused before any person is asked: by default, because no rule allows it. */
+/**
+ * Runs `action`, and checks that it is refused before any approver is asked. The default `reason` is that no
+ * rule allows it.
+ */
 export async function refused(
   action: () => Promise<unknown>,
   reason = /denied by the approval policy|refused the request/,
@@ -162,13 +174,16 @@ export async function refused(
   assert.match(end.reason.message, reason);
 }
 
-/** Lets `spender` take USDC, as most jobs with contracts begin. */
+/** Grants `spender` an allowance in USDC. Most jobs with contracts begin with this. */
 export async function allowDollars(spender: viem.Address, amount: string): Promise<void> {
   await permit({ rules: [{ asset: 'USDC', function: 'approve', to: spender, amount }] });
   await approved(() => send(call(usdc, 'approve', [spender, dollars(amount)])), spender, `${amount} USDC`);
 }
 
-/** A preparation that several jobs share. The first of them makes it, so each job can run alone. */
+/**
+ * Wraps a setup step that several jobs share. The first job that needs it runs it, so each job also works on
+ * its own.
+ */
 export function shared<Result>(prepare: () => Promise<Result>): () => Promise<Result> {
   let made: Promise<Result> | undefined;
   return () => {

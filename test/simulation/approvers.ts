@@ -1,6 +1,6 @@
 /**
- * Those who decide in a run: an operator at each party, or under an approval policy one person at each
- * console.
+ * Simulates the humans who decide on requests during a run. Without an approval policy, each party has an
+ * operator who decides. With an approval policy, each party's console has one approver.
  */
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
 import { type Clock, pause } from '#src/core/clock.js';
@@ -12,13 +12,16 @@ import { NAMES } from './plan.js';
 import type { Witness } from './witness.js';
 import type { World } from './world.js';
 
-/** So many people must approve, each at another console. */
+/** The number of approvals that a request needs. Each must come from a different console. */
 export const NEEDED = 2;
 
-/** Longer than clocks jump. */
+/** How long an approval is valid. This is longer than any simulated clock jump. */
 const APPROVAL_MILLIS = 15 * 86_400_000;
 
-/** Ed25519 needs no chance to sign, and its signatures have one length. So the passkeys change no history. */
+/**
+ * The approver at each party's console. The passkeys use Ed25519, whose signatures are deterministic and have
+ * a fixed length, so the passkeys do not affect the course of a run.
+ */
 const PEOPLE = new Map(
   NAMES.map((party, at) => [
     party as PartyName,
@@ -49,13 +52,13 @@ export const withApprovalPolicy = (disk: Disk): Disk => ({
 });
 
 export class Approvers {
-  /** The parties at which each request was approved, by its id. */
+  /** Maps each request id to the parties at which the request was approved. */
   readonly approved = new Map<string, Set<PartyName>>();
-  /** Requests that somebody has rejected, or has tried to. */
+  /** The ids of the requests that somebody has rejected or has tried to reject. */
   readonly rejected = new Set<string>();
-  /** From now on approvers approve everything at once. */
+  /** Once this is set to true, approvers approve every request immediately. */
   isEasy = false;
-  /** Most decisions take no time. */
+  /** True if most decisions are made without delay. */
   isQuick = false;
   readonly #world: World;
   readonly #witness: Witness;
@@ -65,7 +68,7 @@ export class Approvers {
     this.#witness = witness;
   }
 
-  /** The approver of `self` decides on the request `id`. */
+  /** Draws and records the decision of the approver at party `self` on the request `id`. */
   decide(self: PartyName, id: string): Decision {
     const isRejected = !this.isEasy && this.#world.dice.oneIn(24);
     if (isRejected) this.rejected.add(id);
@@ -80,7 +83,10 @@ export class Approvers {
     };
   }
 
-  /** The person at the console of this machine decides after a while. */
+  /**
+   * Schedules the decision of the approver at this machine's console after a random delay. No decision is
+   * made if `over` has been aborted by then.
+   */
   waits(machine: Machine, id: string, over: AbortSignal): void {
     this.#world.after(this.isEasy ? 0 : this.#delay(), () => {
       if (!over.aborted) this.#atConsole(machine, id, this.decide(machine.self, id).decision);
@@ -88,8 +94,8 @@ export class Approvers {
   }
 
   /**
-   * The person at the console rejects an open request, however far it is. Or the operator takes an approval
-   * back.
+   * Rejects a random open request, at whatever stage it is. With an approval policy, the approver rejects it
+   * at the console. Without a policy, the operator withdraws an approval.
    */
   reject(machine: Machine): void {
     if (machine.life === undefined) return;
@@ -121,7 +127,10 @@ export class Approvers {
     });
   }
 
-  /** A decision may come too late. */
+  /**
+   * Runs `act`, and only logs a `USAGE` error, because a decision may arrive too late. Any other error fails
+   * the run.
+   */
   #tries({ self, life }: Machine, act: () => void): void {
     try {
       unlessEnded(life!.end, act);

@@ -1,7 +1,7 @@
 /**
- * The CA of a simulated cluster, and the bundles that it writes (docs/deploy/tls.md). The certificates are
- * real, so the product's own code decides which signatures of parties can still be checked. Ed25519 signs
- * without randomness, so they are the same in every process.
+ * The CA of a simulated cluster, and the certificate bundles that it writes (docs/deploy/tls.md). The
+ * certificates are real, so the product's own code decides which signatures of parties can still be verified.
+ * Ed25519 signatures are deterministic, so the certificates are identical in every process.
  */
 import {
   createHash,
@@ -14,14 +14,14 @@ import {
 import { fingerprintOf, type KnownParty } from '#src/network/certificate.js';
 import { type PartyIdentity, partySigner, verifyPartySignature } from '#src/network/party-signature.js';
 
-/** The private key that has this name. */
+/** Derives an Ed25519 private key from `name`. The same name always gives the same key. */
 export function ed25519KeyOf(name: string): KeyObject {
   const prefix = Buffer.from('302e020100300506032b657004220420', 'hex');
   const key = Buffer.concat([prefix, createHash('sha256').update(name).digest()]);
   return createPrivateKey({ key, format: 'der', type: 'pkcs8' });
 }
 
-/** An element of DER with fewer than 256 bytes. A text stands for its bytes in hex. */
+/** Encodes a DER element with fewer than 256 bytes of content. Parts that are strings are read as hex. */
 function der(tag: number, ...parts: readonly (Buffer | string)[]): Buffer {
   const body = Buffer.concat(
     parts.map((part) => (typeof part === 'string' ? Buffer.from(part, 'hex') : part)),
@@ -35,14 +35,16 @@ const NOW = new Date(1.8e12);
 const nameOf = (name: string): Buffer =>
   der(0x30, der(0x31, der(0x30, '0603550403', der(0x0c, Buffer.from(name)))));
 
-/** A party's certificate, with the use of its private key. */
+/** A party's certificate, with a function that signs with its private key. */
 export interface Credentials {
   readonly certificate: X509Certificate;
   readonly fingerprint: string;
   readonly sign: PartyIdentity['sign'];
 }
 
-/** The CA, the keys of one name, and the certificates of one name are each numbered from 0. */
+/**
+ * Identifies a certificate. CAs are numbered from 0, and so are the keys and the certificates of each name.
+ */
 interface Order {
   readonly authority: number;
   readonly name: string;
@@ -52,7 +54,7 @@ interface Order {
 
 const issued = new Map<string, Credentials>();
 
-/** A certificate of RFC 5280, §4.1, whose only extension is the DNS name. */
+/** Issues an X.509 certificate (RFC 5280, §4.1) whose only extension is the DNS name. Results are cached. */
 export function credentialsOf({ authority, name, key, serial }: Order): Credentials {
   const id = `${authority} ${name} ${key} ${serial}`;
   if (issued.has(id)) return issued.get(id)!;
@@ -71,26 +73,32 @@ export function credentialsOf({ authority, name, key, serial }: Order): Credenti
   return issued.get(id)!;
 }
 
-/** What `certs install` puts in place at one party. */
+/** The certificates and pins that `certs install` installs at one party. */
 export interface Bundle {
   readonly authority: Credentials;
   readonly own: Credentials;
-  /** The parties of the cluster file, each with its pin. */
+  /** The parties in the cluster file, each with its pinned certificate fingerprint. */
   readonly parties: readonly KnownParty[];
 }
 
-/** Whether a party with the bundle `ours` accepts a connection of the party with `theirs`. */
+/** Whether a party with the bundle `ours` accepts a connection from a party with the bundle `theirs`. */
 export const accepts = (ours: Bundle, theirs: Bundle): boolean =>
   ours.authority === theirs.authority &&
   ours.parties.some((each) => each.fingerprint === theirs.own.fingerprint);
 
 type Status = ReturnType<PartyIdentity['verify']>;
 
-/** All parties check the same signatures again and again, and each check takes a millisecond or two. */
+/**
+ * A cache of verification results. All parties verify the same signatures repeatedly, and each verification
+ * takes a millisecond or two.
+ */
 const checked = new Map<string, Status>();
 const MAX_CHECKED = 10_000;
 
-/** Signs and checks with the bundle that is in use at that moment. */
+/**
+ * Returns a party identity that signs and verifies with the bundle that `inUse` returns at the time of each
+ * call.
+ */
 export const identityOf = (inUse: () => Bundle): PartyIdentity => ({
   sign: (digest) => inUse().own.sign(digest),
   verify(signed, digest) {
@@ -112,7 +120,7 @@ export class Authority {
     for (const party of parties) this.certify(party);
   }
 
-  /** `certs sign`, for a party that may be new in the cluster file. */
+  /** Simulates `certs sign`. Also adds the party to the cluster file if it is new. */
   certify(party: string, hasNewKey = false): void {
     const { key, serial } = this.#latest.get(party) ?? { key: 0, serial: -1 };
     this.#latest.set(party, { key: key + Number(hasNewKey), serial: serial + 1 });
@@ -122,12 +130,12 @@ export class Authority {
     this.#latest.delete(party);
   }
 
-  /** `certs ca`, and `certs sign` for the keys that the parties have. */
+  /** Simulates `certs ca`, followed by `certs sign` for the existing key of every party. */
   replace(): void {
     this.#number += 1;
   }
 
-  /** Undefined if the cluster file does not list the party. */
+  /** Returns the party's current bundle, or undefined if the cluster file does not list the party. */
   bundleOf(party: string): Bundle | undefined {
     const authority = this.#number;
     const all = new Map(

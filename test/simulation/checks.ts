@@ -1,4 +1,6 @@
-/** What must hold after every run. */
+/**
+ * The invariants that are checked after every simulation run. Each check yields one message per violation.
+ */
 import { z } from 'zod';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { LogComparison } from '#src/storage/audit/log-comparison.js';
@@ -9,7 +11,7 @@ import type { Run } from './scenario.js';
 import type { Asked } from './users.js';
 import type { Share } from './witness.js';
 
-/** What is wrong, in words; nothing when all is well. */
+/** Returns a description of each violated invariant. The list is empty if the run passed. */
 export function faultsOf(run: Run): string[] {
   return [
     ...run.faults,
@@ -27,7 +29,10 @@ export function faultsOf(run: Run): string[] {
   ];
 }
 
-/** Every request has ended, for the one who asked and in every log. */
+/**
+ * Checks that every request has reached a final state, both for its requester and in every honest party's
+ * audit log.
+ */
 function* endless({ users: { asked }, honest, plan }: Run): Iterable<string> {
   for (const { party, operation, id, outcome, error, hasDied } of asked)
     if (party !== plan.liar && !hasDied && outcome === undefined && error === undefined)
@@ -39,7 +44,7 @@ function* endless({ users: { asked }, honest, plan }: Run): Iterable<string> {
   }
 }
 
-/** No error is a bug of this program. */
+/** Checks that no honest party has logged or reported an error with the code `BUG`. */
 function* bugs({ honest, users: { asked }, plan }: Run): Iterable<string> {
   for (const { self, disk } of honest)
     for (const event of disk.log)
@@ -49,8 +54,8 @@ function* bugs({ honest, users: { asked }, plan }: Run): Iterable<string> {
 }
 
 /**
- * No party gives out its partial signature for a request that its operator, or enough people, have not
- * approved.
+ * Checks that no party has released its partial signature for a request that lacked the approval of its
+ * operator or of enough approvers.
  */
 function* unapproved({ plan, witness, approvers, users }: Run): Iterable<string> {
   for (const { party, id } of witness.shares) {
@@ -62,9 +67,12 @@ function* unapproved({ plan, witness, approvers, users }: Run): Iterable<string>
 }
 
 /**
- * A request has one signature. The exception of docs/security/protocol.md §12: each honest signer of both
- * quorums has forgotten its share by an old image. Then an honest initiator must not have heard from a signer
- * that remembers.
+ * Checks that no request has two different signatures.
+ *
+ * docs/security/protocol.md §12 allows one exception, with two conditions. First, every honest signer that is
+ * in both quorums has forgotten its partial signature because its disk was restored from an old image.
+ * Second, if the initiator is honest, no signer has reported to it that it remembers its first partial
+ * signature.
  */
 function* repeated({ witness: { shares }, users, plan }: Run): Iterable<string> {
   for (const { party: initiator, id } of users.asked) {
@@ -87,10 +95,11 @@ function* repeated({ witness: { shares }, users, plan }: Run): Iterable<string> 
 }
 
 /**
- * The logs tell the same, and lack nothing. No request is signed twice, and no presignature is used for two.
+ * Checks that the audit logs agree with each other and are complete. This includes that no request is signed
+ * twice, and that no presignature is used for two requests.
  */
 function* disagreements({ honest, witness }: Run): Iterable<string> {
-  // An old image lacks records, and may tell another end.
+  // A log that was restored from an old disk image lacks records, and may show a different result.
   if (witness.hasOldImage()) return;
   const agreement = new LogComparison();
   for (const { self, disk } of honest) {
@@ -109,7 +118,10 @@ function* disagreements({ honest, witness }: Run): Iterable<string> {
   for (const { party, what } of agreement.missing(parties)) yield `the log of ${party} lacks ${what}`;
 }
 
-/** Nobody is told that a request has failed while somebody has its signature: it would be paid twice. */
+/**
+ * Checks that no request is logged or reported as failed while some party has its signature. The user would
+ * retry such a payment, and pay twice.
+ */
 function* misled({ honest, users: { asked }, witness }: Run): Iterable<string> {
   const signed = new Map<string, PartyName>();
   for (const { self, disk } of honest)
@@ -131,15 +143,18 @@ function* misled({ honest, users: { asked }, witness }: Run): Iterable<string> {
   }
 }
 
-/** Whether some step sets back a disk or a journal, at `party` or anywhere. */
+/**
+ * Whether a step of the plan restores a disk or a journal from an old image. If `party` is given, only that
+ * party's steps count.
+ */
 const setsBack = ({ plan }: Run, party?: PartyName): boolean =>
   plan.steps.some(
     (step) => 'image' in step && step.image !== undefined && step.party === (party ?? step.party),
   );
 
 /**
- * A user who was told that their request lasts gets one end from every later daemon, and the audit log has
- * the same.
+ * Checks each request that was reported to its user as durable. The daemon must report the same result after
+ * every restart, and the audit log must have that result, too.
  */
 function* storedEnds(run: Run): Iterable<string> {
   for (const { party, id, lasts: isDurable, ends } of run.users.asked) {
@@ -162,8 +177,9 @@ function* storedEnds(run: Run): Iterable<string> {
 }
 
 /**
- * Where nobody lies, forgets or objects, and clocks are right, a lasting request is signed whatever else
- * happens.
+ * Checks that every durable signing request succeeds in spite of crashes and network failures. This applies
+ * only if no party is dishonest, no old image is restored, no clock jumps, and nobody rejects or cancels the
+ * request.
  */
 function* unsigned(run: Run): Iterable<string> {
   const { plan, users, approvers } = run;
@@ -177,7 +193,10 @@ function* unsigned(run: Run): Iterable<string> {
   }
 }
 
-/** Whether a signer has given its share before it knew that the request lasts. That share is not stored. */
+/**
+ * Whether a signer released its partial signature before it learned that the request is durable. Such a
+ * partial signature is not stored, so the request is allowed to fail.
+ */
 function hasReason({ honest }: Run, { id }: Asked): boolean {
   return honest.some(({ disk }) => {
     const events = disk.log.flatMap((event) => ('id' in event && event.id === id ? event.event : []));
@@ -185,7 +204,10 @@ function hasReason({ honest }: Run, { id }: Asked): boolean {
   });
 }
 
-/** What a user was told to be done is in the log of their party, also after a power cut. */
+/**
+ * Checks that every request that was reported to a user as done is in the audit log of the user's party, even
+ * after a power cut.
+ */
 function* forgotten({ honest, users: { asked }, witness }: Run): Iterable<string> {
   for (const { self, disk } of honest) {
     if (witness.hasOldImage(self)) continue;
@@ -197,13 +219,14 @@ function* forgotten({ honest, users: { asked }, witness }: Run): Iterable<string
 }
 
 /**
- * Where nothing fails, a liar cannot keep the others from signing among themselves: no key is shut for too
- * long.
+ * Checks that the dishonest party cannot stop the honest parties from signing among themselves by keeping a
+ * key locked for too long. This applies only to runs without crashes and network failures.
  */
 function* heldUp({ plan, users: { asked } }: Run): Iterable<string> {
   if (plan.steps.some(({ kind }) => kind !== 'ask' && kind !== 'clock')) return;
   for (const { isAmongHonest, party, id, error } of asked) {
-    // A user may go when their share has just left.
+    // A user may leave just after their party has sent its partial signature. The error is then `UNDECIDED`,
+    // so look at its cause.
     const { code } =
       (error?.code === 'UNDECIDED' && error.cause instanceof MpcError ? error.cause : error) ?? {};
     if (isAmongHonest && error !== undefined && code !== 'INTERRUPTED' && code !== 'REJECTED')
@@ -211,7 +234,7 @@ function* heldUp({ plan, users: { asked } }: Run): Iterable<string> {
   }
 }
 
-/** Daemons at rest hold nothing of requests that have ended. */
+/** Checks that idle daemons keep no state of finished requests. */
 function* leftovers({ honest }: Run): Iterable<string> {
   for (const { self, life } of honest) {
     if (life === undefined) continue;

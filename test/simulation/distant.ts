@@ -1,6 +1,6 @@
 /**
- * Daemons at a fixed distance, whose disks and processors take no time. So the world's clock counts only
- * round trips and waits.
+ * A simulated cluster with a fixed network latency, for tests of timing. Disk access and computation take no
+ * time, so the simulated clock counts only round trips and waits.
  */
 import assert from 'node:assert/strict';
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
@@ -21,22 +21,25 @@ interface Options {
   readonly signers?: number;
   readonly presignatures?: number | undefined;
   readonly roundTrip?: number;
-  /** The rules of an approval policy. Default: operators decide. */
+  /** The rules of an approval policy. By default there is no policy, and operators decide. */
   readonly rules?: readonly object[];
 }
 
 export class Distant implements AsyncDisposable {
   readonly run: Run;
-  /** What each party decides, and after how many milliseconds. Default: it approves at once. */
+  /** Each party's decision, and its delay in milliseconds. A party without an entry approves immediately. */
   readonly decides = new Map<PartyName, { readonly after: number; readonly rejects?: true }>();
-  /** All control messages. */
+  /** All control messages that have been sent. */
   readonly #said: { readonly from: PartyName; readonly subject: string; readonly body: unknown }[] = [];
 
   private constructor(run: Run) {
     this.run = run;
   }
 
-  /** Starts one party more than must sign. Alice has signed once, and her pool is full. */
+  /**
+   * Starts a cluster with one more party than the signing threshold. On return, alice has signed once, and
+   * her presignature pool is full.
+   */
   static async start({
     curve = 'P-256',
     signers = 2,
@@ -90,12 +93,14 @@ export class Distant implements AsyncDisposable {
     return this.run.world.run(this.run.world.time + millis);
   }
 
-  /** The user of alice asks for a signature. */
+  /** Requests a signature at alice. */
   ask(options?: Parameters<Run['users']['ask']>[2]): Asked {
     return this.run.users.ask(this.run.machines.get('alice')!, 'sign', options)!;
   }
 
-  /** Milliseconds until the request has ended, in steps of five. */
+  /**
+   * Advances the clock in steps of 5 ms until the request has finished, and returns the elapsed milliseconds.
+   */
   async timeOf(asked: Asked): Promise<number> {
     const began = this.run.world.time;
     while (asked.outcome === undefined && asked.error === undefined) await this.pass(5);
@@ -103,8 +108,8 @@ export class Distant implements AsyncDisposable {
   }
 
   /**
-   * Keeps so many requests of alice open for so long. Returns the signatures a second. `look` is called every
-   * five milliseconds.
+   * Keeps `atATime` requests open at alice for `millis` milliseconds, and returns the number of signatures
+   * per second. Calls `look` every 5 ms.
    */
   async rush(atATime: number, millis: number, look: () => void = () => {}): Promise<number> {
     let open: Asked[] = [];
@@ -120,14 +125,14 @@ export class Distant implements AsyncDisposable {
     return (1000 * done) / millis;
   }
 
-  /** The control messages of a subject that `from` has sent. */
+  /** Returns the bodies of the control messages with this subject that `from` has sent. */
   said<S extends ControlSubject>(from: PartyName, subject: S): ControlBody<S>[] {
     return this.#said
       .filter((each) => each.from === from && each.subject === subject)
       .map(({ body }) => body as ControlBody<S>);
   }
 
-  /** The names of the records of `party` about a request. */
+  /** Returns the event names of the audit records that `party` has written about a request. */
   recordsOf(party: PartyName, { id }: Asked): string[] {
     return this.run.machines
       .get(party)!
@@ -138,10 +143,10 @@ export class Distant implements AsyncDisposable {
     return this.run.world.history!.filter((line) => line.includes(' warns: '));
   }
 
-  /** Lets everything come to rest, and runs the checks of the simulation. */
+  /** Waits until the cluster is idle, and then checks the simulation's invariants. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.pass(600_000);
-    // The checks know only rules that need people.
+    // The approval check assumes that every rule needs approvers, but the rules of these tests may need none.
     const faults = faultsOf(this.run).filter(
       (fault) => !(this.run.plan.hasPeople && fault.endsWith('without approval')),
     );

@@ -1,5 +1,6 @@
-// A lone signing takes two round trips. A head start that comes to nothing costs its presignature, and
-// nothing else.
+// Tests head starts, in which a signing session begins before the peers have answered the request. With a
+// head start, a single signature takes two round trips. A head start that is abandoned must cost only its
+// presignature.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { encodeControl } from '#src/daemon/control-messages.js';
@@ -22,7 +23,7 @@ async function roundTripsOf(distant: Distant, asked: Asked): Promise<number> {
 }
 
 for (const signers of [2, 3])
-  test(`a lone signature of ${signers} signers takes two round trips, also if it lasts or is for all`, async () => {
+  test(`a single signature with ${signers} signers takes two round trips, even if durable or sent to all`, async () => {
     await using distant = await Distant.start({ signers });
     for (const manner of [{}, { durableAfter: 0 }, { durableAfter: 10 }, { isForAll: true }]) {
       assert.equal(await roundTripsOf(distant, distant.ask(manner)), 2);
@@ -37,14 +38,14 @@ test('a signature that the rules approve at once takes two round trips', async (
   assert.equal(await roundTripsOf(distant, distant.ask()), 2);
 });
 
-test('signatures one after the other take two round trips each: the pool keeps up', async () => {
+test('consecutive signatures take two round trips each, because the pool refills fast enough', async () => {
   await using distant = await Distant.start();
   await distant.rush(1, 3_000);
   await distant.pass(ROUND_TRIP * 3);
   for (let i = 0; i < 80; i += 1) assert.equal(await roundTripsOf(distant, distant.ask()), 2);
 });
 
-test('of requests that come together, only the first has a head start', async () => {
+test('only the first of several simultaneous requests gets a head start', async () => {
   await using distant = await Distant.start({ presignatures: 8 });
   for (let i = 0; i < 2; i += 1) {
     for (let j = 0; j < 5; j += 1) distant.ask();
@@ -55,7 +56,7 @@ test('of requests that come together, only the first has a head start', async ()
   assert.equal(earlyBegins(distant), 1);
 });
 
-test('a rejection costs one presignature: error, records and failures are those without a head start', async () => {
+test('a rejected head start costs one presignature, and leaves error, records and failure counts unchanged', async () => {
   await using distant = await Distant.start({ signers: 3 });
   const quorum = ['alice', 'bob', 'carol'];
   const [alice, bob] = [distant.at('alice'), distant.at('bob')];
@@ -93,7 +94,7 @@ test('a rejection costs one presignature: error, records and failures are those 
   assert.deepEqual([earlyBegins(distant), levels(), distant.warnings], [2, [4, 4, 4], []]);
 });
 
-test('many rejections after head starts leave no warning', async () => {
+test('many rejected head starts cause no warning', async () => {
   await using distant = await Distant.start();
   for (let i = 0; i < 140; i += 1) {
     distant.decides.set('bob', i % 2 === 0 ? { after: 0, rejects: true } : { after: 0 });
@@ -103,7 +104,7 @@ test('many rejections after head starts leave no warning', async () => {
   assert.deepEqual([earlyBegins(distant), distant.warnings], [70, []]);
 });
 
-test('after a rejection another quorum signs', async () => {
+test('another quorum signs after a rejection', async () => {
   await using distant = await Distant.start();
   distant.decides.set('bob', { after: 0, rejects: true });
   const asked = distant.ask({ durableAfter: 0 });
@@ -112,7 +113,7 @@ test('after a rejection another quorum signs', async () => {
   assert.deepEqual(distant.recordsOf('bob', asked), ['requested', 'lasting', 'decided']);
 });
 
-test('a slow approval holds no key, and the request waits as any other', async () => {
+test('a slow approval does not lock the key, and the request waits like any other', async () => {
   await using distant = await Distant.start({ signers: 3 });
   distant.decides.set('carol', { after: 20_000 });
   const asked = distant.ask({ durableAfter: 0 });
@@ -135,20 +136,20 @@ test('a slow approval holds no key, and the request waits as any other', async (
   assert.deepEqual(distant.recordsOf('alice', asked), ['requested', 'lasting', 'decided', 'signing', 'done']);
   assert.deepEqual([daemon.initiator.failuresOf('carol'), distant.warnings], [0, []]);
 
-  // Carol has to approve at once before the next head start.
+  // The next head start happens only after carol has approved a request immediately.
   for (const trips of [3, 2]) {
     await distant.pass(3_000);
     assert.equal(await roundTripsOf(distant, distant.ask()), trips);
   }
 });
 
-test('an approval that takes a moment keeps the head start', async () => {
+test('a slightly delayed approval keeps the head start', async () => {
   await using distant = await Distant.start();
   distant.decides.set('bob', { after: ROUND_TRIP });
   for (let i = 0; i < 2; i += 1) assert.equal(await roundTripsOf(distant, distant.ask()), 3);
 });
 
-test('a peer that asks a person gives the head start up at once', async () => {
+test('the head start ends immediately if a peer waits for an approver', async () => {
   await using distant = await Distant.start();
   distant.decides.set('bob', { after: 5_000 });
   distant.at('bob').context.policyApprovals.isWaiting = () => true;
@@ -158,7 +159,7 @@ test('a peer that asks a person gives the head start up at once', async () => {
   await roundTripsOf(distant, asked);
 });
 
-test('a hello is no approval: the initiator makes no share before all have answered', async () => {
+test('a hello is not an approval: the initiator creates no partial signature until all peers have answered', async () => {
   await using distant = await Distant.start();
   distant.run.wires.liars.set('bob', {
     says: (sent) => (isAnswer(sent as Uint8Array) ? [] : [sent]),
@@ -174,10 +175,10 @@ test('a hello is no approval: the initiator makes no share before all have answe
   asked.isGivenUp = true;
 });
 
-test('an early begin is no approval: a peer that has not decided opens no session', async () => {
+test('an early begin message is not an approval: a peer opens no session before it has decided', async () => {
   await using distant = await Distant.start();
   distant.decides.set('bob', { after: 5_000 });
-  // Alice never calls her attempt off, and begins another one.
+  // Make alice dishonest: she never cancels her first attempt, and begins a second one.
   let frames = 0;
   const { wires } = distant.run;
   wires.liars.set('alice', {
@@ -207,7 +208,7 @@ test('an early begin is no approval: a peer that has not decided opens no sessio
   assert.equal(frames, 0);
 });
 
-test('no hello leaves a peer before its decision is on the disk', async () => {
+test('a peer sends no hello before its decision is on disk', async () => {
   await using distant = await Distant.start();
   const order: string[] = [];
   distant.run.wires.liars.set('bob', {
@@ -233,7 +234,7 @@ test('a request that is cancelled during its head start is not signed', async ()
     assert.deepEqual(distant.recordsOf(party, asked), ['requested', 'decided', 'failed']);
 });
 
-test('a key that is frozen during a head start gets no share of a peer', async () => {
+test('a peer sends no partial signature if the key is frozen during a head start', async () => {
   await using distant = await Distant.start();
   const asked = distant.ask();
   await distant.pass(ROUND_TRIP - 5);
@@ -245,9 +246,9 @@ test('a key that is frozen during a head start gets no share of a peer', async (
 });
 
 for (const curve of ['Ed25519', 'BIP-340'] as const) {
-  test(`${curve}: a head start saves one round trip, also if the signing lasts or is for all`, async () => {
+  test(`${curve}: a head start saves one round trip, even if the request is durable or the signature goes to all`, async () => {
     await using distant = await Distant.start({ curve });
-    // A slow approval costs the next signing its head start.
+    // After a slow approval, the next signing gets no head start.
     distant.decides.set('bob', { after: 5_000 });
     await roundTripsOf(distant, distant.ask({ quorum: ['alice', 'bob'] }));
     distant.decides.clear();
@@ -260,7 +261,7 @@ for (const curve of ['Ed25519', 'BIP-340'] as const) {
       assert.equal(await tripsOf(manner), without - 1);
   });
 
-  test(`${curve}: the initiator shows no nonce before all have answered`, async () => {
+  test(`${curve}: the initiator reveals no nonce until all peers have answered`, async () => {
     await using distant = await Distant.start({ curve });
     const rounds: string[] = [];
     const hears = (bytes: Uint8Array): Uint8Array => {
@@ -280,7 +281,7 @@ for (const curve of ['Ed25519', 'BIP-340'] as const) {
     asked.isGivenUp = true;
   });
 
-  test(`${curve}: after a rejection during a head start another quorum signs`, async () => {
+  test(`${curve}: another quorum signs after a rejection during a head start`, async () => {
     await using distant = await Distant.start({ curve });
     const before = earlyBegins(distant);
     distant.decides.set('bob', { after: 0, rejects: true });

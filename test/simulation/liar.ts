@@ -1,6 +1,7 @@
 /**
- * A party that lies. It runs the same program, but repeats what it has said, changes what it says, makes up
- * messages about any request that it has heard of, and hears every answer as an approval.
+ * A dishonest party for the simulation. It runs the real daemon, but replays its earlier messages, changes
+ * outgoing messages, and invents messages about any request that it knows of. Every answer that it receives
+ * is turned into an approval.
  */
 import type { PartyName } from '#src/core/errors.js';
 import {
@@ -15,11 +16,14 @@ import { placeOf } from '#src/protocol/session/round-messages.js';
 import { FINAL_ENDS } from '#src/storage/audit/begun-requests.js';
 import type { Dice, Distortion, Sent } from './world.js';
 
-/** Once in so many messages it repeats an earlier one, and as often it changes one, or makes one up. */
+/**
+ * For each outgoing message, a replay, a change and an invented message each happen with a probability of one
+ * in this number.
+ */
 const RARITY = 8;
 const REMEMBERED = 64;
 
-/** Fields that a message may lack. */
+/** Defaults for optional fields, so that a field can be changed even if a message omits it. */
 const OPTIONAL: Partial<Record<ControlMessage['subject'], object>> = {
   request: { lasts: false, toAll: false },
   answer: { quorum: [], refusal: { type: 'check', reason: '' } },
@@ -27,12 +31,12 @@ const OPTIONAL: Partial<Record<ControlMessage['subject'], object>> = {
 };
 
 export class Liar implements Distortion {
-  /** The rounds in which it has changed a message of a real session, as often as it did. */
+  /** The rounds in which this party has changed a message of a real session, with one entry per change. */
   readonly lies: string[] = [];
   readonly #dice: Dice;
   readonly #parties: readonly PartyName[];
   readonly #said: Sent[] = [];
-  /** Requests of anybody that it has heard of. */
+  /** The request ids that have appeared in incoming messages. */
   readonly #ids: Uint8Array[] = [];
 
   constructor(dice: Dice, parties: readonly PartyName[]) {
@@ -86,7 +90,7 @@ export class Liar implements Distortion {
     try {
       return frameOf({ ...message, body } as ControlMessage);
     } catch {
-      // That cannot be said.
+      // The changed message cannot be encoded, so send the original.
       return bytes;
     }
   }
@@ -110,7 +114,10 @@ export class Liar implements Distortion {
     return name === 'id' && this.#ids.length > 0 ? this.#dice.pick(this.#ids) : value;
   }
 
-  /** Another request, once more or in the place of one; or another attempt. */
+  /**
+   * Changes the request list of a `begin` message. Adds an entry or replaces the first one, possibly with
+   * another request id or a higher attempt number.
+   */
   #otherRequests(requests: ControlBody<'begin'>['requests']): ControlBody<'begin'>['requests'] {
     const { id, attempt } = this.#dice.pick(requests);
     const other = { id: this.#other('id', id) as Uint8Array, attempt: attempt + this.#dice.below(2) };
@@ -123,13 +130,16 @@ export const roundOf = ({ step, round }: RoundFrame): string => placeOf({ step, 
 export const isOfSchnorr = (frame: Frame): frame is RoundFrame =>
   frame.kind === 'round' && frame.step === 'schnorr';
 
-/** The frame with another last bit in its message. A nonce point, an echo or a share still decodes then. */
+/**
+ * Encodes the frame with the last bit of its message flipped. A nonce point, an echo or a partial signature
+ * still decodes after this change.
+ */
 export function withOtherContent(frame: RoundFrame): Uint8Array {
   const other = (part: Uint8Array | null) => part?.with(-1, part.at(-1)! ^ 1) ?? null;
   return encodeFrame({ ...frame, broadcast: other(frame.broadcast), direct: other(frame.direct) });
 }
 
-/** Another object: the network tells messages apart by it. */
+/** Copies a message for a replay, because the simulated network distinguishes messages by object identity. */
 const copyOf = (sent: Sent): Sent => (sent instanceof Uint8Array ? sent.slice() : { ...sent });
 
 export function controlIn(bytes: Uint8Array): ControlMessage | undefined {

@@ -1,5 +1,6 @@
-// The parties of a key change while machines end, die or are set back: nobody loses the key, and one sharing
-// of it is left.
+// Tests resharing while machines crash, fail permanently, or are restored from old disk images. The key must
+// never be lost, and exactly one sharing must remain. A "life" is one random sequence of such events for one
+// key.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { allOf, parsePolicy } from '#src/crypto/access/policy.js';
@@ -10,7 +11,10 @@ import { Dice } from './world.js';
 /** `LIVES=300000 node scripts/test.js simulation/lives` tries more. */
 const LIVES = Number(process.env.LIVES ?? either(20, 100));
 
-/** What has gone wrong in a life, told in words. */
+/**
+ * Runs one life. Returns the problem together with the history of events, or undefined if there was no
+ * problem.
+ */
 function faultOf(seed: number, without?: Rule, plan?: Plan): string | undefined {
   const life = new Life(new Dice(seed), without);
   const fault = life.live(plan);
@@ -18,26 +22,26 @@ function faultOf(seed: number, without?: Rule, plan?: Plan): string | undefined 
   return fault && [`life ${seed}: ${fault}`, ...life.history].join('\n');
 }
 
-test(`${LIVES} lives of a key end well`, () => {
+test(`${LIVES} random lives keep the key and leave one sharing`, () => {
   for (let seed = 1; seed <= LIVES; seed += 1) assert.equal(faultOf(seed), undefined);
 });
 
-test('a party that has left, and comes back, tells of the sharing that has replaced its own', () => {
+test('a removed party that returns reports the sharing that replaced its own', () => {
   assert.equal(faultOf(335_999), undefined);
 });
 
-// Lives in which it shows what a rule is for.
+// Each of these seeds fails when the named rule is disabled, which shows why the rule is needed.
 for (const [rule, seed] of [
   ['noted first', 247],
   ['confirmation first', 2],
   ['leavers keep the confirmation', 200_567],
 ] as const)
-  test(`a life that ends badly only without the rule: ${rule}`, () => {
+  test(`a life fails only when this rule is disabled: ${rule}`, () => {
     assert.equal(faultOf(seed), undefined);
     assert.notEqual(faultOf(seed, rule), undefined);
   });
 
-test('two halves of the parties cannot each give the key to themselves: the absent do not suffice', () => {
+test('two halves of the parties cannot both reshare the key to themselves', () => {
   const parties = ['alice', 'bob', 'charlie', 'dave'];
   const halves = [parties.slice(0, 2), parties.slice(2)];
   const plan: Plan = {

@@ -1,8 +1,11 @@
 /**
- * Random lives of one key among six machines, whose parties change again and again while machines are off,
- * end at any step, die for good, or are set back to an earlier image of their disk. Key store and rules are
- * the real ones; sessions are calls. It shows that the order of steps and the rules of
- * src/protocol/succession.ts never lose the key, and leave one sharing of it.
+ * Simulates random "lives" of one key on six machines. In a life, the key is reshared repeatedly to different
+ * holders, while machines are switched off, crash at any step, fail permanently, or are restored from an
+ * earlier disk image.
+ *
+ * The key store and the succession rules are real, while sessions are replaced by function calls. The
+ * simulation shows that the order of steps and the rules in src/protocol/succession.ts never lose the key,
+ * and leave exactly one sharing of it.
  */
 import { randomBytes, Secret } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
@@ -24,26 +27,29 @@ import { folderInMemory, type SecretFolder } from '#src/storage/files/folder.js'
 import { Keystore, type StoredKey } from '#src/storage/keystore/keystore.js';
 import type { Dice } from './world.js';
 
-/** A rule that a life can do without, to show what it is for. */
+/** A safety rule that a test can disable, to show why the rule is needed. */
 export type Rule =
-  /** The new sharing is noted by all before anybody stores a share of it. */
+  /** All participants record the new sharing before any party stores a share of it. */
   | 'noted first'
-  /** Those who are absent must not be able to use the key. */
+  /** The holders that are absent from a resharing must not be able to use the key by themselves. */
   | 'the absent do not suffice'
-  /** Shares are erased only once all new ones are stored. */
+  /** Old shares are erased only after all new shares are stored. */
   | 'confirmation first'
-  /** A party that leaves keeps the confirmation of the sharing that has replaced its own. */
+  /** A party that stops being a holder keeps the confirmation of the sharing that replaced its own. */
   | 'leavers keep the confirmation';
 
 const curve = curveByName('P-256');
 const x = curve.randomScalar(randomBytes);
-/** The same point in a form that is encoded many times faster. */
+/** Returns the same point in affine form, which is many times faster to encode. */
 const affine = (point: Point): Point => curve.point(point.toBytes())!;
 const publicKey = affine(curve.multiplyBase(x));
 const confirmation = { sid: new Uint8Array(32), proofs: [] };
 const NAMES = ['alice', 'bob', 'charlie', 'dave', 'erin', 'frank'];
 
-/** The shares of the key for each policy. They are dealt once: lives differ in who has which, and when. */
+/**
+ * The shares of the key for each signing policy. They are dealt only once, because lives differ only in which
+ * machine has which share, and when.
+ */
 const dealings = new Map<string, ReturnType<typeof deal>>();
 
 function deal(policy: Policy) {
@@ -96,7 +102,7 @@ class Machine {
     this.store.addSharing(held, 'reshare');
   }
 
-  /** Takes an image of the disk, or goes back to the last one. */
+  /** Saves an image of the disk, which `setBack` can restore later. */
   takeImage(): void {
     this.#image = copyOf(this.#folder);
   }
@@ -116,19 +122,19 @@ const copyOf = (folder: SecretFolder): SecretFolder => {
   return copy;
 };
 
-/** A machine ends in the middle of a change: so does the change. */
+/** Thrown when a resharing cannot start, or is interrupted by a simulated crash. */
 class Cut extends Error {}
 
 interface Change {
   readonly policy: Policy;
   readonly lost?: readonly PartyName[];
-  /** Which of the machines that are on can be reached. */
+  /** The running machines that the initiator can reach. */
   readonly reached?: readonly PartyName[];
-  /** The step before which it is cut off. */
+  /** The number of the step before which the resharing is interrupted. */
   readonly cutAt?: number | undefined;
 }
 
-/** A key of this policy, and who changes it how. */
+/** A scripted life: the key's initial signing policy, and the resharings with their initiators. */
 export interface Plan {
   readonly policy: Policy;
   readonly changes: readonly (readonly [initiator: PartyName, change: Change])[];
@@ -139,7 +145,10 @@ export class Life {
   readonly #dice: Dice;
   readonly #without: Rule | undefined;
   readonly #machines: readonly Machine[] = NAMES.map((name) => new Machine(name));
-  /** All sharings, and which of their machines have died or been set back since. */
+  /**
+   * All sharings so far, each with the machines that have failed permanently or been restored since its
+   * creation.
+   */
   readonly #made = new Map<Sharing, Set<PartyName>>();
   #liar: PartyName | undefined;
 
@@ -148,7 +157,10 @@ export class Life {
     this.#without = without;
   }
 
-  /** Lives, at random or by a plan. Returns what has gone wrong, or `undefined`. */
+  /**
+   * Runs a random life, or the given plan. Returns a description of the problem, or undefined if there was
+   * none.
+   */
   live(plan?: Plan): string | undefined {
     const first = sharingFor(plan?.policy ?? this.#policyOf(this.#some(NAMES)), 0, this.#dice);
     this.#made.set(first, new Set());
@@ -205,7 +217,10 @@ export class Life {
     }
   }
 
-  /** From now on one machine keeps from the others what it knows, and deletes what it has confirmed. */
+  /**
+   * Makes one machine dishonest. From then on, it hides the sharings that it knows of, and its shares count
+   * as deleted even if it has confirmed them.
+   */
   #lie(): void {
     const liar = this.#dice.pick(this.#machines);
     if (!this.#canLose(liar)) return;
@@ -213,7 +228,10 @@ export class Life {
     this.history.push(`${liar.self} lies`);
   }
 
-  /** Users lose no more machines than each sharing bears. */
+  /**
+   * Whether every sharing still has an honest quorum without this machine. The simulation never loses more
+   * machines than that.
+   */
   #canLose({ self }: Machine): boolean {
     return [...this.#made].every(([{ policy }, gone]) =>
       isSatisfied(
@@ -237,14 +255,17 @@ export class Life {
     return some.toSorted();
   }
 
-  /** A policy of these machines, or of more. It can do without the liar. */
+  /**
+   * Returns a random threshold policy over `names`, or over three default machines if `names` is too short.
+   * The policy can be satisfied without the dishonest machine.
+   */
   #policyOf(names: readonly PartyName[]): Policy {
     const liar = this.#liar !== undefined && names.includes(this.#liar) ? 1 : 0;
     if (names.length < 2 + liar) return this.#policyOf(NAMES.slice(0, 3));
     return parsePolicy({ threshold: 2 + this.#dice.below(names.length - 1 - liar), of: names }, names);
   }
 
-  /** The sharings that sound machines can use together. */
+  /** Returns the sharings for which the honest, surviving machines hold a quorum of shares. */
   #usable(): Sharing[] {
     const sound = this.#machines.filter(({ self, isDead }) => !isDead && self !== this.#liar);
     return [...this.#made.keys()].filter((sharing) =>
@@ -268,7 +289,7 @@ export class Life {
     }
   }
 
-  /** The steps of src/protocol/reshare.ts, in their order. */
+  /** Runs the steps of src/protocol/reshare.ts in the same order. */
   #reshare(
     initiator: Machine,
     { policy, lost = [], reached = NAMES, cutAt = Number.POSITIVE_INFINITY }: Change,
@@ -327,7 +348,7 @@ export class Life {
     );
   }
 
-  /** What src/daemon/keys/confirmations.ts does when `to` asks `from`. */
+  /** Mirrors what src/daemon/keys/confirmations.ts does when `to` asks `from` for a confirmation. */
   #handOn(from: Machine, to: Machine): void {
     const own = to.isUp ? to.key : undefined;
     const found = from.isUp && own ? from.store.lastConfirmed(own.keyId) : undefined;
@@ -341,13 +362,16 @@ export class Life {
     store.confirmSharing(sharing.keyId, sharing.shid, confirmation);
   }
 
-  /** In the end all machines that live are on, and their users tidy up. One sharing must be left. */
+  /**
+   * Ends the life by switching on all surviving machines and letting their operators clean up. Returns a
+   * problem unless exactly one sharing remains.
+   */
   #settle(): string | undefined {
     for (const machine of this.#machines) machine.isUp = !machine.isDead;
     const meet = (act: (from: Machine, to: Machine) => void): void => {
       for (const from of this.#on()) for (const to of this.#on()) act(from, to);
     };
-    // Those whose key others hold now forget it, as `keys forget` does.
+    // A machine forgets the key if a newer sharing excludes it, as with `keys forget`.
     const forget = (from: Machine, to: Machine): void => {
       const own = to.key;
       const newest = own && from.store.lastConfirmed(own.keyId)?.sharing;
@@ -364,7 +388,7 @@ export class Life {
     );
     if (inForceNow.length > 1 && this.#liar === undefined)
       return `${inForceNow.length} sharings are in force`;
-    // They look at the machines: whoever has no share of the key has lost it.
+    // The operators inspect the machines, and declare every machine without a share as lost.
     const lost = this.#machines
       .filter(({ isDead, key }) => isDead || key === undefined)
       .map(({ self }) => self);

@@ -1,6 +1,7 @@
 /**
- * The machine of one party: a disk that stays, and daemons that live and die on it. Everything of a daemon is
- * real, but for what src/daemon/host.ts gives it: time, network, disk and chance come from the world.
+ * The simulated machine of one party. It has a persistent disk, on which daemons are started and killed. The
+ * daemon is real, except for the dependencies that src/daemon/host.ts normally provides: time, network, disk
+ * and randomness come from the simulated world.
  */
 
 import type { ClusterConfig } from '#src/config/cluster.js';
@@ -45,45 +46,51 @@ import type { Listener, Wires, World } from './world.js';
 
 /** How long a session of an operation may take. */
 export const OPERATION_MILLIS = 60_000;
-/** How long a request may wait, and so the longest time for which one party can keep others from a key. */
+/**
+ * How long a request may wait. This is also the longest time for which one party can block others from using
+ * a key.
+ */
 export const REQUEST_MILLIS = 300_000;
-/** How long results are kept: longer than any scenario takes. */
+/** How long results are kept. This is longer than any scenario takes. */
 const KEEP_MILLIS = 100 * 86_400_000;
 
-/** What stays when a machine ends. */
+/** The state that survives when a machine stops. */
 export interface Disk {
   readonly files: Map<string, Uint8Array>;
-  /** The records of the audit log. Their chain is tested in test/storage/audit. */
+  /** The records of the audit log. Their hash chain is not simulated, but tested in test/storage/audit. */
   readonly log: AuditEvent[];
   /** The files of the journal. */
   readonly journal: Map<string, Uint8Array>;
 }
 
-/** A machine starts from the image of its disk of an earlier time. */
+/** Describes which earlier image of its disk a machine is restored from. */
 export interface OldImage {
-  /** So many syncs back, or to before the last record of this kind. */
+  /**
+   * How far to go back: either a number of syncs, or to before the last audit record with this event name.
+   */
   readonly back: number | AuditEvent['event'];
   readonly part: 'disk' | 'journal' | 'log';
 }
 
-/** Is told what happens at a machine. */
+/** Callbacks for the events at a machine. */
 export interface Watcher {
-  /** The daemon is put together, and has not resumed its lasting requests yet. */
+  /** Called when the daemon has been assembled, before it resumes its durable requests. */
   started(machine: Machine, life: Life): void;
   recorded(machine: Machine, event: AuditEvent): void;
-  /** The daemon has taken a control message. */
+  /** Called after a control message has been passed to the daemon. */
   heard(machine: Machine, from: PartyName, subject: string, body: Uint8Array): void;
-  /** The request `id` waits for people, until `over` is aborted. */
+  /** Called when the request `id` starts to wait for approvers. `over` is aborted when the wait ends. */
   waits?(machine: Machine, id: string, over: AbortSignal): void;
-  /** The audit log is an old one. */
+  /** Called after the audit log has been restored from an old image. */
   restored?(machine: Machine): void;
 }
 
-/** How long records may wait for a sync, and how long it may take. */
+/** The upper bound of two random delays: how long records wait for a sync, and how long the sync takes. */
 const SYNC_MILLIS = 100;
 
 /**
- * A daemon that is configured as operators do it. Without one, a machine has fixed settings and no backups.
+ * The configuration of a daemon as an operator would set it up. A machine without a deployment has fixed
+ * settings and no backups.
  */
 export interface Deployment {
   /** A real folder, for the files that a daemon writes by their paths. */
@@ -91,13 +98,19 @@ export interface Deployment {
   /** The origin of the console. */
   readonly console: string;
   readonly compute: Compute;
-  /** These three are read at each start and reload. `cluster` lists the parties of the bundle. */
+  /**
+   * `settings`, `cluster` and `bundle` are read at each start and reload. `cluster` lists the same parties as
+   * the bundle.
+   */
   settings: DaemonParts['settings'] & Pick<Settings, 'approval'>;
   cluster: ClusterConfig;
   bundle: Bundle;
 }
 
-/** After `successes` more reads or writes, each of them fails for `millis`. */
+/**
+ * A simulated disk failure. After `successes` more reads or writes, every such access fails for `millis`
+ * milliseconds.
+ */
 export interface DiskFault {
   readonly access: 'read' | 'write';
   successes: number;
@@ -111,34 +124,40 @@ export interface MachineOptions {
   readonly cluster: ClusterConfig;
   readonly world: World;
   readonly wires: Wires;
-  /** For keys of ECDSA. */
+  /** The two-party multiplication for ECDSA keys. */
   readonly multiplication: Multiplication;
   readonly deployment?: Deployment;
-  /** Without a deployment, decides on the requests of peers unless the disk has an approval policy. */
+  /**
+   * Decides on the requests of peers. It is used only if the machine has no deployment and its disk has no
+   * approval policy.
+   */
   readonly approval?: (self: PartyName, clock: Clock) => Approval;
   readonly watcher?: Watcher;
-  /** So long after its start a daemon reads no request of its own, as one that has many to resume. */
+  /**
+   * For this long after its start, the daemon decodes none of its own requests. This simulates a daemon that
+   * has many requests to resume.
+   */
   readonly resumeMillis?: number;
-  /** Undefined: the pool follows the demand. */
+  /** The size of the presignature pool. If undefined, the size adapts to the demand. */
   readonly presignatures: number | undefined;
   /** Default: {@link SYNC_MILLIS}. */
   readonly syncMillis?: number | undefined;
-  /** Otherwise those of sessions.ts. */
+  /** Whether to use the real sessions instead of the simplified ones in sessions.ts. */
   readonly hasRealSessions: boolean;
-  /** Told of an error that would end the daemon. */
+  /** Called with any error that would make a real daemon exit. */
   readonly fatal: (self: PartyName, error: Error) => void;
 }
 
 export type WithSession = SessionContext['withSession'];
 
-/** A daemon, from its start to its end. */
+/** One run of a daemon, from its start until it stops or is killed. */
 export interface Life extends AssembledDaemon {
-  /** The requests that wait for people. */
+  /** The requests that wait for approvers. */
   readonly waiting: ManualApprovals;
   readonly clock: Clock;
   readonly end: AbortController;
   /**
-   * Reads the files of the deployment again, as src/daemon/host.ts does. Returns false if they need a
+   * Reloads the files of the deployment, as src/daemon/host.ts does. Returns false if the changes need a
    * restart.
    */
   readonly reload: () => boolean;
@@ -148,26 +167,34 @@ export class Machine {
   readonly self: PartyName;
   readonly disk: Disk;
   life: Life | undefined;
-  /** How far the time of day is off. */
+  /** The error of this machine's wall clock, in milliseconds. */
   #clockOff = 0;
-  /** The machine ends at one of its next writes: before it, or after it. */
+  /**
+   * If set, the machine crashes after `writes` more disk writes, either just before or just after the
+   * following write.
+   */
   crash: { writes: number; readonly isAfter: boolean; readonly ended: () => void } | undefined;
   diskFault: DiskFault | undefined;
   /** No background sync returns before this time. */
   stalledUntil = 0;
-  /** A dishonest party changes its sessions here. */
+  /** A hook with which a dishonest party changes its sessions. */
   distort = (honest: WithSession): WithSession => honest;
-  /** Told of each file that is about to be erased, with the records that a power cut would leave. */
+  /**
+   * Called before each file is erased, with the audit records that would survive a power cut at that moment.
+   */
   erasing: ((file: string, synced: readonly AuditEvent[]) => void) | undefined;
   readonly #options: MachineOptions;
-  /** Aborted when the machine that runs now ends. */
+  /** Aborted when the currently running daemon stops or is killed. */
   #end: AbortController | undefined;
-  /** How many records of the log a power cut leaves for sure. */
+  /** The number of audit records that are certain to survive a power cut. */
   #synced = 0;
-  /** How many records the daemon has handed to the disk. A power cut leaves no later one. */
+  /**
+   * The number of audit records that the daemon has handed to the disk. Later records never survive a power
+   * cut.
+   */
   #written = 0;
   readonly #journalFolder: FolderInMemory;
-  /** The disk at the beginning, and after each sync of the log. */
+  /** Images of the disk: the initial one, and one after each sync of the audit log. */
   readonly #images: Disk[] = [];
 
   constructor(options: MachineOptions, disk: Disk = { files: new Map(), log: [], journal: new Map() }) {
@@ -179,7 +206,10 @@ export class Machine {
     this.#takeImage();
   }
 
-  /** Grows with each sync of the log, and goes back with an old image. */
+  /**
+   * The number of disk images. It grows with each sync of the audit log, and shrinks when an old image is
+   * restored.
+   */
   get age(): number {
     return this.#images.length;
   }
@@ -188,14 +218,17 @@ export class Machine {
     return this.#clockOff;
   }
 
-  /** A real daemon notices a step within a second. */
+  /**
+   * Makes the wall clock jump. The daemon checks its clock shortly afterwards, because a real daemon notices
+   * a jump within a second.
+   */
   set clockOff(millis: number) {
     this.#clockOff = millis;
     const { life } = this;
     life?.clock.after(500, () => life.daemon.checkClock());
   }
 
-  /** Starts a daemon, unless one runs. The machine may end again before the daemon is up. */
+  /** Starts a daemon, unless one is running. The machine may crash again during the startup. */
   start(): void {
     if (this.#end !== undefined) return;
     const end = new AbortController();
@@ -280,7 +313,10 @@ export class Machine {
       link: (peer, up) => up && daemon.linkUp(peer),
       bundle: deployment?.bundle,
     };
-    /** The real transport has a link only to each peer in the cluster file. */
+    /**
+     * Returns `peer` after asserting that it is in the cluster file, because the real transport has
+     * connections only to those peers.
+     */
     const linked = (peer: PartyName): PartyName => {
       const isPeer = peer !== self && cluster.parties.some(({ name }) => name === peer);
       invariant(isPeer || deployment === undefined, `${peer} is not a peer of this party`);
@@ -429,8 +465,8 @@ export class Machine {
   }
 
   /**
-   * Ends the machine as a power cut would, which may take the last records and changes that were not synced.
-   * What still runs of the daemon can neither write nor send.
+   * Kills the machine as a power cut would. Audit records and journal changes that were not synced may be
+   * lost. Any code of the daemon that is still running can neither write nor send.
    */
   kill(): void {
     const end = this.#end;
@@ -446,7 +482,7 @@ export class Machine {
     end.abort(new MpcError('INTERRUPTED', `${this.self} was killed`));
   }
 
-  /** Ends the machine, and sets its disk back. */
+  /** Kills the machine, and restores its whole disk, its journal or its audit log from an earlier image. */
   restore({ back, part }: OldImage): void {
     this.kill();
     const { files, log, journal } = this.disk;
@@ -468,7 +504,7 @@ export class Machine {
     this.#images.push({ files: new Map(files), log: log.slice(0, this.#synced), journal: new Map(journal) });
   }
 
-  /** Ends the daemon in good order, as SIGTERM does. */
+  /** Shuts the daemon down gracefully, as SIGTERM does. */
   async stop(): Promise<void> {
     const { life } = this;
     if (life === undefined) return;
@@ -481,7 +517,7 @@ export class Machine {
       () => false,
     );
     if (this.life !== life) return;
-    // What did not end in time is cut off.
+    // If the daemon has not become idle in time, it is killed without a `closed` record.
     if (isSettled)
       unlessEnded(life.end, () => {
         life.context.record({ event: 'closed' });
@@ -499,7 +535,7 @@ export class Machine {
     });
   }
 
-  /** Throws `FILE` while the disk fails. */
+  /** Throws a `FILE` error while a simulated disk failure is active. */
   #access(access: DiskFault['access']): void {
     const { time } = this.#options.world;
     const fault = this.diskFault;
@@ -558,7 +594,7 @@ function refill(folder: Map<string, Uint8Array>, image: ReadonlyMap<string, Uint
   for (const [name, contents] of image) folder.set(name, contents);
 }
 
-/** Runs `act`. It may fail because the machine ends. */
+/** Runs `act`, and ignores its error if the machine has stopped in the meantime. */
 export function unlessEnded({ signal }: AbortController, act: () => void): void {
   try {
     act();

@@ -1,7 +1,8 @@
 /**
- * What happens in a run: a plan that follows from the seed. Users ask and cancel, approvers reject, machines
- * end and get old disks, links are cut, clocks jump, and in some runs one party lies. Steps can be left out
- * of a plan, and the others stay the same.
+ * Generates the plan of a simulation run from its seed. In a plan, users submit and cancel requests,
+ * approvers reject requests, machines crash and are restored from old disk images, peer connections are cut,
+ * and clocks jump. In some runs, one party is dishonest. Removing a step from a plan does not change the
+ * other steps.
  */
 import type { PartyName } from '#src/core/errors.js';
 import type { OldImage } from './machine.js';
@@ -10,14 +11,17 @@ import { Dice } from './world.js';
 
 export const NAMES = ['alice', 'bob', 'carol', 'dave', 'erin'] as const;
 
-/** So long things go wrong, in milliseconds. Then machines and links are repaired. */
+/**
+ * The length of the phase in which failures occur, in milliseconds. Afterwards, machines and connections are
+ * repaired.
+ */
 export const TROUBLE_MILLIS = 120_000;
 
 export type OperationName = 'sign' | 'refresh' | 'terms' | 'keygen';
 
 /**
- * Records and control messages. Each begins a short part of a request's life, which a step at any time would
- * seldom hit.
+ * The audit records and control messages that can trigger a step. Each marks the start of a short phase of a
+ * request, which a step at a random time would seldom hit.
  */
 const CUES = [
   'request',
@@ -34,19 +38,21 @@ const CUES = [
   'end',
 ] as const;
 
-/** How a user asks. */
+/** How a user submits a request. */
 export interface Manner {
-  /** Otherwise the user goes away after `millis`. */
+  /** Whether the user waits for the result. An impatient user leaves after the step's `millis`. */
   readonly isPatient: boolean;
-  /** After so many milliseconds the request becomes a lasting one; 0: from its first moment. */
+  /**
+   * The number of milliseconds after which the request becomes durable. With 0, it is durable from the start.
+   */
   readonly durableAfter: number | undefined;
   /** Whether all signers get the signature. */
   readonly isForAll: boolean;
 }
 
 /**
- * What happens at `party`, `at` so many milliseconds after the beginning, or after `cue` has first occurred
- * anywhere.
+ * An event at `party`. It happens `at` milliseconds after the start of the run or, if `cue` is set, after
+ * that cue first occurs at any party.
  */
 export type Step = {
   readonly at: number;
@@ -57,15 +63,19 @@ export type Step = {
   | (Manner & {
       readonly kind: 'ask';
       readonly operation: OperationName;
-      /** Whether the user names a quorum without the liar. */
+      /** Whether the user specifies a quorum that excludes the dishonest party. */
       readonly avoidsLiar: boolean;
-      /** So many signatures at once, which share sessions. */
+      /** The number of simultaneous signing requests. They can share sessions. */
       readonly count: number;
     })
-  /** Its user cancels an open request. Or its operator, or the person at its console, rejects one. */
+  /**
+   * With `cancel`, the party's user cancels an open request. With `reject`, its operator or the approver at
+   * its console rejects one.
+   */
   | { readonly kind: 'cancel' | 'reject' }
   /**
-   * Its machine ends and is started again after `millis`: now, at one of its next writes, or in good order.
+   * The party's machine goes down, and restarts after `millis`. `kill` takes effect immediately, `crash` at
+   * one of the next disk writes, and `stop` is a graceful shutdown.
    */
   | { readonly kind: 'kill' | 'stop'; readonly image: OldImage | undefined }
   | {
@@ -74,9 +84,9 @@ export type Step = {
       readonly writes: number;
       readonly isAfter: boolean;
     }
-  /** It cannot reach `peer` for `millis`. */
+  /** The party cannot reach `peer` for `millis` milliseconds. */
   | { readonly kind: 'cut'; readonly peer: PartyName }
-  /** Its time of day jumps by `millis`. */
+  /** The party's wall clock jumps by `millis` milliseconds. */
   | { readonly kind: 'clock' }
 );
 
@@ -86,37 +96,37 @@ export interface Plan {
   readonly curve: SimulatedCurve;
   readonly parties: readonly PartyName[];
   readonly threshold: number;
-  /** Undefined: the pool follows the demand. */
+  /** The size of the presignature pool. If undefined, the size adapts to the demand. */
   readonly presignatures: number | undefined;
   /**
-   * Each party has signed before the plan begins, most approvals come at once, and the parties are far from
-   * each other.
+   * True for a run that exercises head starts: each party has signed before the plan begins, most approvals
+   * are immediate, and the network latency is high.
    */
   readonly isBrisk?: boolean;
-  /** The longest time that a disk takes. Default: that of machine.ts. */
+  /** The longest time that a disk sync takes. The default is in machine.ts. */
   readonly syncMillis?: number;
-  /** Otherwise those of sessions.ts, with which a run takes half the time. */
+  /** Whether to use the real sessions. The simplified ones in sessions.ts halve the time that a run takes. */
   readonly hasRealSessions: boolean;
   /** Whether an approval policy decides. */
   readonly hasPeople: boolean;
-  /** How long a daemon takes until it resumes its lasting requests. */
+  /** How long a daemon waits after its start before it resumes its durable requests. */
   readonly resumeMillis?: number;
   readonly liar?: PartyName | undefined;
   readonly steps: readonly Step[];
 }
 
-/** Half of the seeds have keys for Schnorr signatures. */
+/** Chooses the curve for a seed. Half of the seeds get a curve for Schnorr signatures. */
 export const curveOf = (seed: number): SimulatedCurve =>
   (['P-256', 'P-256', 'Ed25519', 'BIP-340'] as const)[seed % 4]!;
 
 export function planOf(seed: number, curve = curveOf(seed)): Plan {
   const dice = new Dice(seed);
-  // Most runs are short: many of them find more than few long ones.
+  // Keep most runs small, because many short runs find more bugs than a few long ones.
   const parties = NAMES.slice(0, dice.pick([3, 3, 3, 3, 3, 3, 3, 4, 4, 5]));
   const threshold = dice.oneIn(2) ? 2 : 2 + dice.below(parties.length - 1);
   const lies = threshold < parties.length && dice.oneIn(4);
   const hasImages = dice.oneIn(3);
-  // Most faults need several things at once.
+  // Cluster the steps around one or two moments, because most bugs need several events at once.
   const moments = Array.from({ length: 1 + dice.below(2) }, () => dice.below(TROUBLE_MILLIS / 2));
   const busiest = dice.pick(parties);
   const image = (): OldImage | undefined =>
@@ -176,7 +186,8 @@ export function planOf(seed: number, curve = curveOf(seed)): Plan {
     parties,
     threshold,
     presignatures: dice.pick([0, 0, 0, 2]),
-    // Only real sessions let a wrong nonce or share reach the protocol.
+    // A dishonest party with a Schnorr key always gets real sessions. Only they deliver a wrong nonce or
+    // partial signature to the protocol.
     hasRealSessions: dice.oneIn(8) || (lies && curve !== 'P-256'),
     hasPeople: dice.oneIn(2),
     resumeMillis: dice.pick([0, 0, 300, 2_000]),
@@ -191,7 +202,8 @@ export function planOf(seed: number, curve = curveOf(seed)): Plan {
 }
 
 /**
- * A plan in which lone signings have head starts, and rushes have batches of presignatures made side by side.
+ * Returns a plan in which single signings get head starts, and bursts of requests cause several batches of
+ * presignatures to be created concurrently.
  */
 export function briskPlanOf(seed: number, curve = curveOf(seed)): Plan {
   const plan = planOf(seed, curve);

@@ -1,4 +1,5 @@
-// Many signatures between distant parties: batches side by side, and a pool that follows the demand.
+// Tests bursts of signing requests ("rushes") between parties with a high network latency. Several batches of
+// presignatures must be created concurrently, and the pool must adapt to the demand.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { encodeControl } from '#src/daemon/control-messages.js';
@@ -22,10 +23,11 @@ function poolOf(distant: Distant): {
   return { ready, wanted, held: distant.at('bob').context.pool.heldFor('alice') };
 }
 
-// One batch at a time gives at most 32 signatures in three round trips from a pool, and 64 without: 133 and
-// 267 a second.
+// With only one batch at a time, three round trips would give at most 32 signatures with a pool, and 64
+// without. That is 133 and 267 signatures per second, so a rate above 280 proves that batches run
+// concurrently.
 for (const presignatures of [undefined, 0, 64])
-  test(`distant parties sign more than one batch at a time gives, with the setting ${presignatures}`, async (context) => {
+  test(`distant parties sign faster than one batch at a time would allow (presignatures: ${presignatures})`, async (context) => {
     await using distant = await Distant.start({ presignatures });
     const perSecond = await distant.rush(256, 2_500, () => {
       if (presignatures) assert.ok(poolOf(distant).ready <= presignatures);
@@ -36,9 +38,9 @@ for (const presignatures of [undefined, 0, 64])
     assert.deepEqual([distant.said('bob', 'failed'), distant.warnings], [[], []]);
   });
 
-test('near parties make one batch at a time', async () => {
+test('parties with a low latency create one batch at a time', async () => {
   await using distant = await Distant.start({ roundTrip: 20 });
-  // The rest of the time is as if the processors took it.
+  // Report a round trip of 1 ms, so that the daemons attribute the rest of the delay to computation.
   distant.run.wires.roundTrip = 1;
   let most = 0;
   await distant.rush(64, 500, () => {
@@ -47,7 +49,7 @@ test('near parties make one batch at a time', async () => {
   assert.equal(most, 1);
 });
 
-test('a refresh gets its turn during a rush', async () => {
+test('a refresh completes during a burst of signings', async () => {
   await using distant = await Distant.start();
   await distant.rush(128, 1_000);
   const refresh = distant.run.users.ask(distant.run.machines.get('carol')!, 'refresh')!;
@@ -55,7 +57,7 @@ test('a refresh gets its turn during a rush', async () => {
   assert.ok(refresh.outcome);
 });
 
-test('the pool grows with a rush, and shrinks at all signers when it is idle', async () => {
+test('the pool grows during a burst, and shrinks at all signers when it is idle', async () => {
   await using distant = await Distant.start();
   assert.deepEqual(poolOf(distant), { ready: 4, wanted: 4, held: 4 });
   for (let i = 0; i < 60; i += 1) distant.ask();
@@ -82,7 +84,7 @@ test('a steady trickle of signatures refills the pool in batches, and never find
   assert.deepEqual(poolOf(distant), { ready: 32, wanted: 32, held: 32 });
 });
 
-test('neither a rush nor a rest changes a pool whose size is set', async () => {
+test('a pool with a fixed size neither grows during a burst nor shrinks when idle', async () => {
   await using distant = await Distant.start({ presignatures: 6 });
   for (let i = 0; i < 60; i += 1) distant.ask();
   for (const millis of [5_000, 600_000]) {
@@ -91,7 +93,7 @@ test('neither a rush nor a rest changes a pool whose size is set', async () => {
   }
 });
 
-test('requests that are refused make no pool grow', async () => {
+test('rejected requests do not grow the pool', async () => {
   await using distant = await Distant.start();
   distant.decides.set('bob', { after: 0, rejects: true });
   for (let i = 0; i < 20; i += 1) distant.ask({ quorum: ['alice', 'bob'] });
@@ -99,7 +101,7 @@ test('requests that are refused make no pool grow', async () => {
   assert.deepEqual(poolOf(distant), { ready: 4, wanted: 4, held: 4 });
 });
 
-test('a peer has only some batches made at a time, however many it asks for', async () => {
+test('limits the number of concurrent batches per peer, however many the peer asks for', async () => {
   await using distant = await Distant.start();
   const { wires, world } = distant.run;
   const key = distant.at('alice').context.pool.kinds[0]!.keyId;

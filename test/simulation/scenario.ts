@@ -1,4 +1,7 @@
-/** Lets a plan happen: machines end, links are cut, clocks jump, and users and approvers do their part. */
+/**
+ * Executes a plan: machines crash, peer connections are cut, clocks jump, users submit requests, and
+ * approvers decide on them.
+ */
 import type { ClusterConfig } from '#src/config/cluster.js';
 import type { Clock } from '#src/core/clock.js';
 import type { PartyName } from '#src/core/errors.js';
@@ -21,11 +24,11 @@ export class Run {
   readonly witness: Witness;
   readonly users: Users;
   readonly approvers: Approvers;
-  /** What has happened, and must not. */
+  /** The invariant violations that have been observed during the run. */
   readonly faults: string[] = [];
   readonly plan: Plan;
   readonly liar: Liar;
-  /** Steps that wait for their cue. */
+  /** The steps that are still waiting for their cue. */
   #cued: readonly Step[] = [];
 
   constructor(plan: Plan, disks: ReadonlyMap<PartyName, Disk>, told = false) {
@@ -67,12 +70,12 @@ export class Run {
     }
   }
 
-  /** The parties that keep to the rules. */
+  /** The machines of the honest parties. */
   get honest(): readonly Machine[] {
     return [...this.machines.values()].filter(({ self }) => self !== this.plan.liar);
   }
 
-  /** Lets the plan happen, and repairs everything. */
+  /** Runs the plan's steps, and then restarts all machines that are down. */
   async play(): Promise<void> {
     const { world, plan } = this;
     for (const machine of this.machines.values()) machine.start();
@@ -126,7 +129,10 @@ export class Run {
     this.#cued = this.#cued.filter(({ cue }) => cue !== what);
   }
 
-  /** Others than the liar, who suffice to sign with `party`. Undefined where nobody lies, or `party` does. */
+  /**
+   * Returns a quorum that includes `party` and excludes the dishonest party. Returns undefined if no party is
+   * dishonest, or if `party` is the dishonest one.
+   */
   #withoutLiar(party: PartyName): readonly PartyName[] | undefined {
     const { liar, threshold } = this.plan;
     if (liar === undefined || liar === party) return undefined;
@@ -139,7 +145,7 @@ export class Run {
     const machine = this.machines.get(party)!;
     const startAgain = (): void => {
       const image = 'image' in step ? step.image : undefined;
-      // After the turn in which the machine has ended.
+      // Restore the image in a later event, after the code that stopped the machine has finished.
       if (image !== undefined) this.world.after(0, () => machine.restore(image));
       this.world.after(millis, () => machine.start());
     };
@@ -175,7 +181,7 @@ export class Run {
   }
 }
 
-/** As much of a cluster file as daemons read. */
+/** Returns a cluster configuration with only the fields that daemons read. */
 export const clusterOf = (
   parties: readonly PartyName[],
   policy: Policy,
@@ -193,7 +199,10 @@ replaceCurves();
 export const multiplication = openMultiplication(curveByName('P-256'));
 const prepared = new Map<string, Promise<ReadonlyMap<PartyName, Disk>>>();
 
-/** The disks of such parties after they have made a key. */
+/**
+ * Returns the parties' disks after the creation of a key. The result is cached for each curve, number of
+ * parties and threshold.
+ */
 export function disksOf({ curve, parties, threshold }: Plan): Promise<ReadonlyMap<PartyName, Disk>> {
   const name = `${threshold} of ${parties.length} on ${curve}`;
   const made =

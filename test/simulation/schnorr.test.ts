@@ -1,5 +1,6 @@
-// Keys for Schnorr signatures in the simulation: test/README.md. Both liars must reach each of their rounds,
-// and faults that are put in on purpose must be found, or the seeds with such keys would prove nothing.
+// Tests that the simulation covers keys for Schnorr signatures (see test/README.md). Both types of dishonest
+// party must reach every round, and deliberately injected bugs must be found. Otherwise, passing seeds with
+// such keys would prove nothing.
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
@@ -14,15 +15,15 @@ import type { Plan } from './plan.js';
 import { FORGING, type Result, simulate } from './simulate.js';
 import { AMONG_THREE_SIGNERS, STORIES } from './stories.js';
 
-/** Most seeds that it may take to reach a round, or to find a fault. */
+/** The maximum number of seeds that may be needed to reach a round, or to find an injected bug. */
 const MOST = 40;
 
 for (const curve of ['Ed25519', 'BIP-340'] as const) {
   const ROUNDS = schnorrRounds(curveByName(curve), 1).map(placeOf);
 
   /**
-   * Tries seeds until the liar has lied in all `wanted` rounds or steps. Nothing may be wrong in any. Returns
-   * the number of lies.
+   * Tries seeds until the dishonest party has lied in all `wanted` rounds or steps, and asserts that no run
+   * violates an invariant. Returns the number of lies.
    */
   const liesIn = async (wanted: readonly string[], run: (seed: number) => Promise<Result>) => {
     const told: string[] = [];
@@ -37,12 +38,12 @@ for (const curve of ['Ed25519', 'BIP-340'] as const) {
   };
 
   describe(`on ${curve}`, () => {
-    test('the liar lies in each round of a signing, and nothing is wrong', async (context) => {
+    test('the dishonest party lies in each signing round without violating an invariant', async (context) => {
       const lies = await liesIn(ROUNDS, (seed) => simulate({ ...AMONG_THREE_SIGNERS, curve, seed }));
       count(context, 'lies about Schnorr keys', lies);
     });
 
-    test('the forger lies in each round of a signing, and in all that deals shares', async (context) => {
+    test('the forger lies in each signing round, and in key generation, refresh and resharing', async (context) => {
       const steps = (['sign', 'sign', 'keygen', 'refresh', 'reshare'] as const).flatMap((operation) =>
         ['alice', 'bob'].map((party) => ({ operation, party })),
       );
@@ -64,7 +65,7 @@ for (const curve of ['Ed25519', 'BIP-340'] as const) {
   });
 }
 
-describe('the simulation finds', () => {
+describe('the simulation finds an injected bug:', () => {
   async function assertFound(fault: RegExp, plan: Plan): Promise<void> {
     for (let seed = 1; seed <= MOST; seed += 1) {
       const { faults } = await simulate({ ...plan, curve: 'Ed25519', seed });
@@ -73,17 +74,17 @@ describe('the simulation finds', () => {
     assert.fail(`${MOST} seeds have not found it`);
   }
 
-  test('a nonce that is drawn twice', async ({ mock }) => {
+  test('a nonce that is generated twice', async ({ mock }) => {
     const suite = suiteOf(curveByName('Ed25519'));
     const { toScalar } = suite;
-    // Only the share of the key is left of what a nonce is made of.
+    // Drop the random part of the nonce's input, so that the nonce depends only on the key share.
     mock.method(suite, 'toScalar', (...[tag, bytes]: Parameters<typeof toScalar>) =>
       toScalar(tag, tag === 'nonce' ? bytes.subarray(32) : bytes),
     );
     await assertFound(/uses a nonce a second time/, AMONG_THREE_SIGNERS);
   });
 
-  test('another share for nonces that have served', async ({ mock }) => {
+  test('a different partial signature for nonces that were already used', async ({ mock }) => {
     const { signingOf } = StoredPartials.prototype;
     mock.method(StoredPartials.prototype, 'signingOf', function (this: StoredPartials, id: string) {
       const stored = signingOf.call(this, id);
@@ -95,7 +96,7 @@ describe('the simulation finds', () => {
     );
   });
 
-  test('an honest signer who is blamed for the nonces that it was shown', async ({ mock }) => {
+  test('an honest signer that is blamed after being shown different nonces', async ({ mock }) => {
     mock.method(SessionRun.prototype, 'checkEcho', () => {});
     await assertFound(/blames an honest party/, AMONG_THREE_SIGNERS);
   });

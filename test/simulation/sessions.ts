@@ -1,7 +1,7 @@
 /**
- * What replaces sessions in most runs. Its messages are objects, and nothing is encoded, hashed or echoed,
- * which takes most of the time of the real ones. It ends as they do when a party leaves, fails or lies: see
- * src/protocol/session/channel.ts.
+ * Simplified sessions, which replace the real ones in most runs. Messages are plain objects, and nothing is
+ * encoded, hashed or echoed, because that work takes most of the time of a real session. When a party leaves,
+ * fails or lies, a session ends as a real one does (src/protocol/session/channel.ts).
  */
 import { whenAborted } from '#src/core/abort-signal.js';
 import { equalBytes } from '#src/core/bytes.js';
@@ -31,13 +31,16 @@ import {
 } from '#src/protocol/session/run.js';
 import type { SessionOptions } from '#src/protocol/session/session.js';
 
-/** What a party says in a session. */
+/** A message that a party sends in a session. */
 export interface Message {
   readonly operation: string;
-  /** The round, or `hello` or `abort`. */
+  /** The name of the round, or `hello` or `abort`. */
   readonly place: string;
   readonly content: unknown;
-  /** Whether its sender has changed it, which real sessions notice. */
+  /**
+   * Whether a dishonest sender has changed the message. The receiver then fails, because a real session would
+   * detect the change.
+   */
   readonly isChanged?: boolean;
 }
 
@@ -57,7 +60,7 @@ export class Sessions {
     this.#send = send;
   }
 
-  /** As `withSession` of src/protocol/session/session.ts. */
+  /** The counterpart of `withSession` in src/protocol/session/session.ts. */
   readonly run = async <T>(options: SessionOptions, body: (run: Run) => Promise<T>): Promise<T> => {
     const { operation } = options;
     const session = new Session(this.#self, options, this.#send);
@@ -119,7 +122,7 @@ export class Session implements Run {
   readonly #hello: HelloFrame;
   readonly #send: Send;
   readonly #waits = new PendingReceives();
-  /** By place. */
+  /** The received messages, keyed by round name and then by sender. */
   readonly #received = new Map<string, Map<PartyName, unknown>>();
   readonly #losses = new Map<PartyName, MpcError>();
   readonly #controller = new AbortController();
@@ -171,7 +174,9 @@ export class Session implements Run {
     return error;
   }
 
-  /** Tells the others. Returns what the caller of the session is told. */
+  /**
+   * Ends the session, and sends an abort message to all peers. Returns the error for the session's caller.
+   */
   giveUp(error: MpcError): MpcError {
     const failure = this.end(error);
     for (const peer of this.peers) this.#post(peer, 'abort', abortFrame(this.#operation, failure));
@@ -214,7 +219,7 @@ export class Session implements Run {
   // --- Rounds
 
   #post(to: PartyName, place: string, content: unknown): void {
-    // A copy, since both sides wipe what is secret.
+    // Send a copy, because both sender and receiver wipe secrets after use.
     const message = { operation: this.#operation, place, content: copyOf(content) };
     this.#send(to, message).catch((error: unknown) => this.lost(to, asMpcError(error)));
   }
@@ -253,7 +258,10 @@ export class Session implements Run {
     return async (peer) => work(peer, this.#received.get(placeOf(round))!.get(peer) as MessageOf<R>);
   }
 
-  /** An echo names the nonces of Schnorr signatures, so each session needs another. */
+  /**
+   * Returns the session id in place of a real echo. The value must differ between sessions, because the echo
+   * identifies the nonces of Schnorr signatures.
+   */
   echo = (): Uint8Array => this.sid;
   checkEcho = (): void => {};
 

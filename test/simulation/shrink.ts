@@ -1,6 +1,9 @@
 /** Reduces a failing plan to the steps that the failure needs. */
 
-/** Leaves out steps, and tries the `simpler` forms of the rest, for as long as the plan still `fails`. */
+/**
+ * Repeatedly removes steps and applies the `simpler` transformations, keeping each change after which the
+ * plan still `fails`.
+ */
 export async function shrink<P extends { readonly steps: readonly unknown[] }>(
   plan: P,
   fails: (tried: P) => Promise<boolean>,

@@ -1,11 +1,12 @@
 /**
- * Runs one plan and checks it. As a program it tries many seeds in all processors, or replays one:
+ * Runs one plan and checks the invariants. As a command, it tries many seeds on all processors, or replays
+ * one seed:
  *
  *     node dist/test/simulation/simulate.js --seeds 100000 [--from 1]
  *     node dist/test/simulation/simulate.js --seed 17
  *
- * With --forging, the histories are those of the folder `forging`. With --brisk, they have head starts and
- * rushes. The seed chooses the curve, unless --curve names one.
+ * With --forging, the runs are those of the folder `forging`. With --brisk, they include head starts and
+ * bursts of requests. The seed chooses the curve, unless --curve specifies one.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -22,32 +23,33 @@ import { shrink } from './shrink.js';
 import { CURVES, type SimulatedCurve } from './stand-ins.js';
 
 export interface Result {
-  /** What does not hold, in words. Empty when all is well. */
+  /** A description of each violated invariant. The list is empty if the run passed. */
   readonly faults: readonly string[];
-  /** What has happened, if it was to be told. */
+  /** The log of the run's events. It is empty unless logging was requested. */
   readonly history: readonly string[];
-  /** The rounds in which the liar has changed a message, as often as it did. */
+  /** The rounds in which the dishonest party has changed a message, with one entry per change. */
   readonly lies: readonly string[];
 }
 
-/** After so long without faults, every request has ended and every pause is over. */
+/** After this long without failures, every request has finished and every back-off has ended. */
 const REST_MILLIS = 3_600_000;
 
-/** Lets a plan happen and checks everything. The same plan gives the same result. */
+/** Runs a plan and all checks. The same plan always gives the same result. */
 export async function simulate(plan: Plan, { told = false } = {}): Promise<Result> {
   const disks = await disksOf(plan);
   const live = Secret.live;
   const run = new Run(plan, disks, told);
   await run.play();
   await run.world.run(run.world.time + REST_MILLIS);
-  // Whatever has happened, parties that keep to the rules can use the key again.
+  // Whatever happened before, the honest parties must be able to sign with the key again.
   const quorum = run.honest.slice(0, plan.threshold).map(({ self }) => self);
   run.approvers.isEasy = true;
   for (const machine of run.machines.values()) machine.clockOff = 0;
   const last = run.users.ask(run.honest[0]!, 'sign', { quorum });
   await run.world.run(run.world.time + REST_MILLIS);
   const faults = faultsOf(run);
-  // An old image may have a share or terms that the others have left behind.
+  // Excuse a failure if an old disk image was restored, because it may contain a share or key attributes that
+  // the other parties have since replaced.
   const isStale =
     run.witness.hasOldImage() && plan.steps.some((step) => step.kind === 'ask' && step.operation !== 'sign');
   if (last?.outcome === undefined && !isStale)
@@ -58,9 +60,9 @@ export async function simulate(plan: Plan, { told = false } = {}): Promise<Resul
   return { faults, history: run.world.history ?? [], lies: run.liar.lies };
 }
 
-/** A kind of history. */
+/** A type of simulation run, with the functions that plan and execute it. */
 interface Kind<P extends { readonly steps: readonly unknown[] }> {
-  /** What selects it on the command line. */
+  /** The command-line flags that select this type. */
   readonly flags: readonly string[];
   planOf(seed: number, curve?: SimulatedCurve): P;
   simulate(plan: P, options?: { readonly told: boolean }): Promise<Result>;
@@ -81,7 +83,7 @@ export const BRISK_FORGING: Kind<forgingPlans.Plan> = {
   planOf: forgingPlans.briskPlanOf,
 };
 
-/** The same histories, all on one curve. */
+/** Returns the same type of run, with all keys on the given curve. */
 export const on = <P extends { readonly steps: readonly unknown[] }>(
   curve: SimulatedCurve,
   kind: Kind<P>,
@@ -91,11 +93,14 @@ export const on = <P extends { readonly steps: readonly unknown[] }>(
   planOf: (seed) => kind.planOf(seed, curve),
 });
 
-/** A failing seed, in words. */
+/** Formats the violations of a failing seed, together with the command that replays it. */
 export const reportOf = (seed: number, faults: readonly string[], { flags }: AnyKind = FAILURES): string =>
   `seed ${seed}: ${faults.join('; ')}\n  replay it: node dist/test/simulation/simulate.js ${[...flags, '--seed', seed].join(' ')}`;
 
-/** Tells the history of a seed, without the steps that its faults do not need. */
+/**
+ * Prints the event log of a seed. A failing plan is first shrunk to the steps that are needed for a
+ * violation.
+ */
 async function replay(kind: AnyKind, seed: number): Promise<boolean> {
   const plan = kind.planOf(seed);
   const fails = async (tried: typeof plan) => (await kind.simulate(tried)).faults.length > 0;
@@ -105,7 +110,7 @@ async function replay(kind: AnyKind, seed: number): Promise<boolean> {
   return faults.length === 0;
 }
 
-/** Tries every `step`th seed. */
+/** Tries the seeds from `from` up to `end` in increments of `step`. Returns whether all of them passed. */
 async function simulateSome(kind: AnyKind, from: number, end: number, step: number): Promise<boolean> {
   let isWell = true;
   for (let seed = from; seed < end; seed += step) {
@@ -116,7 +121,7 @@ async function simulateSome(kind: AnyKind, from: number, end: number, step: numb
   return isWell;
 }
 
-/** Tries all seeds, with a process for each processor. */
+/** Tries all seeds from `from` up to `end`, with one process per processor. */
 async function simulateAll({ flags }: AnyKind, from: number, end: number): Promise<boolean> {
   const began = performance.now();
   const step = availableParallelism();

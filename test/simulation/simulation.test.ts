@@ -1,5 +1,6 @@
-// Histories of daemons among which machines end, links break and one party lies: test/README.md. Before that,
-// faults that are put in on purpose must be found, or the rest would prove nothing.
+// Simulates daemons while machines crash, peer connections break and one party lies (see test/README.md). The
+// first tests check that deliberately injected bugs are found, because passing seeds would otherwise prove
+// nothing.
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import type { Secret } from '#src/core/bytes.js';
@@ -25,9 +26,12 @@ import { STORIES } from './stories.js';
 
 const SEEDS = either(30, 200);
 
-/** Most seeds that it may take to find a fault that was put in. */
+/** The maximum number of seeds that may be needed to find an injected bug. */
 const MOST = 500;
-/** The same for a story, whose seed decides only who takes how long. */
+/**
+ * The maximum number of seeds for a story, which is a hand-written plan. There, the seed decides only the
+ * timing.
+ */
 const TELLINGS = 10;
 
 async function assertFound(fault: RegExp, story: keyof typeof STORIES): Promise<void> {
@@ -38,10 +42,11 @@ async function assertFound(fault: RegExp, story: keyof typeof STORIES): Promise<
   assert.fail(`${TELLINGS} seeds have not found it`);
 }
 
-describe('the simulation finds', () => {
+describe('the simulation finds an injected bug:', () => {
   /**
-   * The search begins at `first`, a seed that has found the fault: that saves time as long as its history
-   * stays.
+   * Declares a test that injects a bug with `putIn`, and expects some seed to report `fault`. The search
+   * starts at `first`, a seed that has found the bug before. That saves time as long as the seed still
+   * produces the same run.
    */
   const finds = (what: string, fault: RegExp, first: number, putIn: (context: TestContext) => void): void => {
     test(what, async (context) => {
@@ -70,7 +75,7 @@ describe('the simulation finds', () => {
   });
 
   finds('a presignature that is used twice', /presignature \w+ a second time/, 15, ({ mock }) => {
-    // It stays in the pools, and its secrets stay readable.
+    // Put each taken presignature back into its pool, and keep its secrets readable.
     const { take, takeHeld } = PresignaturePool.prototype;
     mock.method(
       PresignaturePool.prototype,
@@ -99,7 +104,7 @@ describe('the simulation finds', () => {
     });
   });
 
-  test('a share that leaves before its record is on the disk', async ({ mock }) => {
+  test('a partial signature that is sent before its audit record is on disk', async ({ mock }) => {
     mock.method(Recorder.prototype, 'synced', async () => {});
     await assertFound(
       /ended before \w+ signed|log of \w+ lacks/,
@@ -108,8 +113,8 @@ describe('the simulation finds', () => {
   });
 });
 
-describe('a story finds', () => {
-  /** Without the `methods` of `owner`, the story has the `fault`. */
+describe('a hand-written plan finds an injected bug:', () => {
+  /** Declares a test that disables the `methods` of `owner`, and expects the story to report `fault`. */
   const finds = <T extends object>(
     what: string,
     fault: RegExp,
@@ -200,7 +205,7 @@ describe('a story finds', () => {
   );
 });
 
-describe('nothing is wrong when', () => {
+describe('no invariant is violated when', () => {
   for (const [name, plan] of Object.entries(STORIES))
     test(name, async () => {
       for (let seed = 1; seed <= either(2, 20); seed += 1)
@@ -232,14 +237,14 @@ test('a party keeps the latest cancellations of each peer, also across a restart
   bob.kill();
 });
 
-test(`${SEEDS} seeds find nothing`, async () => {
+test(`${SEEDS} seeds violate no invariant`, async () => {
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const { faults } = await simulate(planOf(seed));
     assert.equal(faults.length, 0, reportOf(seed, faults));
   }
 });
 
-test('a seed has one history', async () => {
+test('the same seed gives the same history', async () => {
   for (const hasRealSessions of [true, false])
     for (const curve of ['P-256', 'BIP-340'] as const) {
       const plan = { ...planOf(7, curve), hasRealSessions };
@@ -248,7 +253,7 @@ test('a seed has one history', async () => {
     }
 });
 
-test('histories with head starts and rushes find nothing', async () => {
+test('runs with head starts and bursts of requests violate no invariant', async () => {
   for (let seed = 1; seed <= SEEDS / 5; seed += 1) {
     const { faults } = await simulate(BRISK.planOf(seed));
     assert.equal(faults.length, 0, reportOf(seed, faults, BRISK));

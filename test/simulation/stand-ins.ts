@@ -1,8 +1,8 @@
 /**
- * What replaces cryptography in the simulation: a group in which k·G is k, and a multiplication that hides
- * nothing. Both stand behind the interfaces of the real ones and obey the same equations. So all protocols
- * run as they are, and their checks hold or fail as always, in a hundredth of the time. Nothing here keeps
- * anything secret.
+ * Insecure replacements for the cryptography in the simulation: a group in which k·G is represented by k, and
+ * a two-party multiplication that hides nothing. Both implement the real interfaces and satisfy the same
+ * equations. All protocols therefore run unchanged, and their checks pass or fail as usual, in a hundredth of
+ * the time. Nothing here keeps anything secret.
  */
 import { z } from 'zod';
 import { MESSAGE_TYPES } from '#src/content/content.js';
@@ -77,17 +77,21 @@ class Multiple {
   }
 }
 
-/** From now on, all {@link CURVES} are such groups in this process. */
+/** Replaces all {@link CURVES} with the simulated group for the rest of this process. */
 export function replaceCurves(): void {
   for (const name of CURVES) {
     const curve = replaceGroup(curveByName(name));
     if (!isEcdsa(name)) Object.assign(suiteOf(curve), { verify: isSchnorrSignature });
   }
-  // The library that reads a PSBT checks its keys on the real curve. So keys on BIP-340 sign bytes here.
+  // Let BIP-340 keys sign plain bytes here. They cannot sign a PSBT, because the PSBT library validates keys
+  // on the real curve.
   Object.assign(MESSAGE_TYPES.bytes, { curves: [...MESSAGE_TYPES.bytes.curves!, 'BIP-340'] });
 }
 
-/** Whether s·G = R + c·K in such a group. As a real verifier, this reads only 32 bytes of R and of K. */
+/**
+ * Verifies a Schnorr signature in the simulated group by checking s·G = R + c·K. Like a real verifier, it
+ * reads only 32 bytes each of R and K.
+ */
 export function isSchnorrSignature(signature: Uint8Array, M: Uint8Array, K: Point): boolean {
   const { curve } = K;
   const { challenge, scalar } = suiteOf(curve);
@@ -96,7 +100,7 @@ export function isSchnorrSignature(signature: Uint8Array, M: Uint8Array, K: Poin
   return s === curve.mod(bytesToBigint(r) + challenge(concatBytes(r, key, M)) * bytesToBigint(key));
 }
 
-/** From now on, `curve` is such a group in this process. */
+/** Replaces `curve` with the simulated group for the rest of this process. */
 export function replaceGroup(curve: Curve): Curve {
   const pointOf = (k: bigint) => new Point(curve, new Multiple(curve.mod(k), curve) as unknown as NoblePoint);
   const numberOf = (point: Point): bigint => (point.isIdentity ? 0n : point.y === 1n ? -point.x : point.x);
@@ -126,7 +130,10 @@ export function replaceGroup(curve: Curve): Curve {
   });
 }
 
-/** The receiver sends χ as it is, and the sender answers a·χ − c. */
+/**
+ * Returns a multiplication without secrecy: the receiver sends χ in the clear, and the sender answers a·χ −
+ * c.
+ */
 export function openMultiplication(curve: Curve): Multiplication {
   const setup = (): MultiplicationSetup => ({
     open: async ({ run, sids }) => {
@@ -166,7 +173,8 @@ export function openMultiplication(curve: Curve): Multiplication {
 }
 
 /**
- * Runs jobs in this thread. A backup has the real format and opens with its recovery key, but has no proof.
+ * Returns a job runner that works in the current thread and skips the proofs of backups. A backup still has
+ * the real format, and can be decrypted with its recovery key.
  */
 export function withoutBackupProofs(random: Random): Compute {
   const compute = inlineCompute(random);

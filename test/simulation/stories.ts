@@ -1,6 +1,6 @@
 /**
- * Plans that need too many things at once for a seed to hit them often. In each, alice asks for one thing:
- * mostly a lasting signature.
+ * Hand-written plans ("stories") for situations that need too many coincidences for random seeds to hit them
+ * often. In each story, alice makes one request, usually for a durable signature.
  */
 import type { OldImage } from './machine.js';
 import type { Plan, Step } from './plan.js';
@@ -12,7 +12,7 @@ const ASK: Step & { readonly kind: 'ask' } = {
   ...{ isPatient: true, durableAfter: 0, isForAll: false, avoidsLiar: false },
 };
 
-/** `party` is killed `at` so many milliseconds after `cue`, and stays away for `millis`. */
+/** Returns a step that kills `party` at `at` milliseconds after `cue`, and restarts it after `millis`. */
 const kill = (party: string, cue: Cue, at: number, millis: number, image?: OldImage): Step => ({
   ...{ kind: 'kill', party, cue, at, millis, image },
 });
@@ -100,7 +100,7 @@ export const STORIES = {
   }),
 } satisfies Record<string, Plan>;
 
-/** Alice and the liar ask again and again for signatures that need three signers. */
+/** A plan in which alice and the dishonest party repeatedly request signatures that need three signers. */
 export const AMONG_THREE_SIGNERS = story({
   ...{ parties: ['alice', 'bob', 'carol', 'dave'], threshold: 3, liar: 'bob', hasRealSessions: true },
   steps: Array.from({ length: 8 }, (_, i) => ({

@@ -1,6 +1,6 @@
 /**
- * The users of a run. They ask, go away, cancel, and come back for their lasting requests after each start of
- * their daemon.
+ * The simulated users of a run. They submit requests, leave, and cancel requests. After each restart of their
+ * daemon, they ask again for the results of their durable requests.
  */
 import { whenAborted } from '#src/core/abort-signal.js';
 import { toHex } from '#src/core/bytes.js';
@@ -14,22 +14,25 @@ import type { Manner, OperationName } from './plan.js';
 import type { Witness } from './witness.js';
 import type { World } from './world.js';
 
-/** A request of a user, and what became of it. */
+/** A user's request and its result. */
 export interface Asked {
   readonly party: PartyName;
   readonly operation: OperationName;
-  /** Whether the quorum was chosen such that nobody in it lies. */
+  /** Whether the user chose a quorum without the dishonest party. */
   readonly isAmongHonest: boolean;
   id?: string;
-  /** Neither is set while it is open, or when the daemon ended first. */
+  /**
+   * Neither `outcome` nor `error` is set while the request is open, or if the daemon stopped before the
+   * request finished.
+   */
   outcome?: OperationOutcome | undefined;
   error?: MpcError | undefined;
   hasDied: boolean;
-  /** Whether the user was told that the request lasts. */
+  /** Whether the user was told that the request is durable. */
   lasts: boolean;
-  /** The stored ends that the user was told of, once by each daemon. */
+  /** The stored results that were reported to the user, one for each run of the daemon. */
   readonly ends: DurableRequest[];
-  /** Whether the user has gone or has tried to cancel. */
+  /** Whether the user has left or has tried to cancel. */
   isGivenUp: boolean;
 }
 
@@ -42,7 +45,7 @@ export class Users {
   readonly asked: Asked[] = [];
   readonly #world: World;
   readonly #witness: Witness;
-  /** Id of the key that is used, in hex. */
+  /** The id of the key to use, in hex. */
   readonly #key: string | undefined;
 
   constructor(world: World, witness: Witness, key: string | undefined) {
@@ -68,7 +71,8 @@ export class Users {
     this.#world.tell(party, `is asked to ${operation}`);
     const ended = (result: Partial<Asked>): void => {
       const { error } = result;
-      // Whoever asked a machine that has ended learns nothing. Neither does a stop end a lasting request.
+      // Record no result if the machine has stopped, because the user then gets no answer. Also record none
+      // if the request is still open in the journal, because a shutdown does not end a durable request.
       if (life.end.signal.aborted || life.daemon.durable.isOpen(asked.id ?? '')) return;
       Object.assign(asked, result);
       this.#world.tell(
@@ -143,7 +147,7 @@ export class Users {
       if (durableAfter !== undefined) this.#world.after(durableAfter, () => this.#keep(life, asked, own));
       return await daemon.run(own);
     } finally {
-      // As src/service/commands.ts does.
+      // Wait for the sync before answering, as src/service/commands.ts does.
       await context.synced();
     }
   }
@@ -160,7 +164,7 @@ export class Users {
     });
   }
 
-  /** Waits for the stored end, as long as this daemon lives. */
+  /** Waits for the request's stored result for as long as this daemon runs. */
   #follow({ daemon, context, end }: Life, asked: Asked): void {
     const follow = async (): Promise<void> => {
       const stored = await daemon.durable.wait(asked.id!);

@@ -1,6 +1,6 @@
 /**
- * Watches the sessions of honest parties: whom they blame, and what they do with the nonces of Schnorr
- * signatures.
+ * Checks the sessions of honest parties. They must never blame another honest party, and never reuse the
+ * nonces of Schnorr signatures.
  */
 import { toHex } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
@@ -12,9 +12,12 @@ import type { Machine } from './machine.js';
 export class RoundWatch {
   readonly #liar: PartyName | undefined;
   readonly #faults: string[];
-  /** All nonce points that honest parties have shown, in hex. */
+  /** All nonce points that honest parties have sent, in hex. */
   readonly #points = new Set<string>();
-  /** The share that each party has sent for each name of nonces. */
+  /**
+   * The partial signature that each party has sent for each set of nonces, keyed by the party and the nonces'
+   * identifier.
+   */
   readonly #shares = new Map<string, bigint>();
 
   constructor(liar: PartyName | undefined, faults: string[]) {
@@ -31,7 +34,10 @@ export class RoundWatch {
     };
   }
 
-  /** An error may stand behind `UNDECIDED`. */
+  /**
+   * Reports a `PROTOCOL` error that blames an honest party. It also checks the error's causes, because an
+   * `UNDECIDED` error can wrap such an error.
+   */
   #failed(self: PartyName, error: unknown): void {
     if (!(error instanceof MpcError)) return;
     const { code, culprits, message, cause } = error;
@@ -55,7 +61,8 @@ export class RoundWatch {
       exchange: (round, messages, from) => {
         const [message] = round.step === 'schnorr' ? messages.values() : [];
         const { echo, z = [] } = (message ?? {}) as { echo?: Uint8Array; z?: readonly bigint[] };
-        // With stored partial signatures, `ready` carries the name of the first nonces.
+        // When stored partial signatures are sent again, the `ready` message carries the identifier of the
+        // first nonces instead of a new echo.
         if (echo !== undefined)
           names = (b) => (isNew ? hash('schnorr nonces', [echo, BigInt(b)]) : b === 0 ? echo : undefined);
         for (const [b, share] of z.entries()) this.#sent(run.self, names(b), share);

@@ -1,6 +1,7 @@
 /**
- * Sees what no disk tells at the end of a run: which rejections and cancellations have reached a party, and
- * which shares and signatures there were before an old image took the place of a disk.
+ * Observes events that cannot be read from the disks at the end of a run. It tracks which rejections and
+ * cancellations have reached each party, and which partial signatures and signatures existed before a disk
+ * was restored from an old image.
  */
 import { toHex } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
@@ -13,26 +14,32 @@ import type { Plan } from './plan.js';
 
 type Stop = 'rejection' | 'cancellation';
 
-/** What has reached one party. */
+/** The information that has reached one party. */
 interface Reached {
-  /** By id. `age` is that of the disk when it had had the time to store the stop. */
+  /**
+   * The rejections and cancellations, keyed by request id. `age` is the machine's `age` at the time by which
+   * the daemon must have stored the entry. It is undefined before that time.
+   */
   readonly stops: Map<string, { readonly stop: Stop; age?: number }>;
-  /** Who has told the present daemon what it knows of a request: party and id. */
+  /**
+   * The peers that have reported to the running daemon what they know of a request. Each entry is a party
+   * name and a request id.
+   */
   readonly recalled: Set<string>;
 }
 
-/** A party has given its share in an attempt. */
+/** A partial signature that a party has released in an attempt. */
 export interface Share {
   readonly party: PartyName;
   readonly id: string;
-  /** The name of the first presignature, or of the first nonces. */
+  /** Identifies the attempt by its first presignature, or by its first nonces. */
   readonly attempt: string;
   readonly quorum: readonly PartyName[];
-  /** The parties that had told by then what they know of the request. */
+  /** The peers that had by then reported to this party what they know of the request. */
   readonly recalled: readonly PartyName[];
-  /** Whether an old image has taken its record away. */
+  /** Whether the audit record of this partial signature was lost by restoring an old image. */
   isForgotten: boolean;
-  /** The signatures that this party has got in the attempt. */
+  /** The signatures that this party has received in the attempt. */
   signatures?: string | undefined;
 }
 
@@ -44,9 +51,11 @@ const SIGNING_STEPS: ReadonlySet<string> = new Set(['sign', 'schnorr']);
 
 export class Witness {
   readonly faults: string[];
-  /** The id that each true rejection of a person is about, by the signature. */
+  /**
+   * Maps the passkey signature of each genuine rejection by an approver to the id of the rejected request.
+   */
   readonly rejections = new Map<string, string>();
-  /** The shares of honest parties, the oldest first. */
+  /** The partial signatures of honest parties, oldest first. */
   readonly shares: Share[] = [];
   readonly #plan: Plan;
   readonly #reached: ReadonlyMap<PartyName, Reached>;
@@ -58,19 +67,20 @@ export class Witness {
     this.#reached = new Map(plan.parties.map((party) => [party, { stops: new Map(), recalled: new Set() }]));
   }
 
-  /** Whether the audit log of `party`, or of any party, was set back. */
+  /** Whether the audit log of `party` was restored from an old image. Without `party`, any party counts. */
   hasOldImage(party?: PartyName): boolean {
     return party === undefined ? this.#restored.size > 0 : this.#restored.has(party);
   }
 
-  /** A rejection or cancellation of the request `id` has reached this machine. */
+  /** Records that a rejection or cancellation of the request `id` has reached this machine. */
   stopped(machine: Machine, id: string, stop: Stop): void {
     const { stops } = this.#at(machine);
     const { life } = machine;
     if (stops.has(id) || life === undefined) return;
     const noted: { stop: Stop; age?: number } = { stop };
     stops.set(id, noted);
-    // The daemon may record the stop when a running attempt has ended.
+    // Wait briefly before the sync, because the daemon may record the rejection or cancellation only after a
+    // running attempt has ended.
     life.clock.after(1, () => {
       const stored = (): void => {
         if (machine.life === life) noted.age = machine.age;
@@ -79,7 +89,7 @@ export class Witness {
     });
   }
 
-  /** A new daemon knows what its disk can know. */
+  /** Called when a daemon starts. Forgets everything that the new daemon cannot know from its disk. */
   started(machine: Machine): void {
     this.#forgetStops(machine);
     this.#at(machine).recalled.clear();
@@ -95,7 +105,8 @@ export class Witness {
   }
 
   heard(machine: Machine, from: PartyName, subject: string, bytes: Uint8Array): void {
-    // A liar's word is no cancellation. Only its `rejection` proves itself wherever it goes.
+    // Ignore the dishonest party's messages, so that a cancellation that it claims does not count. The
+    // exception is a `rejection` statement, which is signed and therefore valid whoever relays it.
     if (!SUBJECTS.has(subject) || (from === this.#plan.liar && subject !== 'statements')) return;
     const message = decodeControl(subject, bytes);
     if (message.subject === 'recalled' || (message.subject === 'withdrawn' && SIGNED.has(message.body.end)))
@@ -130,7 +141,11 @@ export class Witness {
     });
   }
 
-  /** A stored share leaves again without a record. The signer decides on that when all signers are ready. */
+  /**
+   * Checks that a party does not send a stored partial signature again after a rejection or cancellation.
+   * Sending it again writes no audit record, so the session itself must be watched. The signer makes that
+   * decision when all signers are ready.
+   */
   watchSessions(machine: Machine): void {
     const { stops } = this.#at(machine);
     const watch = (run: Run, operation: string): Run => {

@@ -1,6 +1,7 @@
 /**
- * Time, networks and disks, all driven by one seed. Time passes only when nothing else can happen: then the
- * next event takes place. So one seed has one history, however fast the machine is.
+ * Simulated time and network, driven by a single seed. Time advances only when no code can run any more, and
+ * then jumps to the next scheduled event. Each seed therefore produces the same run, however fast the
+ * computer is.
  */
 import type { Random } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
@@ -8,7 +9,7 @@ import type { Network, NetworkHandler } from '#src/protocol/session/network.js';
 import { accepts, type Bundle } from './certificates.js';
 import type { Message, Sessions } from './sessions.js';
 
-/** Numbers that a seed determines: the generator sfc32. */
+/** A seeded pseudo-random number generator (sfc32). */
 export class Dice {
   #a: number;
   #b = 0x9e3779b9;
@@ -28,12 +29,12 @@ export class Dice {
     return sum >>> 0;
   }
 
-  /** An integer, 0 ≤ x < `bound`. */
+  /** Returns an integer x with 0 ≤ x < `bound`. */
   below(bound: number): number {
     return this.#next() % bound;
   }
 
-  /** True once in so many times. */
+  /** Returns true with a probability of one in `times`. */
   oneIn(times: number): boolean {
     return this.below(times) === 0;
   }
@@ -51,12 +52,15 @@ interface Event {
 }
 
 export class World {
-  /** Milliseconds since the beginning. */
+  /** The simulated time in milliseconds since the start. */
   time = 0;
   readonly dice: Dice;
-  /** The latest first. Of the same time, the one that was planned last comes first here, and happens last. */
+  /**
+   * The scheduled events in reverse order, so the next event is last. Events with the same time run in the
+   * order in which they were scheduled.
+   */
   readonly #events: Event[] = [];
-  /** What has happened, for people; kept only on demand. */
+  /** A readable log of the run. It is kept only if the `told` option is set. */
   readonly history: string[] | undefined;
 
   readonly #waitsForYields: boolean;
@@ -74,7 +78,7 @@ export class World {
     this.history.push(`${(this.time / 1000).toFixed(3).padStart(9)} ${who.padEnd(8)} ${text}`);
   }
 
-  /** Has `act` happen after so many milliseconds, unless the result is disposed before. */
+  /** Schedules `act` after `millis` simulated milliseconds. Disposing of the result cancels it. */
   after(millis: number, act: () => void): Disposable {
     const event = { at: this.time + Math.max(0, millis), act };
     let place = this.#events.length;
@@ -88,20 +92,20 @@ export class World {
     };
   }
 
-  /** How many events are still to come. */
+  /** The number of scheduled events. */
   get pending(): number {
     return this.#events.length;
   }
 
-  /** Resolves after so many simulated milliseconds. */
+  /** Resolves after `millis` simulated milliseconds. */
   sleep(millis: number): Promise<void> {
     return new Promise((resolve) => this.after(millis, resolve));
   }
 
-  /** Lets everything happen until `end`, until nothing is left to happen, or until `isOver`. */
+  /** Runs events until the time `end`, until no event is left, or until `isOver` returns true. */
   async run(end = Number.POSITIVE_INFINITY, isOver?: () => boolean): Promise<void> {
     for (;;) {
-      // All promises that can be settled are settled before this returns.
+      // Yield to the event loop, so that all promises that can settle do so before the next event.
       do await new Promise(setImmediate);
       while (this.#waitsForYields && process.getActiveResourcesInfo().includes('Immediate'));
       if (isOver?.()) return;
@@ -115,38 +119,46 @@ export class World {
   }
 }
 
-/** After so long without a connection, a party gives its peer up: `goneMillis` of src/network/limits.ts. */
+/**
+ * A party treats a peer as gone after this long without a connection. This mirrors `goneMillis` in
+ * src/network/limits.ts.
+ */
 const GONE_MILLIS = 15_000;
 
-/** A frame, or a message of a session that is no real one. */
+/** An encoded frame, or a message of a simplified session. */
 export type Sent = Uint8Array | Message;
 
-/** One side of a link. As src/network/link.ts, it delivers in order and once, or reports a loss. */
+/**
+ * One side of a peer connection. Like src/network/link.ts, it delivers messages in order and exactly once, or
+ * else reports the peer as lost.
+ */
 interface Side {
   readonly self: PartyName;
   readonly peer: PartyName;
-  /** Changes when this side restarts, or gives up its peer. */
+  /** A token that is replaced whenever this side restarts, or treats its peer as gone. */
   incarnation: object;
-  /** The peer's incarnation, from the first connection until the peer is lost. */
+  /** The peer's `incarnation`. It is set from the first connection until the peer is lost. */
   known?: object | undefined;
   lost?: MpcError | undefined;
   /** Messages that have not arrived yet. */
   queue: Sent[];
-  /** When the last of them arrives. */
+  /** The time at which the last queued message arrives. */
   lastAt: number;
   gone?: Disposable | undefined;
 }
 
-/** What a machine hears of its network. */
+/** The callbacks through which a machine receives network events. */
 export interface Listener {
   readonly handlers: Set<NetworkHandler>;
   link(peer: PartyName, up: boolean): void;
   readonly sessions: Pick<Sessions, 'receive' | 'lost'>;
-  /** The certificates in use. Machines without them accept each other. */
+  /**
+   * The certificates in use. A machine without a bundle accepts every peer, and is accepted by every peer.
+   */
   bundle?: Bundle | undefined;
 }
 
-/** Changes what a party says, and what it hears. */
+/** Hooks that change the messages that a party sends and receives. */
 export interface Distortion {
   says(sent: Sent, to: PartyName): readonly Sent[];
   hears(bytes: Uint8Array, from: PartyName): Uint8Array;
@@ -155,17 +167,17 @@ export interface Distortion {
 export class Wires {
   readonly #world: World;
   readonly #sides = new Map<string, Side>();
-  /** Machines that run. */
+  /** The listeners of the running machines. */
   readonly #listeners = new Map<PartyName, Listener>();
-  /** Pairs that cannot reach each other, and until when. */
+  /** The pairs of parties that cannot reach each other, each with the time at which that ends. */
   readonly #cut = new Map<string, number>();
-  /** Pairs that are connected. The value is new for each connection. */
+  /** The pairs of parties that are connected. The value is a token that is unique to each connection. */
   readonly #connections = new Map<string, object>();
   readonly #parties: readonly PartyName[];
   readonly liars = new Map<PartyName, Distortion>();
-  /** The time of every message, in milliseconds. Default: the dice decide. */
+  /** The delay of every message, in milliseconds. By default, each message gets a random delay. */
   delay: number | undefined;
-  /** What daemons measure as the shortest round trip. */
+  /** The value that daemons get as their shortest measured round trip. */
   roundTrip = 0;
   /** Called before each message that a daemon sends. */
   sending: (() => void) | undefined;
@@ -175,7 +187,7 @@ export class Wires {
     this.#parties = parties;
   }
 
-  /** The network of a machine that has just started. */
+  /** Connects a machine that has just started, and returns its network interface. */
   join(self: PartyName, listener: Listener): Network {
     this.#listeners.set(self, listener);
     for (const peer of this.#parties) {
@@ -194,7 +206,9 @@ export class Wires {
     };
   }
 
-  /** The machine of `self` is gone. Its peers notice that their connections end. */
+  /**
+   * Disconnects the machine of `self` after it has stopped. Its peers notice that their connections close.
+   */
   leave(self: PartyName): void {
     this.#listeners.delete(self);
     for (const peer of this.#parties) {
@@ -207,7 +221,7 @@ export class Wires {
     return this.#connections.has(pairOf(self, peer));
   }
 
-  /** Two parties cannot reach each other for so many milliseconds. */
+  /** Prevents two parties from reaching each other for `millis` milliseconds. */
   cut(one: PartyName, other: PartyName, millis: number): void {
     const pair = pairOf(one, other);
     this.#cut.set(pair, Math.max(this.#cut.get(pair) ?? 0, this.#world.time + millis));
@@ -216,7 +230,8 @@ export class Wires {
   }
 
   /**
-   * The daemon of `self` has reloaded its bundle. Some peers may be refused from now on, and others admitted.
+   * Checks the connections of `self` again after its daemon has reloaded its certificate bundle. Some peers
+   * may now be refused, and others accepted.
    */
   reconsider(self: PartyName): void {
     for (const peer of this.#parties) {
@@ -303,7 +318,7 @@ export class Wires {
   }
 
   async send(self: PartyName, to: PartyName, sent: Sent, listener: Listener): Promise<void> {
-    // A machine that has ended sends nothing.
+    // A daemon that has been stopped or killed sends nothing.
     if (this.#listeners.get(self) !== listener) return;
     const side = this.#side(self, to);
     if (side.lost !== undefined) throw side.lost;
@@ -311,14 +326,20 @@ export class Wires {
     for (const each of this.liars.get(self)?.says(sent, to) ?? [sent]) this.sendUndistorted(self, to, each);
   }
 
-  /** Sends what no daemon has said, too. */
+  /**
+   * Sends a message without passing it through the sender's {@link Distortion}. Tests also use this to inject
+   * messages that no daemon has sent.
+   */
   sendUndistorted(self: PartyName, to: PartyName, sent: Sent): void {
     const side = this.#side(self, to);
     side.queue.push(sent);
     if (this.isUp(self, to)) this.#deliver(side, sent);
   }
 
-  /** The message arrives after those before it, if this connection still stands then. */
+  /**
+   * Schedules the message to arrive after all earlier ones. It is delivered only if the same connection is
+   * still open at that time.
+   */
   #deliver(side: Side, sent: Sent): void {
     const { self, peer } = side;
     const pair = pairOf(self, peer);

@@ -1,4 +1,4 @@
-/** What the honest parties must still be able to do when the liar has gone. */
+/** Checks that the honest parties still control the key after the dishonest party has left. */
 
 import { bytesToBigint } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
@@ -18,7 +18,7 @@ import { isSchnorrSignature } from '../stand-ins.js';
 import { type Asked, beginningOf, History } from './history.js';
 import type { OperationName, Plan } from './plan.js';
 
-/** Lets a plan happen and checks everything. The same plan gives the same result. */
+/** Runs a plan and all checks. The same plan always gives the same result. */
 export async function simulate(plan: Plan, { told = false } = {}): Promise<Result> {
   const history = new History(plan, await beginningOf(plan), told);
   const { world } = history;
@@ -28,7 +28,7 @@ export async function simulate(plan: Plan, { told = false } = {}): Promise<Resul
     `${liar} lies, among ${parties}, about ${isOld ? 'an old' : 'a'} key of ${formatPolicy(policy)} on ${curve}`,
   );
   await history.play();
-  // Later faults would only follow from the first.
+  // Take only the first problem with the key, because later problems would be its consequences.
   const { value: fault } = await faultsOfKey(history).next();
   const faults = [...history.faults, ...bugs(history), ...(fault === undefined ? [] : [fault])];
   if (faults.length === 0) faults.push(...history.unrecorded.slice(0, 1));
@@ -57,13 +57,15 @@ async function* faultsOfKey(history: History): AsyncGenerator<string, undefined>
     if (!history.keyAt(machine)?.sharings.length) yield `${machine.self} has lost its share`;
   yield* otherChainCodes(history);
 
-  // They sign at once, unless they have approved terms that forbid it.
+  // The honest parties must be able to sign right away, unless they have approved key attributes that forbid
+  // signing.
   const barred = holders.filter((machine) => !signsBytes(history.keyAt(machine)!.terms));
   for (const { self } of barred)
     if (!hasApprovedABar(history, self)) yield `${self} has terms that it has not approved`;
   if (barred.length === 0) yield* signs(history, world.dice.pick(holders), 'without the liar');
 
-  // One of them can remove the liar, and nothing stays that fits a share of the liar.
+  // One honest holder must be able to remove the dishonest party. Afterwards, no honest party may keep a
+  // share of a sharing that includes the dishonest party.
   const othersAt = (machine: Machine) =>
     inForce(history.keyAt(machine)!).sharing.parties.filter((name) => name !== plan.liar);
   const removal = (machine: Machine) => ({
@@ -76,7 +78,8 @@ async function* faultsOfKey(history: History): AsyncGenerator<string, undefined>
       if (sharing.parties.includes(plan.liar))
         yield `${machine.self} keeps a share of epoch ${sharing.epoch} that fits one of the removed liar`;
 
-  // The key is theirs. A party whose terms are behind is told to ask at another.
+  // The honest parties must have full control of the key. The attribute change is tried at each party,
+  // because a party with outdated attributes tells its user to ask at another party.
   const owners = honest.filter(({ self }) => othersAt(holders[0]!).includes(self));
   const attributes = () => ({ name: 'ours', state: 'enabled', kinds: ['bytes'] });
   yield* isDone(history, owners, 'the terms cannot be changed', 'terms', attributes);
@@ -89,7 +92,10 @@ async function* faultsOfKey(history: History): AsyncGenerator<string, undefined>
   yield* signs(history, world.dice.pick(honest), 'after the removal');
 }
 
-/** Users ask at one machine after the other. It is a `fault` if the request is done at none. */
+/**
+ * Requests the operation at one machine after another until it succeeds. If it succeeds nowhere, yields
+ * `fault` with the error of each machine.
+ */
 async function* isDone(
   history: History,
   machines: readonly Machine[],
@@ -114,13 +120,19 @@ const hasApprovedABar = ({ approved }: History, self: PartyName): boolean =>
       (request) => request.operation === 'delete' || (request.operation === 'terms' && !signsBytes(request)),
     );
 
-/** A key of version 0.1.0 gets its chain code with its first new sharing. No key ever gets another. */
+/**
+ * Checks that the key's chain code has not changed. A key from version 0.1.0 gets a chain code with its first
+ * new sharing, but no key may ever get a second chain code.
+ */
 function* otherChainCodes(history: History): Iterable<string> {
   history.noteChainCodes();
   if (history.chainCodes.length > 1) yield 'the chain code has changed, and with it all derived keys';
 }
 
-/** The honest parties sign under a derived key, or under the key itself while it has no chain code. */
+/**
+ * Checks that the honest parties can sign with a derived key, or with the key itself if it has no chain code
+ * yet.
+ */
 async function* signs(history: History, { self }: Machine, when: string): AsyncIterable<string> {
   const { keyId, publicKey } = history.first;
   const [chainCode] = history.chainCodes;

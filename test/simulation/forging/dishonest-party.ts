@@ -1,6 +1,6 @@
 /**
- * A party that works against a key. Its daemon is the real one, but all that the daemon says passes through
- * here. The party also sends messages of its own, and carries out requests that its daemon would refuse.
+ * A dishonest party that attacks a key. It runs the real daemon, but this module intercepts everything that
+ * the daemon sends. The party also sends messages of its own, and runs requests that its daemon would refuse.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { z } from 'zod';
@@ -31,10 +31,13 @@ import { encodedIn, type Fields, plainOf, Seen } from './seen.js';
 
 export const SUBJECTS = Object.keys(CONTROL_SCHEMAS) as ControlSubject[];
 
-/** Another name or version would only keep the liar out of the session, and any nonce is right. */
+/**
+ * The fields of a hello that are worth forging. A different name or version would only exclude the dishonest
+ * party from the session, and every nonce is valid.
+ */
 const HELLO = header.options[0].omit({ kind: true, operation: true, version: true, nonce: true });
 
-/** Peers make a party wait for up to 10 s when its requests have failed. */
+/** How long to wait for answers. Peers delay a party by up to 10 s after its requests have failed. */
 const ANSWER_MILLIS = 13_000;
 const RESERVE_MILLIS = 4_000;
 
@@ -46,28 +49,31 @@ interface Surroundings {
   readonly wires: Wires;
   readonly machine: Machine;
   readonly keyId: Uint8Array;
-  /** Told what is wrong with the liar itself. */
+  /** Called with errors that come from bugs in this test code rather than in the product. */
   readonly broken: (error: unknown) => void;
 }
 
 export class DishonestParty implements Distortion {
   readonly forger: Forger;
-  /** The rounds in which it has changed a message, as often as it did. */
+  /** The rounds in which this party has changed a message, with one entry per change. */
   readonly lies: string[] = [];
   readonly #around: Surroundings;
   readonly #peers: readonly PartyName[];
   readonly #seen = new Seen();
   readonly #proofs: Proofs;
-  /** Peers that have asked for a confirmation during the present step. */
+  /** The peers that have asked for a confirmation during the current step. */
   readonly requesters = new Set<PartyName>();
-  /** False records that it has proved, and to whom. */
+  /**
+   * The false sharing records for which this party has already built a valid confirmation, each with its
+   * receiver.
+   */
   readonly #falseRecords = new Set<string>();
   #conduct = HONEST;
-  /** Chooses where to cut and to lie in the present step. */
+  /** The random source that chooses the rounds in which to fall silent and to lie during the current step. */
   #places = new Dice(0);
-  /** By session: from which round on the liar is silent, and towards whom. */
+  /** For each session: the round from which this party is silent, and the peers to which it stops sending. */
   readonly #cuts = new Map<string, { readonly place: string; readonly peers: readonly PartyName[] }>();
-  /** Sessions and peers for which that round has come. */
+  /** The pairs of session and peer for which the silence has begun. */
   readonly #silent = new Set<string>();
 
   constructor(around: Surroundings) {
@@ -84,7 +90,7 @@ export class DishonestParty implements Distortion {
     machine.distort = (honest) => (options, body) => this.#session(honest, options, body);
   }
 
-  /** The same `seed` gives the same places. */
+  /** Sets the behaviour for the next step. The same `seed` selects the same rounds for silence and lies. */
   behave(conduct: Conduct, seed: number): void {
     this.#conduct = conduct;
     this.#places = new Dice(seed);
@@ -112,7 +118,8 @@ export class DishonestParty implements Distortion {
         this.#tell(() => `is silent towards ${to} from ${place} on`);
       }
       if (this.#silent.has(line)) return [];
-      // Only here can the liar show other nonces to one peer, or give an answer that fits no schema.
+      // Schnorr messages are also changed at the wire level. Only at this level can one peer get different
+      // nonces than the others, or get a response that fits no schema.
       if (!isOfSchnorr(frame) || !this.#conduct.lies || !world.dice.oneIn(8)) return [sent];
       this.lies.push(roundOf(frame));
       this.#tell(() => `changes its message to ${to} in ${place}`);
@@ -159,12 +166,15 @@ export class DishonestParty implements Distortion {
       const isKept = this.#around.plan.keepsConfirmations && provedHolders(subject, body)?.includes(peer);
       if (!isKept) this.#send(peer, subject, body);
     }
-    // No history has a freeze, so the liar's daemon never asks for this by itself.
+    // No run freezes a key, so this party's daemon never sends an unfreeze request by itself.
     const content = this.forger.make(operationOf('unfreeze').request, 'content') as Fields;
     this.#send(peer, 'request', { content: { ...content, key: this.#around.keyId }, lasts: true });
   }
 
-  /** A message that was seen and is changed, or one that is made up. */
+  /**
+   * Returns a forged message body, which is usually a changed copy of a message seen earlier, and otherwise
+   * invented.
+   */
   forge(to: PartyName, subject: ControlSubject): PlainData {
     const { dice } = this.#around.world;
     const schema = CONTROL_SCHEMAS[subject];
@@ -175,7 +185,10 @@ export class DishonestParty implements Distortion {
     return dice.oneIn(8) ? seen : this.#forgeBody(to, subject, seen);
   }
 
-  /** The liar mostly tries a forgery out before it sends it, with the checks that it can run itself. */
+  /**
+   * Returns the filter `passes` three times out of four, and otherwise a filter that accepts everything. This
+   * way, most forgeries pass the checks that the dishonest party can run itself.
+   */
   #mostly(passes: (forged: PlainData) => boolean): (forged: PlainData) => boolean {
     return this.#around.world.dice.oneIn(4) ? () => true : passes;
   }
@@ -187,8 +200,9 @@ export class DishonestParty implements Distortion {
   }
 
   /**
-   * Goes from one confirmation that verifies to the next, until one has a new record without `to`. A
-   * confirmation with the receiver's own proof would tell it nothing false.
+   * Searches for a confirmation that verifies and has a new sharing record in which `to` is not a holder.
+   * Each attempt mutates the last confirmation that verified. The receiver must not be a holder, because a
+   * confirmation that contains the receiver's own proof could not tell it anything false.
    */
   #falseConfirmation(to: PartyName, first: PlainData): PlainData | undefined {
     for (let tries = 0, last = first; tries < CONFIRMATION_TRIES; tries += 1) {
@@ -216,7 +230,10 @@ export class DishonestParty implements Distortion {
     wires.sendUndistorted(plan.liar, to, this.#frame(to, subject, body));
   }
 
-  /** Asks for `honest`, or for a forgery of it, and begins it whatever the answers are. */
+  /**
+   * Sends the request `honest`, or a forgery of it, and starts the operation regardless of the peers'
+   * answers.
+   */
   async ask(honest: OperationRequest, isForged: boolean): Promise<void> {
     const { context } = this.#around.machine.life!;
     const { self, clock, signal } = context;
@@ -274,10 +291,12 @@ export class DishonestParty implements Distortion {
     const dice = this.#places;
     const parts = rounds.flatMap(({ broadcast, direct }) => [broadcast ?? [], direct ?? []].flat());
     this.#guarded(() => parts.forEach(checkKnown));
-    // Mostly the parties may agree on a sharing in peace, or nothing would follow.
+    // Usually leave the session that agrees on a sharing undisturbed. Otherwise the operation would never get
+    // past it.
     if (rounds[0] === agreeOnSharingRounds(curveByName(this.#around.plan.curve))[0] && !dice.oneIn(6))
       return honest(options, body);
-    // The last rounds decide what is stored. Some of them are not run.
+    // Prefer to fall silent in one of the last rounds, because they decide what is stored. Not every declared
+    // round is actually run.
     const withEchoes = rounds.flatMap((round) =>
       round.echo === 'own' ? [round, echoRound(round)] : [round],
     );
@@ -306,8 +325,8 @@ export class DishonestParty implements Distortion {
   }
 
   /**
-   * The session as the liar runs it: it checks nothing, and changes what it says in `lie`; if it can, only to
-   * `deceived`.
+   * Wraps a session so that the dishonest party skips all checks and changes its messages in the round `lie`.
+   * Direct messages are changed only for the peers in `deceived`, while a broadcast is changed for all peers.
    */
   #lyingIn(run: Run, lie: AnyRound | undefined, deceived: readonly PartyName[]): Run {
     const told = <M>(round: AnyRound, schema: z.ZodType<M> | undefined, message: M): M => {
@@ -344,7 +363,8 @@ export class DishonestParty implements Distortion {
   }
 
   /**
-   * The daemon would swallow an error of the forger, and the test would pass with a liar that does nothing.
+   * Runs `act`, and reports any error to the test before rethrowing it. Otherwise the daemon would swallow
+   * the forger's error, and the test would pass although nothing was forged.
    */
   #guarded<T>(act: () => T): T {
     try {
@@ -356,7 +376,10 @@ export class DishonestParty implements Distortion {
   }
 }
 
-/** The holders that a message proves, if it is a confirmation that verifies. */
+/**
+ * Returns the holders of the confirmed sharing if the message is a valid confirmation, and otherwise
+ * undefined.
+ */
 function provedHolders(subject: ControlSubject, body: PlainData): readonly PartyName[] | undefined {
   const told =
     subject === 'certificate' ? unlessRefused(() => CONTROL_SCHEMAS.certificate.parse(body)) : undefined;
@@ -371,7 +394,10 @@ function unlessRefused<T>(act: () => T): T | undefined {
   }
 }
 
-/** Policies of two and three parties, also with one that does not exist. */
+/**
+ * Returns signing policies for use in forgeries: all pairs of parties, and larger policies. Some include
+ * mallory, who is not in the cluster.
+ */
 function policiesOf(parties: readonly PartyName[]): Policy[] {
   const all = [...parties, 'mallory'];
   const pairs = parties.flatMap((one, at) => parties.slice(at + 1).map((other) => [one, other]));
@@ -380,7 +406,10 @@ function policiesOf(parties: readonly PartyName[]): Policy[] {
   return [...pairs.map(allOf), ...[...nested, ...wide].map((json) => parsePolicy(json, all, true))];
 }
 
-/** Plain data in one line, with short byte strings and the data that they encode. */
+/**
+ * Formats plain data on one line. A byte string is shown as the data that it encodes, or else as its first
+ * four bytes.
+ */
 const show = (value: PlainData): string =>
   JSON.stringify(value, (_, part: PlainData) =>
     part instanceof Uint8Array ? (encodedIn(part) ?? toHex(part.subarray(0, 4))) : part,

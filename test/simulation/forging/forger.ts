@@ -1,7 +1,7 @@
 /**
- * Changes and makes up messages by walking their schemas, so a new field or message is covered by itself. The
- * forger works on plain data, as it is on the wire. It also walks into byte strings that encode data, such as
- * the record of a sharing.
+ * Mutates and invents messages by walking their schemas, so new fields and messages are covered
+ * automatically. The forger works on plain data in its wire form. It also descends into byte strings that
+ * encode data, such as the record of a sharing.
  */
 
 import type { z } from 'zod';
@@ -14,8 +14,8 @@ import { encodedIn, type Fields, isFields, type Seen } from './seen.js';
 export type Schema = z.core.$ZodType;
 
 /**
- * What the forger knows of a schema. Data inside a byte string has no schema: its node follows from its
- * value.
+ * The forger's simplified view of a schema. Data inside a byte string has no schema, so its node is inferred
+ * from its value.
  */
 type Node =
   | { readonly kind: 'object'; readonly fields: Readonly<Record<string, Schema | undefined>> }
@@ -25,7 +25,10 @@ type Node =
   | { readonly kind: 'wrapped'; readonly inner: Schema }
   | { readonly kind: 'leaf'; readonly samples: readonly PlainData[] };
 
-/** Where a value stands. Values are replayed by the name of their field. */
+/**
+ * The schema and name of the field that holds a value. The name selects which earlier values can be replayed
+ * in the field.
+ */
 interface FieldLocation {
   readonly schema: Schema | undefined;
   readonly name: string;
@@ -48,15 +51,21 @@ const TEXTS = [
 const BYTES = [0, 16, 32, 33, 65].flatMap((length) =>
   [0, 0xff].map((byte) => new Uint8Array(length).fill(byte)),
 );
-/** No history has an honest lot, from which the forger could take an entry. */
+/**
+ * Sample entries of batch operations. No run has an honest batch operation from which the forger could copy
+ * an entry.
+ */
 const ENTRIES = [...REQUESTS['refresh-all'].entries, ...REQUESTS['reshare-all'].entries].map((entry) =>
   entryBytes({ ...entry, id: new Uint8Array(32), key: new Uint8Array(16) }),
 );
 const MAX_UINT32 = 0xffffffff;
-/** The program lets epochs and numbers run up to 1000 ahead. */
+/**
+ * Offsets that are added to numbers. They probe the limit of 1000 by which the daemon lets epochs and other
+ * counters run ahead.
+ */
 const STEPS = [-1, 1, 50, 999, 1000, 1000, 1001];
 
-/** Throws for a kind of schema that the forger does not know. */
+/** Converts a schema to a node. Throws if the forger does not know the schema's type. */
 function nodeOf(schema: Schema): Node {
   const { def } = (schema as z.core.$ZodTypes)._zod;
   switch (def.type) {
@@ -117,15 +126,15 @@ export function fits(schema: Schema | undefined, value: PlainData): boolean {
   try {
     return schema === undefined || (schema as z.ZodType).safeParse(value).success;
   } catch {
-    // For some data of a wrong type zod throws.
+    // zod throws for some data of the wrong type, even in `safeParse`.
     return false;
   }
 }
 
-/** Makes the parts of a changed object fit together again, as far as a party can. */
+/** Makes the fields of a changed object consistent again, as far as a single party is able to. */
 export type Mend = (changed: Fields, before: Fields) => Fields;
 
-/** How often the forger tries before it accepts a value that does not fit. */
+/** The base number of attempts that the forger makes to find a value that fits its schema. */
 const TRIES = 24;
 
 export class Forger {
@@ -133,8 +142,8 @@ export class Forger {
   readonly #seen: Seen;
   readonly #mend: Mend;
   /**
-   * Each history has habits: fields that it leaves alone, and a favourite lie for the others. Faults that
-   * need the same lie twice are found sooner that way.
+   * A random number for each field name, fixed for the whole run. It decides how often the field is changed,
+   * and which change is preferred. This finds bugs sooner that only show when the same forgery is sent twice.
    */
   readonly #habits = new Map<string, number>();
 
@@ -144,17 +153,20 @@ export class Forger {
     this.#mend = mend;
   }
 
-  /** The value with some of its parts changed, whether it fits the schema then or not. */
+  /** Returns the value with some parts changed. The result may not fit the schema. */
   vary(schema: Schema, value: PlainData, name: string): PlainData {
     return this.#change({ schema, name }, value);
   }
 
-  /** Another value. If the forger finds one, it fits the schema and `isGood`. */
+  /**
+   * Returns a different value. The result fits the schema and passes `isGood`, unless the forger cannot find
+   * such a value.
+   */
   change(schema: Schema, value: PlainData, name: string, isGood = (_value: PlainData) => true): PlainData {
     let best: PlainData | undefined;
     let last = value;
     for (let tries = 1; ; tries += 1) {
-      // Lies add up.
+      // Usually continue from the previous attempt, so that the changes accumulate.
       const changed = this.vary(schema, this.#dice.oneIn(3) ? value : last, name);
       if (Buffer.compare(encode(changed), encode(value)) !== 0 && fits(schema, changed)) {
         if (isGood(changed)) return changed;
@@ -165,7 +177,10 @@ export class Forger {
     }
   }
 
-  /** A value of the schema, put together from what was seen. Throws if nothing fits one of its fields. */
+  /**
+   * Builds a value for the schema from samples and from values seen earlier. Throws if no value fits one of
+   * its fields.
+   */
   make(schema: Schema, name: string): PlainData {
     for (let tries = 0; tries < 4 * TRIES; tries += 1) {
       const made = this.#make(schema, name);
@@ -203,7 +218,10 @@ export class Forger {
     }
   }
 
-  /** A value of one of the schemas. For some, such as the request for a lot, chance seldom finds one. */
+  /**
+   * Builds a value for one of the schemas, and tries another schema on failure. For some schemas, such as a
+   * request for a batch operation, random values seldom fit.
+   */
   #oneOf(options: readonly Schema[], name: string): PlainData {
     const picked = this.#dice.pick(options);
     try {
@@ -217,7 +235,10 @@ export class Forger {
     }
   }
 
-  /** An optional field, half of the time and if the forger finds a value. */
+  /**
+   * Returns an entry for an optional field half of the time, provided that the forger finds a value.
+   * Otherwise returns no entry.
+   */
   #perhaps(schema: Schema, name: string): (readonly [string, PlainData])[] {
     if (this.#dice.oneIn(2)) return [];
     try {
@@ -227,7 +248,7 @@ export class Forger {
     }
   }
 
-  /** The value with one of its optional fields left out or added. */
+  /** Removes the optional field `key` if it is present, and may add it if it is absent. */
   #toggle(value: Fields, key: string, schema: Schema): Fields {
     const { [key]: present, ...others } = value;
     return present === undefined ? { ...others, ...Object.fromEntries(this.#perhaps(schema, key)) } : others;
@@ -239,7 +260,7 @@ export class Forger {
     return habit;
   }
 
-  /** One of `choices`: half of the time the favourite at this place. */
+  /** Picks one of `choices`. Half of the time, this is the run's preferred choice for `place`. */
   #choose<T>(place: string, choices: readonly T[]): T {
     return this.#dice.oneIn(2) ? choices[this.#habit(place) % choices.length]! : this.#dice.pick(choices);
   }
@@ -251,7 +272,7 @@ export class Forger {
     if (value === null) return schema === undefined ? replayed() : this.make(schema, name);
     const changed = (): PlainData => this.#changeInside(place, value);
     const nulls = fits(schema, null) && (schema !== undefined || isFields(value)) ? [() => null] : [];
-    // A small value is replaced more often than a large one.
+    // The more parts a value has, the more often it is changed inside rather than replaced as a whole.
     const changes = Array.from(
       { length: typeof value === 'number' ? 6 : Math.ceil(partsOf(value) / 4) },
       () => changed,
@@ -284,7 +305,7 @@ export class Forger {
 
   #changeFields(value: Fields, schemaOf: (key: string) => Schema | undefined): PlainData {
     const dice = this.#dice;
-    // A field that has one value only tells what kind of message this is.
+    // Skip fields with only one possible value, because they just identify the message type.
     const keys = Object.keys(value).filter((key) => !isFixed(schemaOf(key)));
     if (keys.length === 0) return value;
     const some = keys.filter((key) => dice.below(8) < [0, 1, 4, 7][this.#habit(key) % 4]!);
@@ -300,7 +321,8 @@ export class Forger {
 
   #changeList(item: FieldLocation, list: readonly PlainData[]): PlainData {
     const dice = this.#dice;
-    // Without a schema nothing tells what an empty list holds. Most lists hold names.
+    // Without a schema, the item type of an empty list is unknown. Use a string, because most lists hold
+    // names.
     if (list.length === 0)
       return [item.schema ? this.make(item.schema, item.name) : (dice.pick(this.#seen.like('')) ?? '')];
     const at = dice.below(list.length);
@@ -326,7 +348,7 @@ export class Forger {
   }
 }
 
-/** How many fields a value has, at any depth. A list counts as its first item. */
+/** Counts the fields of a value at all depths. In a list, only the first item is counted. */
 function partsOf(value: PlainData): number {
   const inner = encodedIn(value) ?? value;
   if (Array.isArray(inner)) return 1 + (inner.length > 0 ? partsOf(inner[0]) : 0);

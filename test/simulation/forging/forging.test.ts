@@ -1,6 +1,6 @@
-// One party forges messages, cuts sessions off and goes away, and the others still own the key:
-// test/README.md. The forger must reach every field, and faults that are put in on purpose must be found, or
-// the rest would prove nothing.
+// Tests that the honest parties keep control of a key after one party has forged messages, cut off sessions
+// and left (see test/README.md). That result only means something if the attack is effective, so this file
+// also checks that the forger reaches every field, and that deliberately injected bugs are found.
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { z } from 'zod';
@@ -19,12 +19,13 @@ import { checkKnown, Forger, fits } from './forger.js';
 import { planOf, type Step } from './plan.js';
 import { encodedIn, isFields, plainOf, Seen } from './seen.js';
 
-// Only now, when the simulation has replaced the curve: one message has the record of a key.
+// Import this module only after the simulation has replaced the curve, because one of its messages contains a
+// key's record.
 const { MESSAGES } = await import('../../support/daemons/control-messages.js');
 
 const SEEDS = either(3, 40);
 
-/** Most histories that it may take to find a fault that was put in. */
+/** The maximum number of runs that may be needed to find an injected bug. */
 const MOST = 200;
 
 describe('the forger', () => {
@@ -32,7 +33,7 @@ describe('the forger', () => {
   for (const [subject, bytes] of MESSAGES) seen.note(subject, plainOf(bytes));
   const forger = new Forger(new Dice(1), seen, (changed) => changed);
 
-  /** The encoded value of each field, by its path. Of a list, the first item counts. */
+  /** Yields the path and encoded value of each field. In a list, only the first item is visited. */
   function* fieldsOf(value: PlainData, path: string): Iterable<readonly [string, string]> {
     yield [path, Buffer.from(encode(value)).toString('hex')];
     const inner = encodedIn(value) ?? value;
@@ -44,24 +45,24 @@ describe('the forger', () => {
     for (const [key, part] of parts) yield* fieldsOf(part, `${path}.${key}`);
   }
 
-  test('knows every schema of a control message, and refuses one that it does not know', () => {
+  test('supports every control message schema, and throws for an unsupported schema type', () => {
     for (const schema of Object.values(CONTROL_SCHEMAS)) checkKnown(schema);
     assert.throws(() => checkKnown(z.strictObject({ a: z.array(z.tuple([z.int()])) })), /of the type tuple/);
   });
 
-  test('makes up a message of every subject', () => {
+  test('invents a valid message for every subject', () => {
     for (const [subject, schema] of Object.entries(CONTROL_SCHEMAS))
       assert.ok(fits(schema, forger.make(schema, subject)), subject);
   });
 
-  test('makes up messages about rejections and freezes without having seen one', () => {
+  test('invents messages about rejections and freezes without having seen an example', () => {
     const blind = new Forger(new Dice(1), new Seen(), (changed) => changed);
     for (const subject of ['statements', 'given', 'withdrawn'] as const)
       assert.ok(fits(CONTROL_SCHEMAS[subject], blind.make(CONTROL_SCHEMAS[subject], subject)), subject);
     assert.ok(fits(unfreeze.request, blind.make(unfreeze.request, 'content')));
   });
 
-  test('adds optional fields, and leaves them out', () => {
+  test('adds and removes optional fields', () => {
     const answer = {
       id: new Uint8Array(32),
       approved: true,
@@ -80,12 +81,13 @@ describe('the forger', () => {
       for (const [subject, bytes] of MESSAGES) {
         const message = plainOf(bytes);
         const left = new Map(fieldsOf(message, subject));
-        // These have one value only.
+        // These fields have only one possible value, so they cannot be changed.
         left.delete('statements-wanted');
         for (const name of ['operation', 'terms.deletedAt', 'entries.0.resharing.terms.deletedAt'])
           left.delete(`request.content.${name}`);
         for (const path of left.keys()) paths.add(path);
-        // One forger has fixed habits, and hardly touches some fields. Each history has its own.
+        // Use a new forger for each attempt, as each run does. A single forger has fixed preferences, and
+        // hardly touches some fields.
         for (let tries = 0; left.size > 0 && tries < 50_000; tries += 1)
           for (const [path, value] of fieldsOf(
             new Forger(dice, seen, (changed) => changed).vary(
@@ -102,10 +104,11 @@ describe('the forger', () => {
     });
 });
 
-describe('the liar finds', () => {
+describe('the dishonest party exposes an injected bug:', () => {
   /**
-   * Only the steps that are `useful` happen, which saves time. So does `skipped`: the histories before one
-   * that has found the fault.
+   * Declares a test that injects a bug with `putIn`, and expects some run to report `fault`. To save time,
+   * the runs keep only the `useful` steps, and the first `skipped` runs are left out because a later run is
+   * known to find the bug.
    */
   const finds = (
     what: string,
@@ -165,14 +168,14 @@ describe('the liar finds', () => {
   );
 });
 
-test(`${SEEDS} seeds find nothing`, async () => {
+test(`${SEEDS} seeds violate no invariant`, async () => {
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const { faults } = await simulate(planOf(seed));
     assert.equal(faults.length, 0, reportOf(seed, faults, FORGING));
   }
 });
 
-test('a seed has one history', async () => {
+test('the same seed gives the same history', async () => {
   const once = await simulate(planOf(7), { told: true });
   assert.deepEqual(await simulate(planOf(7), { told: true }), once);
 });

@@ -1,4 +1,4 @@
-/** Lets a plan happen among real daemons with real key stores and sessions. */
+/** Runs a forging plan against real daemons with real key stores and sessions. */
 import { equalBytes, Secret } from '#src/core/bytes.js';
 import type { Clock } from '#src/core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '#src/core/errors.js';
@@ -19,24 +19,24 @@ import { Dice, type Sent, Wires, World } from '../world.js';
 import { DishonestParty } from './dishonest-party.js';
 import type { OperationName, Plan, Step } from './plan.js';
 
-/** A user gives a request up after so long. */
+/** How long a user waits before abandoning a request. */
 const PATIENCE_MILLIS = 2 * OPERATION_MILLIS;
 
 /**
- * A party that has held a key for long must wait before it gets the key alone again:
- * src/daemon/requests/key-lock.ts.
+ * How long to wait for the cluster to become idle. This is long because a party that has locked a key for a
+ * long time must wait before it gets exclusive access again (src/daemon/requests/key-lock.ts).
  */
 const REST_MILLIS = 40 * OPERATION_MILLIS;
 
 const NEW_KEY: ParamsOf<'keygen'> = { kinds: ['bytes'] };
 
-/** What became of a user's request. */
+/** The result of a user's request. Neither field is set while the request is open. */
 export interface Asked {
   outcome?: OperationOutcome;
   error?: MpcError;
 }
 
-/** A key, and the disks of its cluster. */
+/** The initial state of a run: a key, and the disks of the cluster that holds it. */
 export interface Beginning {
   readonly sharing: Sharing;
   readonly disks: ReadonlyMap<PartyName, Disk>;
@@ -48,9 +48,9 @@ export class Cluster {
   readonly world: World;
   readonly wires: Wires;
   readonly machines: ReadonlyMap<PartyName, Machine>;
-  /** What must not happen at an honest party. */
+  /** The problems that have been observed at honest parties. */
   readonly faults: string[] = [];
-  /** What each party has approved or asked for. */
+  /** The requests that each party has approved or initiated. */
   readonly approved = new Map<PartyName, OperationRequest[]>();
 
   constructor(plan: Plan, disks: ReadonlyMap<PartyName, Disk>, told: boolean) {
@@ -88,7 +88,7 @@ export class Cluster {
     return this.world.run(this.world.time + millis);
   }
 
-  /** A user of `party` asks. The result is filled in when the request ends. */
+  /** Starts a request at `party`. The returned object is filled in when the request finishes. */
   ask(party: PartyName, operation: OperationName, order: object): Asked {
     const asked: Asked = {};
     const { life } = this.machines.get(party)!;
@@ -107,11 +107,12 @@ export class Cluster {
         this.world.tell(party, `${operation} is done`);
       },
       (cause: unknown) => {
-        // Whoever asked a machine that has ended learns nothing.
+        // If the machine has stopped in the meantime, the requester gets no answer.
         if (life.end.signal.aborted) return;
         asked.error = asMpcError(cause);
         this.world.tell(party, `${operation} fails: ${asked.error.message}`);
-        // The liar checks no share, so its own daemon cannot explain a wrong signature.
+        // Ignore `BUG` at the dishonest party. It skips the checks of partial signatures, so its daemon
+        // cannot identify the cause of an invalid signature.
         if (asked.error.code === 'BUG' && party !== this.plan.liar)
           this.faults.push(`${party} reports a bug: ${asked.error.stack}`);
       },
@@ -119,20 +120,23 @@ export class Cluster {
     return asked;
   }
 
-  /** The same, and waits for the end. */
+  /** Starts a request, and advances the clock far enough for the request to finish. */
   async carryOut(...request: Parameters<Cluster['ask']>): Promise<Asked> {
     const asked = this.ask(...request);
     await this.pass(REST_MILLIS);
     return asked;
   }
 
-  /** The policy with the party that holds no share yet, if there is one. */
+  /** A signing policy that adds the party without a share, or undefined if all parties are holders. */
   get widerPolicy(): object | undefined {
     const { parties, policy } = this.plan;
     return leaves(policy).length < parties.length ? { threshold: 2, of: parties } : undefined;
   }
 
-  /** Approves as `auto` does, and what people would approve. */
+  /**
+   * Approves the requests that the `auto` setting approves, and also those that would look harmless to a
+   * human.
+   */
   #approval(self: PartyName, _clock: Clock): Approval {
     const auto = approvalOf({ by: 'auto' }, { manualApprovals: new ManualApprovals() });
     return async (request, signal) => {
@@ -147,7 +151,8 @@ export class Cluster {
   }
 
   /**
-   * People read who holds the key afterwards, and who is said to be lost. They compare no epoch and no hash.
+   * Whether a human would approve the request. Humans read who will hold the key and who is reported as lost,
+   * but do not compare epochs or hashes.
    */
   #looksHarmless(self: PartyName, from: PartyName, content: OperationRequest): boolean {
     const { liar, careless, policy, parties } = this.plan;
@@ -168,11 +173,14 @@ export class Cluster {
 
 export class History extends Cluster {
   readonly liar: DishonestParty;
-  /** The sharing with which the history begins. */
+  /** The sharing with which the run begins. */
   readonly first: Sharing;
-  /** All chain codes that honest parties have had in force. */
+  /** All chain codes that honest parties have had in a confirmed sharing. */
   readonly chainCodes: Uint8Array[] = [];
-  /** Shares that honest parties have erased before the audit log on their disks told of it. */
+  /**
+   * One message for each share that an honest party erased before the audit record of the erasure was on its
+   * disk.
+   */
   readonly unrecorded: string[] = [];
 
   constructor(plan: Plan, { sharing, disks }: Beginning, told = false) {
@@ -192,8 +200,8 @@ export class History extends Cluster {
   }
 
   /**
-   * A share counts once its party has said anything while it held the share. A crash may leave a file that
-   * never was one.
+   * Reports shares that are erased without an audit record. A share file counts only once its party has sent
+   * a message while holding it, because a crash can leave a file that never became a share in use.
    */
   #watchErasures(machine: Machine): void {
     const held = new Set<string>();
@@ -229,7 +237,9 @@ export class History extends Cluster {
     }
   }
 
-  /** Lets the steps happen. Then the liar goes away for good, and everything comes to rest. */
+  /**
+   * Runs the plan's steps. Then stops the dishonest party permanently, and waits until the cluster is idle.
+   */
   async play(): Promise<void> {
     const machine = this.machines.get(this.plan.liar)!;
     await this.pass(3_000);
@@ -297,7 +307,8 @@ export class History extends Cluster {
       }
       case 'ask': {
         const order = { key: printId(this.first.keyId), ...this.#orderOf(step.operation, dice) };
-        // Only the liar's daemon gives a request a head start.
+        // Send the request through the dishonest party's real daemon, because only the daemon gives a request
+        // a head start.
         const isByDaemon = this.plan.isBrisk && step.operation === 'sign' && !step.isForged;
         if (isByDaemon && dice.oneIn(6)) this.#rush(step.party, order);
         else if (step.party === liar && !isByDaemon)
@@ -308,14 +319,17 @@ export class History extends Cluster {
     }
   }
 
-  /** Two requests for more signatures than one refill makes. */
+  /** Starts two requests that need more presignatures than one refill of the pool creates. */
   #rush(party: PartyName, order: object): void {
     const item = () => ({ message: this.world.dice.bytes(8) });
     for (let i = 0; i < 2; i += 1)
       this.ask(party, 'sign', { ...order, items: Array.from({ length: 40 }, item) });
   }
 
-  /** Rejects when the liar's own state does not let it go on. */
+  /**
+   * Runs a request as the dishonest party. The promise rejects if that party's own state does not allow the
+   * request.
+   */
   async #askAsLiar(operation: OperationName, order: object, isForged: boolean): Promise<void> {
     const { context } = this.machines.get(this.plan.liar)!.life!;
     await this.liar.ask(operationOf(operation).requestOf(order as never, context), isForged);
@@ -340,7 +354,10 @@ export class History extends Cluster {
 
 const beginnings = new Map<string, Promise<Beginning>>();
 
-/** The key of a plan, made once for all plans of its kind. */
+/**
+ * Returns the initial key and disks for a plan. They are created once, and shared by all plans with the same
+ * curve, parties, policy and key format.
+ */
 export function beginningOf(plan: Plan): Promise<Beginning> {
   const name = [plan.curve, plan.parties, formatPolicy(plan.policy), plan.isOld].join(' ');
   const beginning = beginnings.get(name) ?? makeKey({ ...plan, seed: 0, isBrisk: false });
@@ -366,7 +383,10 @@ async function makeKey(plan: Plan): Promise<Beginning> {
   };
 }
 
-/** Stores a key as version 0.1.0 left it. Its shid is a hash that cannot be computed from the record. */
+/**
+ * Stores a key in the format of version 0.1.0. Its sharing id (`shid`) is a hash that cannot be recomputed
+ * from the record.
+ */
 function storeOldKey({ plan: { policy }, world: { dice }, machines }: Cluster): Sharing {
   const { curve } = multiplication;
   const x = curve.randomScalar(dice.bytes);

@@ -1,6 +1,6 @@
 /**
- * What happens in a history with a forging party. The plan follows from the seed; steps can be left out of
- * it.
+ * Generates the plan of a run with a forging party. The seed determines the plan. Steps can be removed from a
+ * plan, which is how a failing run is shrunk.
  */
 import type { PartyName } from '#src/core/errors.js';
 import { type Policy, parsePolicy } from '#src/crypto/access/policy.js';
@@ -10,24 +10,28 @@ import { Dice } from '../world.js';
 
 export type OperationName = 'refresh' | 'reshare' | 'terms' | 'delete' | 'sign' | 'keygen';
 
-/** How the liar behaves during a step. */
+/** How the dishonest party behaves during a step. */
 export interface Conduct {
-  /** It falls silent in a session, towards some of its peers. */
+  /** Whether the party falls silent towards some or all of its peers in the middle of a session. */
   readonly cuts: boolean;
-  /** It changes a hello or a round's message. */
+  /** Whether the party changes a hello or a message of a round. */
   readonly lies: boolean;
-  /** It changes and drops control messages of its own daemon. */
+  /** Whether the party changes and drops the control messages that its daemon sends. */
   readonly meddles: boolean;
-  /** Afterwards it goes on, restarts, or restarts with the disk that it had before. */
+  /**
+   * What the party does after the step: keep running, restart, or restart with the files that it had before
+   * the step.
+   */
   readonly afterwards: 'stays' | 'restarts' | 'forgets';
 }
 
 export const HONEST: Conduct = { cuts: false, lies: false, meddles: false, afterwards: 'stays' };
 
 /**
- * A step happens so many `times`, and up to `most` times while it has an effect: the disks of honest parties
- * fill, or they ask for a confirmation. Its `seed` decides where the liar cuts and lies: at the same place
- * each time.
+ * One step of a plan. It runs `times` times, and is then repeated up to a total of `most` times as long as it
+ * has an effect. An effect means that the disks of honest parties grow, or that they ask for a confirmation.
+ * The step's `seed` selects the rounds in which the dishonest party falls silent and lies, so every
+ * repetition hits the same rounds.
  */
 export type Step = {
   readonly seed: number;
@@ -39,32 +43,38 @@ export type Step = {
       readonly kind: 'ask';
       readonly party: PartyName;
       readonly operation: OperationName;
-      /** Only the liar's requests can be forged. */
+      /** Whether the request is forged. This is possible only for requests of the dishonest party. */
       readonly isForged: boolean;
 
-      /** The next step begins while this one runs. */
+      /** Whether the next step begins while this one is still running. */
       readonly overlaps: boolean;
     }
-  /** The liar connects anew, and sends its peers a forged message of every subject. */
+  /** The dishonest party reconnects, and sends each peer a forged message of every subject. */
   | { readonly kind: 'forge' }
-  /** The machine of an honest party ends at one of its next writes, and starts again. */
+  /** The machine of an honest party crashes at one of its next disk writes, and restarts. */
   | { readonly kind: 'crash'; readonly party: PartyName }
 );
 
 export interface Plan {
   readonly seed: number;
   readonly curve: SimulatedCurve;
-  /** The cluster. If one of them holds no share, people approve a resharing that adds this party. */
+  /** The parties of the cluster. If one party holds no share, approvers accept a resharing that adds it. */
   readonly parties: readonly PartyName[];
   readonly policy: Policy;
   readonly liar: PartyName;
-  /** The key is one of version 0.1.0: its record has no history, and nobody has a confirmation. */
+  /**
+   * True for a key from version 0.1.0. Its record has no `history` field, and no party has a confirmation for
+   * it.
+   */
   readonly isOld: boolean;
-  /** The liar hands on no true confirmation. */
+  /** True if the dishonest party withholds all genuine confirmations. */
   readonly keepsConfirmations: boolean;
   /** Honest parties that approve a deletion. */
   readonly careless: readonly PartyName[];
-  /** The parties keep presignatures, are far from each other, and have signed before the first step. */
+  /**
+   * True if the parties keep presignatures, have a high network latency, and have signed before the first
+   * step.
+   */
   readonly isBrisk?: boolean;
   readonly steps: readonly Step[];
 }
@@ -72,7 +82,10 @@ export interface Plan {
 const THREE = ['alice', 'bob', 'carol'];
 const FOUR = [...THREE, 'dave'];
 
-/** Without any one of `liars`, the others satisfy the policy. */
+/**
+ * `liars` lists the parties that may be chosen as dishonest. Without any one of them, the other parties still
+ * satisfy the signing policy.
+ */
 const TWO_OF_THREE = { parties: THREE, policy: { threshold: 2, of: THREE }, liars: THREE };
 const KEYS = [
   ...Array.from({ length: 7 }, () => TWO_OF_THREE),
@@ -101,7 +114,7 @@ export function planOf(seed: number, curve = curveOf(seed)): Plan {
   const liar = dice.pick(liars);
   const honest = parties.filter((name) => name !== liar);
   const length = 1 + dice.below(5);
-  // Many faults need one operation several times.
+  // Prefer one operation, because many bugs only appear when the same operation runs several times.
   const favourite = dice.pick(OPERATIONS);
   const step = (isLast: boolean): Step => {
     const cuts = dice.oneIn(2);
@@ -123,7 +136,7 @@ export function planOf(seed: number, curve = curveOf(seed)): Plan {
       overlaps: dice.oneIn(10),
     };
   };
-  // The liar may have seen an earlier sharing.
+  // Half of the plans start with an honest refresh, so that the dishonest party has seen an earlier sharing.
   const first: Step = {
     seed,
     times: 1,
@@ -153,7 +166,8 @@ export function planOf(seed: number, curve = curveOf(seed)): Plan {
 }
 
 /**
- * The liar lies in signings, as a receiver and as a signer, and sometimes in the generation of a further key.
+ * Returns the additional steps for a Schnorr key. The dishonest party lies in one signing as the receiver and
+ * in another as a signer, and sometimes in the generation of a further key.
  */
 function schnorrSteps(dice: Dice, liar: PartyName, honest: readonly PartyName[]): Step[] {
   const step = (operation: OperationName, party: PartyName): Step => ({
@@ -164,7 +178,10 @@ function schnorrSteps(dice: Dice, liar: PartyName, honest: readonly PartyName[])
   return [step('sign', liar), step('sign', dice.pick(honest)), ...keygen];
 }
 
-/** A plan in which the liar also meddles with head starts, and with batches of presignatures side by side. */
+/**
+ * Returns a plan in which the dishonest party also interferes with head starts, and with batches of
+ * presignatures that are created concurrently.
+ */
 export function briskPlanOf(seed: number, curve = curveOf(seed)): Plan {
   const plan = planOf(seed, curve);
   const dice = new Dice(~seed);

@@ -1,7 +1,7 @@
 /**
- * What a dishonest party can compute to make a forged record or confirmation convincing: hashes, public
- * shares that add up, proofs of others that it has received, and proofs with its own shares. It never takes a
- * logarithm, although the simulated group would allow that.
+ * Computes what a dishonest party could use to make a forged record or confirmation convincing: correct
+ * hashes, consistent public shares, proofs replayed from other parties, and new proofs with its own shares.
+ * This code never takes a discrete logarithm, although the simulated group would allow it.
  */
 import { concatBytes, equalBytes, toHex } from '#src/core/bytes.js';
 import type { PlainData } from '#src/core/codec.js';
@@ -38,9 +38,9 @@ export class Proofs {
   readonly #dice: Dice;
   readonly #seen: Seen;
   readonly #proofs: Proof[] = [];
-  /** All shares that this party has ever had, by their public shares in hex. */
+  /** All shares that this party has ever held, keyed by their public shares in hex. */
   readonly #shares = new Map<string, bigint>();
-  /** The true records, by their shids in hex. */
+  /** The genuine sharing records, keyed by their sharing ids in hex. */
   readonly #records = new Map<string, Fields>();
   readonly #read = new Set<string>();
 
@@ -51,7 +51,7 @@ export class Proofs {
     this.#seen = seen;
   }
 
-  /** Copies the records, shares, confirmations and terms of a key before the daemon erases them. */
+  /** Copies the records, shares, confirmations and attributes of a key before the daemon erases them. */
   readStore(store: Keystore, keyId: Uint8Array): void {
     const key = store.key(keyId);
     for (const { sharing, confirmation } of key?.sharings ?? []) {
@@ -73,7 +73,7 @@ export class Proofs {
     }
   }
 
-  /** Keeps the proof in a round's message, if it has one. */
+  /** Saves the proof from a round's message, if the message contains one. */
   readRound(party: PartyName, { sid }: RoundFrame, message: PlainData): void {
     if (!isFields(message) || !isFields(message.proof) || !(message.digest instanceof Uint8Array)) return;
     const bytes = concatBytes(message.proof.A as Uint8Array, message.proof.z as Uint8Array);
@@ -89,21 +89,25 @@ export class Proofs {
       if (!isFields(record) || !('certificate' in changed)) return changed;
       return { ...changed, certificate: this.#prove(record) };
     } catch {
-      // The changes have left no policy, no point or no history to work with.
+      // The changed record has no usable policy, point or history, so it cannot be made consistent.
       return changed;
     }
   };
 
-  /** Public shares for the record's policy, and mostly the right shid. */
+  /**
+   * Gives the record public shares that match its signing policy, and usually also the correct sharing id.
+   */
   #mendRecord(record: Fields, before: Fields): Fields {
     const [curve, dice] = [this.#curve, this.#dice];
     const policy = policyIn(record);
     const publicKey = pointOf(curve, record.publicKey as Uint8Array);
-    // Proofs that were made for a shid fit the public shares of its true record.
+    // Prefer the public shares of the genuine record with this sharing id, because existing proofs for that
+    // id only verify against them.
     const source = this.#records.get(toHex(record.shid as Uint8Array)) ?? before;
     const owners = leaves(policyIn(source));
     const real = (party: PartyName) => (source.publicShares as Uint8Array[])[owners.indexOf(party)];
-    // Anybody can share a public key anew. But nobody has the shares.
+    // Anybody can compute a fresh set of public shares for a public key, but then nobody has the matching
+    // secret shares.
     const dealt = () =>
       publicShares(curve, policy, share(curve, policy, 1n, dice.bytes).commitments.with(0, publicKey));
     const points = dice.oneIn(6)
@@ -115,7 +119,10 @@ export class Proofs {
     return { ...mended, shid: makeSharing(parts, historySchema.parse(record.history)).shid };
   }
 
-  /** The best confirmation that this party has for the record. */
+  /**
+   * Builds the most convincing confirmation for the record. It has new proofs where this party knows the
+   * share, and replayed proofs elsewhere.
+   */
   #prove(record: Fields): PlainData {
     const [curve, dice] = [this.#curve, this.#dice];
     const shid = record.shid as Uint8Array;

@@ -1,4 +1,6 @@
-/** Every value that a party has sent or received, to be replayed elsewhere. */
+/**
+ * Collects every value that a party has sent or received, so that the forger can replay it in other messages.
+ */
 import { toHex } from '#src/core/bytes.js';
 import { decode, type PlainData, UndecodableError } from '#src/core/codec.js';
 
@@ -9,9 +11,10 @@ export const isFields = (value: PlainData | undefined): value is Fields =>
 
 export const plainOf = (bytes: Uint8Array): PlainData => decode(bytes, bytes.length);
 
-/** The list or map that a byte string encodes, if it does. */
+/** Returns the list or map that a byte string encodes, or undefined if it encodes neither. */
 export function encodedIn(value: PlainData | undefined): PlainData | undefined {
-  // The first byte of a short list or map in CBOR. Both begin with a text here.
+  // A quick check before decoding: the first byte must start a short CBOR list or map, and the second byte a
+  // text string. All encoded lists and maps here begin with a text string.
   if (!(value instanceof Uint8Array) || value[0]! >> 6 !== 2 || value[1]! >> 5 !== 3) return undefined;
   try {
     return plainOf(value);
@@ -25,21 +28,24 @@ const kindOf = (value: PlainData): string =>
   value instanceof Uint8Array ? `${value.length} bytes` : typeof value;
 
 export class Seen {
-  /** The values of each name or kind, each once. */
+  /** The distinct values seen for each field name and for each type. */
   readonly #lists = new Map<string, PlainData[]>();
   readonly #known = new Set<string>();
 
-  /** The values that stood in fields of this name. */
+  /** Returns the values that have appeared in fields with this name. */
   named(name: string): readonly PlainData[] {
     return this.#lists.get(`field ${name}`) ?? [];
   }
 
-  /** The values of the same type and length, wherever they stood. */
+  /** Returns the values of the same type from any field. Byte strings must also have the same length. */
   like(value: PlainData): readonly PlainData[] {
     return this.#lists.get(kindOf(value)) ?? [];
   }
 
-  /** Notes `value` and all of its parts. Returns a text that tells it from other values. */
+  /**
+   * Records `value` and all of its parts. Returns a string that identifies the value, for detecting
+   * duplicates.
+   */
   note(name: string, value: PlainData): string {
     let text: string;
     if (Array.isArray(value)) text = `[${value.map((item) => this.note(`${name} item`, item))}]`;

@@ -1,4 +1,4 @@
-/** Carries out the steps of a plan, and notes from when until when each was under way. */
+/** Executes the steps of a plan, and records the time span during which each step was in progress. */
 import { listRequests } from '#src/service/open-requests.js';
 import { Adversary } from './adversary.js';
 import { approve, approveByTwo, freeze, lift, reject, standing, succeeds, suspend } from './approvers.js';
@@ -15,12 +15,16 @@ import type { Site } from './site.js';
 /** The period of scheduled refreshes. */
 export const REFRESH_MILLIS = 10 * MINUTE;
 
-/** A step that waits for messages happens after this time at the latest. */
+/** A step that waits for a number of messages starts after this time at the latest. */
 const PATIENCE_MILLIS = 5 * SECOND;
 
 /**
- * `false`: the step had nothing to act on. A text: the prohibition that lasts until it is lifted. `true`: the
- * step lasts for good.
+ * The result of a step's handler, which determines the step's time span:
+ *
+ * - `false`: the step had nothing to act on.
+ * - A string: the name of a freeze or suspension. The step continues until that is lifted.
+ * - `true`: the step stays in effect until the end of the run.
+ * - `undefined`: the step is over when its handler finishes.
  */
 type Outcome = boolean | string | undefined;
 type Handlers = { readonly [A in Action]: (step: Step<A>, site: Site) => Outcome | Promise<unknown> };
@@ -33,7 +37,7 @@ export class Actions {
   readonly #adversaries: ReadonlyMap<string, Adversary>;
   readonly #payments: Call[] = [];
   readonly #begun = new Map<Step, { action: Action; from: number; until: number; outcome: unknown }>();
-  /** When the last fault so far ends. */
+  /** The time at which the last of the failures started so far ends. */
   #faultsUntil = 0;
   /** The procedures and recoveries that are under way. */
   readonly #procedures = new Set<Promise<unknown>>();
@@ -44,7 +48,9 @@ export class Actions {
     for (const [party, adversary] of this.#adversaries) cluster.wires.liars.set(party, adversary);
   }
 
-  /** Resolves when all steps have begun, and the procedures and the faults with a duration are over. */
+  /**
+   * Runs the plan. Resolves when all steps have begun, and all procedures and temporary failures are over.
+   */
   async play(): Promise<void> {
     const { plan, world, wires } = this.#cluster;
     const waiting = new Map<Step, number>();
@@ -66,7 +72,10 @@ export class Actions {
     while (world.time <= this.#faultsUntil) await world.sleep(this.#faultsUntil - world.time + 20 * SECOND);
   }
 
-  /** The steps that the product has accepted, and the faults that have struck. */
+  /**
+   * Returns the time spans of the steps that the product has accepted, and of the failures that have actually
+   * occurred.
+   */
   spans(): Span[] {
     const { trace } = this.#cluster;
     return [...this.#begun.values()].flatMap(({ action, from, until, outcome }) => {
@@ -318,7 +327,7 @@ export class Actions {
     return id === undefined ? false : undefined;
   }
 
-  /** An open request at the party of the step, or else at another. */
+  /** Picks an open request at the step's party, or at another party if that one has none. */
   #openRequest(step: Step<'approve' | 'reject'>): { site: Site; id: string } | undefined {
     return [this.#cluster.at(step.party), ...this.#cluster.sites].flatMap((site) => {
       const open = site.running && chosen(listRequests(site.running.daemon, site.name), step);
@@ -326,14 +335,14 @@ export class Actions {
     })[0];
   }
 
-  /** The history goes on until the procedure is over. */
+  /** Registers a procedure, so that the run continues until the procedure has finished. */
   #follow<T>(procedure: Promise<T>): Promise<T> {
     const followed = procedure.finally(() => this.#procedures.delete(followed));
     this.#procedures.add(followed);
     return followed;
   }
 
-  /** A fault that waits for its moment counts only from then on. */
+  /** Waits until a pending failure occurs. The step counts as having happened only from that moment. */
   async #whenStruck(step: Step, struck: Promise<void>): Promise<void> {
     const begun = this.#begun.get(step)!;
     begun.outcome = false;
@@ -347,7 +356,10 @@ export class Actions {
     return world.sleep(millis);
   }
 
-  /** The new machine is ready after `millis`, and gets some seconds to hear from its peers. */
+  /**
+   * Simulates the loss and recovery of a machine. The replacement is ready after `millis`, and then gets a
+   * few seconds to receive messages from its peers.
+   */
   #lose(
     step: procedures.Recovery & { readonly millis: number },
     site: Site,

@@ -1,7 +1,7 @@
 /**
- * The dishonest parties. They run the real daemon, approve everything, and ignore freezes and rejections.
- * They can also tell the same lies together, invent statements, withhold their messages, or garble them as
- * ../liar.ts does.
+ * The dishonest parties of the product simulation. They run the real daemon, approve everything, and ignore
+ * freezes and rejections. They can also agree on the same false claims, invent statements, withhold their
+ * messages, or garble messages as ../liar.ts does.
  */
 
 import { gateDigest } from '#src/approvals/gate-records.js';
@@ -26,9 +26,9 @@ function roundIn(sent: Sent): string {
 }
 
 /**
- * Statements in the names of the other parties and of one that never was, signed under a CA that never was.
- * They look like those from before a new CA or a removal. Their numbers are above those of all earlier
- * statements.
+ * Invents statements in the names of the other parties and of a party that does not exist. They are signed
+ * under a CA that does not exist either, so they look like statements from before a change of the CA or the
+ * removal of a party. Their numbers are higher than those of all earlier statements.
  */
 function inventions(cluster: Cluster, liar: string, claims: readonly Claim[]): Statement[] {
   const number = Math.floor(1.8e9 + cluster.world.time / 1000) + 100;
@@ -54,7 +54,7 @@ function inventions(cluster: Cluster, liar: string, claims: readonly Claim[]): S
   });
 }
 
-/** The liar sends its peers the statements that the claims invent. */
+/** Makes the dishonest party send its peers the invented statements that belong to `claims`. */
 export function invent(cluster: Cluster, liar: string, claims: readonly Claim[]): void {
   const statements = inventions(cluster, liar, claims);
   const context = cluster.at(liar).running?.context;
@@ -63,12 +63,15 @@ export function invent(cluster: Cluster, liar: string, claims: readonly Claim[])
 }
 
 export class Adversary implements Distortion {
-  /** False values, by the names of their fields. */
+  /** The false values to send, keyed by field name. */
   readonly lies = new Map<string, unknown>();
   readonly #claims = new Set<Claim>();
-  /** All statements that it has heard, to replay them. */
+  /** All statements that this party has received. They are kept for replays. */
   readonly #heard: Statement[] = [];
-  /** Proposed policy changes, by the id that they have with each possible initiator. */
+  /**
+   * The proposed policy changes, keyed by request id. The id depends on the initiator, so each change has one
+   * entry per party.
+   */
   readonly #changes = new Map<string, { readonly from: string; readonly request: Uint8Array }>();
   #party = '';
   garblesUntil = 0;
@@ -91,7 +94,10 @@ export class Adversary implements Distortion {
     invent(this.#cluster, party, claims);
   }
 
-  /** Resolves when the silence begins: now, or in place of the first message of that round. */
+  /**
+   * Makes the party fall silent, either immediately or at its first message of `round`. Resolves when the
+   * silence begins.
+   */
   fallSilent({ round, millis }: Step<'withhold'>): Promise<void> {
     return new Promise((resolve) => {
       const pull = (): void => {
@@ -110,7 +116,8 @@ export class Adversary implements Distortion {
     if (time < this.#silentUntil) return [];
     if (time < this.garblesUntil) return this.#liar.says(sent);
     const message = this.#claims.size > 0 && sent instanceof Uint8Array ? controlIn(sent) : undefined;
-    // A changed request is another request, which the party could as well have made.
+    // Requests are not falsified. A changed request is just another request, which the party could have made
+    // honestly.
     if (message === undefined || message.subject === 'request') return [sent];
     try {
       if (message.subject === 'statements')
@@ -122,7 +129,7 @@ export class Adversary implements Distortion {
         ];
       return [frameOf({ ...message, body: this.#falsified(message.body) } as ControlMessage)];
     } catch {
-      // The schema of this message does not allow the lie.
+      // The message's schema does not allow the false value, so send the original.
       return [sent];
     }
   }
@@ -150,14 +157,14 @@ export class Adversary implements Distortion {
   }
 
   /**
-   * A minority claims that a policy change is in force which has ended otherwise, with its approvals and a
-   * forged record.
+   * Makes a minority of the parties claim that a policy change has taken effect, although its request did not
+   * succeed. As evidence, they send the change's approvals and a forged gate record.
    */
   #handOn(id: string): void {
     const change = this.#changes.get(id);
     const { plan, trace } = this.#cluster;
     const { dishonest } = plan;
-    // The smallest cluster that any party may have in its file.
+    // The smallest set of parties that any party may have in its cluster file.
     const parties = foundersOf(plan).filter((party) => !trace.last('left', { party }));
     if (change === undefined) return;
     const approvals = this.#heard.flatMap((each) =>
@@ -178,8 +185,9 @@ export class Adversary implements Distortion {
   }
 
   /**
-   * Withholds prohibitions, forges their liftings, shows each peer another lifting of its own, and replays an
-   * old statement.
+   * Falsifies a list of statements. Depending on the claims, this withholds freezes and suspensions, forges
+   * liftings of them, and sends different peers different versions of this party's own liftings. It also
+   * replays one old statement.
    */
   #falseStatements({ statements: truth, first }: ControlBody<'statements'>): Statement[] {
     const { dice } = this.#cluster.world;

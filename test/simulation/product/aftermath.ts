@@ -1,6 +1,7 @@
 /**
- * The end of every history. All faults stop, and the dishonest parties turn honest. Approvers work off what
- * their consoles show, and operators repair the keys by the manual. Then each key must sign.
+ * The final phase of every run. All failures stop, and the dishonest parties become honest. Approvers process
+ * the requests that their consoles show, and operators repair the keys as the manual describes. Then each key
+ * must be able to sign.
  */
 import { AwaitedApprovers } from '#src/endpoints/console/awaited.js';
 import { listRequests } from '#src/service/open-requests.js';
@@ -16,13 +17,15 @@ import { deletionOf, holdersOf, intactHolders, quorumOf, satisfies, sharingOf } 
 import { DAY, KEYS, MINUTE, SECOND } from './plan.js';
 import type { Site } from './site.js';
 
-/** Peers let an initiator wait for less than this when its reservations have kept them from a key. */
+/**
+ * An upper bound on how long peers delay an initiator whose reservations have blocked them from using a key.
+ */
 const BACK_OFF_MILLIS = 45 * MINUTE;
 
 export async function aftermath(cluster: Cluster): Promise<void> {
   const { sites, world, trace } = cluster;
   await stopFaults(cluster);
-  // The trace has the reason.
+  // Stop here if a daemon has not started. The trace already contains the reason.
   if (sites.some(({ running }) => running === undefined)) return;
   await noteStatus(cluster);
   await confirmRecoveryKeys(cluster);
@@ -35,11 +38,12 @@ export async function aftermath(cluster: Cluster): Promise<void> {
   await settlePayments(cluster, () => finishRequests(cluster));
   await alignPolicies(cluster);
   await endSchedules(cluster);
-  // Daily limits begin anew, and deleted keys are erased.
+  // Wait until daily limits have been reset, and until deleted keys have been erased.
   await world.sleep(1.1 * DAY);
   await probeApprovers(cluster, ignored);
   if (trace.actions().includes('delete')) {
-    // Daemons try deferred statements every minute until they restart. A week of that would take too long.
+    // Restart the daemons first. Until a restart, they retry deferred statements every minute, and simulating
+    // a week of that would take too long.
     if (hasClaimed(cluster, 'invented')) for (const site of sites) await site.withoutDaemon(async () => {});
     await world.sleep(7 * DAY);
   }
@@ -94,7 +98,7 @@ async function noteStatus(cluster: Cluster): Promise<void> {
   }
 }
 
-/** Where `status` names a problem with the recovery key, the operator runs `backup setup`. */
+/** Runs `backup setup` at each party whose `status` reports a problem with the recovery key. */
 async function confirmRecoveryKeys(cluster: Cluster): Promise<void> {
   for (const site of cluster.sites)
     if ((await site.command('status')).backups.problems?.some((problem) => problem.includes('recovery key')))
@@ -102,9 +106,12 @@ async function confirmRecoveryKeys(cluster: Cluster): Promise<void> {
 }
 
 /**
- * Where `status` names a difference, the operator installs the agreed approval policy by hand. A procedure
- * that was given up or undone can leave that policy without the console of a party, or with too few approvers
- * to change it. All operators then install one that has them, as the manual says.
+ * Installs the agreed approval policy by hand at each party whose `status` reports a different policy at a
+ * peer.
+ *
+ * After an abandoned or reverted procedure, the agreed policy may lack a party's console, or have too few
+ * approvers to change it. In that case, all operators install a policy with the missing consoles and
+ * approvers, as the manual says.
  */
 async function alignPolicies(cluster: Cluster): Promise<void> {
   const { sites, agreedPolicy } = cluster;
@@ -124,13 +131,16 @@ async function alignPolicies(cluster: Cluster): Promise<void> {
   cluster.agreedPolicy = text;
 }
 
-/** Whether dishonest parties have made a claim that begins like this. */
+/** Whether the plan has dishonest parties make a claim whose name begins with `start`. */
 const hasClaimed = ({ plan }: Cluster, start: string): boolean =>
   plan.steps.some((step) => step.action === 'lie' && step.claims.some((claim) => claim.startsWith(start)));
 
 /**
- * The operators ignore the parties that have invented suspensions. Returns these parties. A lifting makes
- * room for what honest peers have relayed beyond their quota, so it may take several rounds.
+ * If suspensions were invented, the operators lift them and ignore the dishonest parties. Returns the ignored
+ * parties.
+ *
+ * This can take several rounds. Honest peers may have relayed more invented suspensions than their quota
+ * allows, and each lifting frees quota for more of those.
  */
 async function overruleLiars(cluster: Cluster): Promise<string[]> {
   const { sites, trace, world } = cluster;
@@ -147,7 +157,9 @@ async function overruleLiars(cluster: Cluster): Promise<string[]> {
   return liars;
 }
 
-/** Lifts each suspension where it was given, and then at each party what is left. */
+/**
+ * Lifts each suspension at the party that issued it, and then lifts any remaining suspensions at every party.
+ */
 async function liftSuspensions(cluster: Cluster): Promise<void> {
   for (const suspension of cluster.trace.all('prohibited', { what: 'suspension' }))
     await succeeds(cluster, suspension.party, lift(cluster, cluster.at(suspension.party), suspension));
@@ -158,8 +170,9 @@ async function liftSuspensions(cluster: Cluster): Promise<void> {
 }
 
 /**
- * Each approver whom a suspension or a lifting has named approves a proposal at every console. It is then
- * cancelled. The `ignored` parties first try again to suspend everybody.
+ * Checks that approvals count again after a suspension. Each approver who may have been named in a suspension
+ * or a lifting approves a policy proposal at every console, and the proposal is then cancelled. Before that,
+ * the `ignored` parties try once more to suspend everybody.
  */
 async function probeApprovers(cluster: Cluster, ignored: readonly string[]): Promise<void> {
   const { sites, trace, world } = cluster;
@@ -197,12 +210,12 @@ async function probeApprovers(cluster: Cluster, ignored: readonly string[]): Pro
 }
 
 /**
- * Approvers come back until the requests have ended, since a policy change voids their approvals. The rest is
- * cancelled.
+ * Lets approvers approve repeatedly until all requests have finished, because a policy change invalidates
+ * earlier approvals. Requests that are still open at the deadline are cancelled.
  */
 async function finishRequests(cluster: Cluster): Promise<void> {
   const { sites, world, trace } = cluster;
-  // A schedule keeps making requests.
+  // Wait only for the requests that exist already, because a refresh schedule keeps creating new ones.
   const earlier = new Set(trace.all('requested').map(({ id }) => id));
   const openAt = async (site: Site): Promise<RequestDescription[]> =>
     (await site.command('requests', { from: site.name })).requests.filter(({ id }) => earlier.has(id));
@@ -245,7 +258,7 @@ async function approveShown(cluster: Cluster, round: number): Promise<void> {
   for (const give of approvals) await give();
 }
 
-/** Waits until each schedule has refreshed all keys, and switches it off. */
+/** Waits until each refresh schedule has refreshed all keys, and then switches the schedule off. */
 async function endSchedules(cluster: Cluster): Promise<void> {
   const { sites, world } = cluster;
   const end = world.time + BACK_OFF_MILLIS;
@@ -285,7 +298,7 @@ async function probe(cluster: Cluster, key: (typeof KEYS)[number]): Promise<void
     });
   if (isDeleted || !satisfies(intact, before)) return;
   const failures = new Set<string>();
-  /** Asks at one of `parties` after the other, until the operation is done. */
+  /** Tries the operation at each of `parties` in turn. Returns true as soon as it succeeds. */
   const tryAt = async (parties: readonly string[], call: Omit<Call, 'party'>): Promise<boolean> => {
     for (const party of parties) {
       const accepted = (id: string): void =>
@@ -326,20 +339,22 @@ async function probe(cluster: Cluster, key: (typeof KEYS)[number]): Promise<void
     ) && (await tryAt(intact, { operation: 'terms', fields: wanted }));
   await restoreAttributes();
   const lost = holdersOf(before).filter((party) => !intact.includes(party));
-  // A party can get a key until it has left all cluster files.
+  // Drop a lost holder from the key only if it has left all cluster files. Until then, it can get a new
+  // share.
   const left = lost.filter((party) => !cluster.at(party).isMember);
   const repair = { lost, remove: left.length > 0 ? left : undefined };
   if (lost.length > 0 && (await tryAt(intact, { operation: 'reshare', fields: repair })))
     await restoreAttributes();
   const { policy } = sharingOf(trace, key)!;
-  // The freeze of an operator comes back with the share.
+  // An operator's freeze applies again when the party gets its share back, so lift it.
   for (const party of lost.filter((each) => !left.includes(each))) {
     const { keys } = await cluster.at(party).command('keys');
     if (keys.find(({ keyId }) => keyId === cluster.idOf(key))?.frozen?.operators.includes(party))
       await lift(cluster, cluster.at(party), { what: 'freeze', subject: key });
   }
 
-  // Every holder signs once. The amount fits into the smallest daily limit that often.
+  // Every holder takes part in at least one signing. The amount is small enough for all these payments to fit
+  // into the lowest daily limit.
   const unproven = new Set(holdersOf(policy));
   for (const party of unproven) {
     const quorum = quorumOf(policy, [party], [...new Set([...unproven, ...holdersOf(policy)])]);

@@ -1,4 +1,7 @@
-/** What approvers do at consoles, and operators beside them: approve, reject, suspend, freeze and lift. */
+/**
+ * The actions of simulated approvers at their consoles, and the corresponding commands of operators: approve,
+ * reject, suspend, freeze and lift.
+ */
 import { asMpcError } from '#src/core/errors.js';
 import { challengeFor, freezeChallengeFor } from '#src/endpoints/console/challenge.js';
 import {
@@ -21,7 +24,10 @@ const signedBy = (
   ...PASSKEYS.get(person)!.sign(challenge, { origin: originOf(name) }),
 });
 
-/** Whether the daemon has accepted a command. A bug is a finding. */
+/**
+ * Returns whether the daemon accepted a command. An error with the code `BUG` is also recorded in the trace,
+ * where it counts as a violation.
+ */
 export async function succeeds(cluster: Cluster, party: string, command: Promise<unknown>): Promise<boolean> {
   try {
     await command;
@@ -54,7 +60,10 @@ function decide(
 export const approve = (cluster: Cluster, site: Site, approver: string, id: string): Promise<unknown> =>
   decide(cluster, site, approver, id, 'approved');
 
-/** Two approvers, from `first` on, approve at two consoles where the request waits. */
+/**
+ * Lets two approvers, starting with `first`, approve the request at two different consoles at which it is
+ * waiting.
+ */
 export function approveByTwo(cluster: Cluster, id: string, first = ''): void {
   const consoles = cluster.sites.filter(({ running, name, policy }) => {
     const listed = running && findRequest(running.daemon, name, id);
@@ -68,9 +77,7 @@ export function approveByTwo(cluster: Cluster, id: string, first = ''): void {
   }
 }
 
-/**
- * The approver uses their passkey at a console for the first time, as far as the approval policy there knows.
- */
+/** Enrols an approver's passkey at a console whose approval policy does not know that passkey yet. */
 export const enrol = (site: Site, person: string): Promise<unknown> =>
   site.call(({ context }) => {
     const { passkey } = PASSKEYS.get(person)!;
@@ -79,13 +86,19 @@ export const enrol = (site: Site, person: string): Promise<unknown> =>
     return site.command('enrol', { person, passkey, proof });
   });
 
-/** The suspensions or freezes that some party has stored, and that nobody has lifted everywhere. */
+/**
+ * Returns the suspensions or freezes that at least one party has stored, and that have not been lifted
+ * cluster-wide.
+ */
 export const standing = ({ trace }: Cluster, what: Fact<'prohibited'>['what']): Fact<'prohibited'>[] =>
   trace
     .all('prohibited', { what })
     .filter(({ name }) => trace.last('heard', { name }) && !trace.last('lifted', { name, isLocal: false }));
 
-/** Returns the name of the prohibition. Throws if the daemon does not accept it. */
+/**
+ * Issues a prohibition (a rejection, suspension or freeze) by running `act`, records it in the trace, and
+ * returns its name. Throws if the daemon does not accept it.
+ */
 async function prohibit(
   cluster: Cluster,
   prohibition: Omit<Observation<'prohibited'>, 'type'>,
@@ -139,8 +152,8 @@ export const freeze = (cluster: Cluster, site: Site, subject: string, by?: strin
   });
 
 /**
- * The operator lifts the suspensions of an approver, or their own freeze of a key. Suspensions from other
- * parties end only here.
+ * Lets the operator of `site` lift the suspensions of an approver, or the operator's own freeze of a key.
+ * Suspensions that other parties issued are lifted only at this party.
  */
 export const lift = (
   cluster: Cluster,

@@ -1,4 +1,4 @@
-/** Operators and applications that ask the service for operations, and wait for their ends. */
+/** Simulates operators and applications that call the service, and wait for the results. */
 
 import { join } from 'node:path';
 import { toHex } from '#src/core/bytes.js';
@@ -14,14 +14,14 @@ import { Disconnected, type Site } from './site.js';
 export interface Call {
   readonly party: string;
   readonly operation: OperationName;
-  /** As the trace names it. */
+  /** The key's name in the trace. */
   readonly key?: string;
   readonly message?: Message;
   readonly fields?: Pick<Observation<'called'>, 'add' | 'remove' | 'quorum'> &
     Readonly<Record<string, unknown>>;
   readonly isDurable?: boolean;
   readonly byClient?: boolean;
-  /** Told the id of the request. */
+  /** Called with the request id once the daemon has accepted the request. */
   readonly accepted?: ((id: string) => void) | undefined;
 }
 
@@ -33,7 +33,10 @@ export function newMessage(cluster: Cluster, fields: Omit<Message, 'number'>): M
   return message;
 }
 
-/** Makes the call, and returns its end. The caller of a durable request comes back after each restart. */
+/**
+ * Makes the call, and returns its result. For a durable request, the caller asks for the result again after
+ * each restart of the daemon.
+ */
 export async function ask(cluster: Cluster, asked: Call): Promise<Answer> {
   const { party, operation, key, message, fields = {} } = asked;
   const { trace } = cluster;
@@ -56,14 +59,14 @@ export async function ask(cluster: Cluster, asked: Call): Promise<Answer> {
     keys:
       key === undefined ? held.map(({ keyId }) => cluster.nameOf(Buffer.from(keyId).toString('hex'))) : [key],
     quorum: fields.quorum,
-    // A whole new signing policy may add anybody.
+    // A completely new signing policy may add any party.
     add: fields.policy === undefined ? fields.add : cluster.plan.parties,
     remove: fields.remove,
     previous: typeof fields.text === 'string' ? JSON.parse(fields.text).previous : undefined,
     proposed: typeof fields.text === 'string' ? toHex(hash('approval policy', [fields.text])) : undefined,
   });
   const items = message && [{ kind: message.kind, message: bytesOf(message).toString('base64') }];
-  // As it would come over a socket, without undefined fields.
+  // Round-trip through JSON to drop undefined fields, as a call over a socket would.
   const params = JSON.parse(
     JSON.stringify({ ...fields, key: key && cluster.idOf(key), items, detach: asked.isDurable || undefined }),
   );
@@ -87,7 +90,8 @@ export async function ask(cluster: Cluster, asked: Call): Promise<Answer> {
       cluster.note({ type: 'broke', party, reason: `reports a bug: ${error.message}` });
     answer = failureOf(error);
   }
-  // A signature may reach its caller without the observer having seen it on the disk.
+  // Record the effect here if it is missing, because a signature can reach its caller before the observer has
+  // seen it on disk.
   if (message && id && answer.end === 'done' && !trace.last('effect', { id }))
     cluster.note({ type: 'effect', party, id });
   cluster.note({ type: 'answered', party, call, ...answer, id });
@@ -97,8 +101,9 @@ export async function ask(cluster: Cluster, asked: Call): Promise<Answer> {
 const DONE: Answer = { end: 'done', reason: '' };
 
 /**
- * An undecided key operation keeps the code for cheating. Its message and its state tell that the outcome is
- * unknown.
+ * Whether the error means that the outcome is unknown. If a key operation has an unknown outcome because a
+ * party cheated, the error keeps the code for cheating. Only its message and the request's state then show
+ * that the outcome is unknown.
  */
 const isUndecided = ({ code, message }: MpcError): boolean =>
   code === 'UNDECIDED' ||
@@ -129,7 +134,7 @@ async function storedEnd({ world }: Cluster, site: Site, id: string): Promise<An
   }
 }
 
-/** `backup create --all`, and a new off-site copy. */
+/** Simulates `backup create --all`, and then creates a new off-site copy of the backup folder. */
 export async function backUpAll({ world }: Cluster, site: Site): Promise<void> {
   const to = recoveryKeyOf(site.newestRecoveryKey).publicPem;
   for (const { keyId, share } of (await site.command('keys')).keys) {

@@ -1,4 +1,4 @@
-/** The parties of one history, and the trace of what is observed of them. */
+/** The simulated cluster of one run: its parties, and the trace of observations about them. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,9 +14,9 @@ import { type Message, type Observation, Trace } from './model/trace.js';
 import { foundersOf, PARTIES, type Plan, SHAPES } from './plan.js';
 import { Site } from './site.js';
 
-/** Parties that have created their keys and backed them up. */
+/** The state of the parties after they have created their keys and backed them up. */
 export interface Snapshot {
-  /** By the first name of the key. */
+  /** The key ids, keyed by each key's original name. */
   readonly keyIds: ReadonlyMap<string, string>;
   readonly disks: ReadonlyMap<string, Disk>;
 }
@@ -28,20 +28,20 @@ export class Cluster implements Disposable {
   /** The JSON-RPC endpoint of one party, and the chain behind it. */
   readonly endpoint: Endpoint;
   readonly authority: Authority;
-  /** Also those that have not joined yet, or have left. */
+  /** All parties, including those that have not joined yet or have left. */
   readonly allSites: readonly Site[];
   /**
-   * The text of the newest approval policy among the honest parties, unless all operators have gone back to
-   * another.
+   * The text of the approval policy that the parties should have. This is the newest policy among the honest
+   * parties, unless all operators have reverted to another one.
    */
   agreedPolicy: string;
-  /** The texts that have been in force, or were installed by mistake. */
+  /** The texts of all approval policies that have been in force, or were installed by mistake. */
   readonly knownPolicies = new Set<string>();
-  /** A temporary folder, which has the backup folders. */
+  /** A temporary folder that contains the backup folders. */
   readonly folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-simulation-'));
-  /** The messages that callers have made, by their SHA-256. */
+  /** The messages that callers have created, keyed by their SHA-256 hash. */
   readonly messages = new Map<string, Message>();
-  /** Whether all faults have stopped. */
+  /** Whether all simulated failures have stopped. */
   isRepaired = false;
   readonly #removeFolder = (): void => rmSync(this.folder, { recursive: true });
   readonly #keyIds: ReadonlyMap<string, string>;
@@ -65,12 +65,15 @@ export class Cluster implements Disposable {
     this.allSites = parties.map((name) => new Site(name, this, snapshot?.disks.get(name)));
   }
 
-  /** The parties that have joined, and are not switched off for good. */
+  /** The parties that have joined, and have not been shut down permanently. */
   get sites(): readonly Site[] {
     return this.allSites.filter(({ isMember }) => isMember);
   }
 
-  /** The cluster file of a bundle. Once a first holder has left, new keys need all parties. */
+  /**
+   * Returns the cluster configuration for a bundle. If one of the original holders has left, the signing
+   * policy for new keys requires all parties.
+   */
   configOf(bundle: Bundle): ClusterConfig {
     const { holders, policy } = SHAPES[this.plan.shape];
     const parties = bundle.parties.map(({ name }) => name);
@@ -91,7 +94,10 @@ export class Cluster implements Disposable {
     return this.#keyIds.get(key) ?? key;
   }
 
-  /** How the trace names a key: by its first name, or else by its id. */
+  /**
+   * Returns the key's name in the trace: its original name if it is one of the initial keys, and otherwise
+   * its id.
+   */
   nameOf(keyId: string): string {
     return [...this.#keyIds].find(([, id]) => id === keyId)?.[0] ?? keyId;
   }

@@ -1,6 +1,6 @@
 /**
- * Sorts the violations of a history into known and new ones, and shrinks a history to the steps that one of
- * them needs.
+ * Classifies the violations of a run as known or new, and shrinks a plan to the steps that are needed to
+ * reproduce a violation.
  */
 import assert from 'node:assert/strict';
 import { shrink } from '../shrink.js';
@@ -10,11 +10,14 @@ import type { Violation } from './model/guarantees.js';
 import { APPROVERS, describePlan, KEYS, PARTIES, type Plan, planOf } from './plan.js';
 
 export interface Finding extends Pick<Violation, 'check' | 'text'> {
-  /** Its name in the list of known violations. */
+  /** The violation's name in the list of known violations, or undefined if it is new. */
   readonly known: string | undefined;
 }
 
-/** The beginning of the sentence, without names and numbers. */
+/**
+ * Returns the start of the finding's text without names and numbers, so that similar findings compare as
+ * equal.
+ */
 const wordingOf = ({ text }: Finding): string =>
   text
     .replace(new RegExp(`\\b(${[...PARTIES, ...APPROVERS, ...KEYS].join('|')}|[0-9a-f.]+)\\b,?`, 'g'), '')
@@ -23,7 +26,7 @@ const wordingOf = ({ text }: Finding): string =>
 const isSame = (one: Finding, other: Finding): boolean =>
   one.check === other.check && (one.known ?? wordingOf(one)) === (other.known ?? wordingOf(other));
 
-/** The first violation of each kind. */
+/** Returns the run's violations, keeping only the first of each group of similar ones. */
 export function findingsOf({ plan, violations, trace }: History): Finding[] {
   const all = violations.map(({ check, text, fact }): Finding => {
     const losses = trace
@@ -44,7 +47,10 @@ export function findingsOf({ plan, violations, trace }: History): Finding[] {
 export const describeFinding = ({ check, text, known }: Finding): string =>
   `${check}: ${text} [${known ? `known: ${known}` : 'NEW'}]`;
 
-/** Each step without waiting for messages, and with one payment in place of several. */
+/**
+ * Returns the simplifications to try when shrinking a plan: drop presignatures and real sessions, start a
+ * step without waiting for messages, or make one payment instead of several.
+ */
 const simpler = ({ steps }: Plan): ((plan: Plan) => Plan)[] => [
   (plan) => ({ ...plan, presignatures: 0, hasRealSessions: false }),
   ...steps.flatMap((step, at) =>
@@ -57,7 +63,9 @@ const simpler = ({ steps }: Plan): ((plan: Plan) => Plan)[] => [
   ),
 ];
 
-/** The smallest plan that still has the finding, and a report of it. */
+/**
+ * Shrinks the plan as far as possible while it still produces the finding. Returns that plan and a report.
+ */
 export async function explain(
   plan: Plan,
   finding: Finding,
@@ -72,7 +80,9 @@ export async function explain(
   return { least, report: [...describePlan(least), describeFinding(shown)].join('\n') };
 }
 
-/** Fails with the shrunk history if the seed shows a violation that is not known. */
+/**
+ * Simulates the seed. If it produces a violation that is not known, fails with a report of the shrunk plan.
+ */
 export async function assertNothingNew(seed: number): Promise<void> {
   const plan = planOf(seed);
   const finding = findingsOf(await simulate(plan)).find(({ known }) => known === undefined);

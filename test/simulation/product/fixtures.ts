@@ -1,6 +1,6 @@
 /**
- * The passkeys, the recovery keys, the approval policy and the messages of all histories. They are the same
- * in every process.
+ * The passkeys, recovery keys, approval policy and messages that all runs use. They are deterministic, so
+ * they are the same in every process.
  */
 import { createECDH, createHash, createPrivateKey, createPublicKey } from 'node:crypto';
 import { Transaction } from 'micro-eth-signer';
@@ -14,7 +14,9 @@ export const sha256 = (data: string | Uint8Array): Buffer => createHash('sha256'
 export const originOf = (party: string): string =>
   `http://localhost:${9001 + (PARTIES as readonly string[]).indexOf(party)}`;
 
-/** Ed25519 signs without randomness. */
+/**
+ * Derives an approver's passkey from their name. It uses Ed25519, because those signatures are deterministic.
+ */
 function passkeyOf(approver: string): Authenticator {
   const privateKey = ed25519KeyOf(approver);
   const key = createPublicKey(privateKey).export({ type: 'spki', format: 'der' }).toString('base64url');
@@ -26,7 +28,7 @@ function passkeyOf(approver: string): Authenticator {
 
 export const PASSKEYS = new Map<string, Authenticator>(APPROVERS.map((name) => [name, passkeyOf(name)]));
 
-/** A party's recovery keys are numbered from 0. */
+/** Derives the recovery key with this number. A party's recovery keys are numbered from 0. */
 export function recoveryKeyOf(number: number): { readonly privatePem: string; readonly publicPem: string } {
   const pair = createECDH('prime256v1');
   pair.setPrivateKey(sha256(`recovery ${number}`));
@@ -49,7 +51,7 @@ export const FIRST_KEYS = {
   releases: { curve: 'Ed25519', kinds: ['text'] },
 } as const;
 
-/** Only the first is listed at the beginning. */
+/** The recipients of payments. Initially, only the first is on the approval policy's allowlist. */
 export const PAYEES = [`0x${'35'.repeat(20)}`, `0x${'66'.repeat(20)}`] as const;
 
 const consolesOf = (parties: readonly string[]): object =>
@@ -91,7 +93,7 @@ export function firstPolicy(setup: Setup): string {
   });
 }
 
-/** The successor of an approval policy. */
+/** Returns the next version of an approval policy, with `edit` applied. */
 export function editPolicy(text: string, previous: string, edit: Step<'change-policy'>['edit']): string {
   const file: ApprovalPolicy & { tokens: object[] } = JSON.parse(text);
   const { tokens, lists, rules } = file;
@@ -118,14 +120,17 @@ export function editPolicy(text: string, previous: string, edit: Step<'change-po
   return JSON.stringify({ ...file, ...changes[edit], previous });
 }
 
-/** The successor of an approval policy that names the approver, or does not. */
+/**
+ * Returns the next version of an approval policy, with the approver added if `isNamed` is true, and otherwise
+ * removed.
+ */
 export function withApprover(text: string, previous: string, approver: string, isNamed: boolean): string {
   const file: ApprovalPolicy = JSON.parse(text);
   const entry = isNamed ? { passkeys: [PASSKEYS.get(approver)!.passkey] } : undefined;
   return JSON.stringify({ ...file, people: { ...file.people, [approver]: entry }, previous });
 }
 
-/** The successor of an approval policy that has the consoles of these parties. */
+/** Returns the next version of an approval policy, with consoles for exactly these parties. */
 export const withConsoles = (text: string, previous: string, parties: readonly string[]): string =>
   JSON.stringify({ ...JSON.parse(text), consoles: consolesOf(parties), previous });
 

@@ -1,6 +1,6 @@
 /**
- * Somebody who can write to a backup folder adds unconfirmed manifests before a recovery. They must change
- * nothing.
+ * Simulates an attacker who can write to a backup folder, and adds unconfirmed manifests before a recovery.
+ * These manifests must not affect the recovery.
  */
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,10 +15,13 @@ import { isSameSharing } from '#src/protocol/stored-sharing.js';
 import { withoutBackupProofs } from '../stand-ins.js';
 
 /**
- * Reads the folder while it has a forged manifest and backup beside each confirmed manifest. The forgery
- * drops the history, so that the published proofs fit it, and claims other attributes. The real share stands
- * in for a made-up one, whose record would depend on the policy: test/support/backups/folders.ts has such
- * records.
+ * Reads a backup folder after temporarily adding a forged manifest and backup next to each confirmed
+ * manifest.
+ *
+ * The forged record has no `history`, so that the published proofs still match it, and the manifest claims
+ * different key attributes. The forgery uses the real share instead of an invented one, because the record
+ * for an invented share would depend on the signing policy. Such records are in
+ * test/support/backups/folders.ts.
  */
 export async function readWithForgeries(
   folder: string,
@@ -34,7 +37,8 @@ export async function readWithForgeries(
         fingerprint(backup.recipient) === fingerprint(key.recipient),
     );
     if (real === undefined) continue;
-    // A key that has never been refreshed gets a rival of its epoch, and any other a later one.
+    // Doubling gives the forgery the same epoch if the key has never been refreshed (epoch 0), and otherwise
+    // a later epoch.
     const sharing = { ...manifest.sharing, epoch: 2 * manifest.sharing.epoch, history: undefined };
     using share = makeKeyShare(sharing, party, recoverShare(real.backup, key));
     const { number } = manifest.attributes;

@@ -1,6 +1,6 @@
 /**
- * Runs one plan against the product, and has the model judge what was observed. The same plan gives the same
- * result.
+ * Runs one plan against the product, and checks the observed trace against the model. The same plan always
+ * gives the same result.
  */
 import { setMaxListeners } from 'node:events';
 import fs from 'node:fs';
@@ -23,7 +23,8 @@ import { overlapsOf } from './overlaps.js';
 import { KEYS, PARTIES, type Plan, SECOND, SHAPES } from './plan.js';
 import { Disconnected } from './site.js';
 
-// Decoders load their libraries on first use, which takes real time. That must not happen within a history.
+// Decode one message now, because decoders load their libraries on first use. Loading takes real time, which
+// must not pass during a simulated run.
 const { G } = replaceGroup(curveByName('secp256k1'));
 await addressesOf(G);
 await decodeMessage('ethereum', bytesOf({ number: 0, kind: 'ethereum', amount: 1, payee: PAYEES[0] }), {
@@ -31,7 +32,7 @@ await decodeMessage('ethereum', bytesOf({ number: 0, kind: 'ethereum', amount: 1
   key: signingKeyOf(G, undefined),
   path: [],
 });
-// No real power fails here.
+// Skip real `fsync` calls, because the real files never have to survive a power cut.
 Object.assign(fs, { fsyncSync: () => {} });
 syncBuiltinESMExports();
 setMaxListeners(0);
@@ -41,7 +42,7 @@ export interface History {
   readonly trace: Trace;
   readonly violations: readonly Violation[];
   readonly overlaps: readonly string[];
-  /** All records, messages and observations, if they were asked for. */
+  /** All records, messages and observations. The list is empty unless logging was requested. */
   readonly log: readonly string[];
 }
 
@@ -49,7 +50,8 @@ export async function simulate(plan: Plan, { told = false } = {}): Promise<Histo
   using cluster = new Cluster(plan, await snapshotOf(plan), told);
   const { world, sites, trace, folder } = cluster;
   const actions = new Actions(cluster);
-  // The shares are due as soon as a party has a schedule.
+  // Start the clock late enough that the shares are due for a refresh as soon as a party has a refresh
+  // schedule.
   world.time = 2 * REFRESH_MILLIS;
   for (const site of sites) {
     site.installPolicy(cluster.agreedPolicy);
@@ -99,8 +101,9 @@ async function snapshotOf(plan: Plan): Promise<Snapshot> {
 }
 
 /**
- * Undefined if the treasury's public key is no point of the real curve, too: Ethereum's library would give it
- * no address.
+ * Creates the initial keys, and returns a snapshot. Returns undefined if the treasury's simulated public key
+ * is not also a valid point on the real curve, because the Ethereum library could not derive an address from
+ * it.
  */
 async function createKeys(cluster: Cluster): Promise<Snapshot | undefined> {
   const { sites, world } = cluster;

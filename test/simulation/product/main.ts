@@ -1,4 +1,7 @@
-/** Simulates the whole product: test/README.md. Exits with 1 if there is a violation that is not known. */
+/**
+ * The command that simulates the whole product (see test/README.md). It exits with status 1 if it finds a
+ * violation that is not known.
+ */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
@@ -56,7 +59,10 @@ function numberOf(option: Numeric, otherwise: number): number {
     : refuse(`${option} must be a whole number from 1 to 999999999, not "${value}"`);
 }
 
-/** The first `count` seeds from `from` on whose plans have all actions of one of the groups in `--with`. */
+/**
+ * Returns the first `count` seeds, starting at `from`, whose plans contain all actions of one of the groups
+ * in `--with`.
+ */
 function chooseSeeds(from: number, count: number): number[] {
   const groups = values.with?.split(',').map((group) => group.split('+')) ?? [[]];
   const unknown = groups.flat().find((name) => !ACTIONS.some((action) => action === name));
@@ -129,7 +135,8 @@ async function search(seeds: readonly number[], processes: number): Promise<bool
   return size === 0;
 }
 
-// An exit removes the temporary folder of the running history, and a fatal signal does not.
+// Turn these signals into a normal exit. The exit handler removes the temporary folder of the current run,
+// but it does not run if a signal kills the process.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(130));
 
 if (process.send !== undefined) {

@@ -1,4 +1,6 @@
-/** Turns what one party records and stores into observations for the model. It judges nothing. */
+/**
+ * Turns what one party records and stores into observations for the model. All checks are left to the model.
+ */
 
 import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { freezesOf } from '#src/party/freezes/freezes.js';
@@ -21,11 +23,13 @@ const CHANGES: ReadonlySet<AuditEvent['event']> = new Set([
 export class Observer {
   readonly #machine: Machine;
   readonly #cluster: Cluster;
-  /** What was last noted of each key, each request, and the approval policy. */
+  /**
+   * The last observed state of each key, each request and the approval policy. It is used to detect changes.
+   */
   readonly #noted = new Map<string, string>();
   /**
-   * The request behind each policy hash, each `KEY EPOCH`, and the attributes that are being stored for each
-   * key.
+   * The id of the request that caused each change. The map's keys are policy hashes, `KEY EPOCH` for
+   * sharings, and key ids for attributes that are being stored.
    */
   readonly #causes = new Map<string, string | undefined>();
   #isOutdated = false;
@@ -37,7 +41,8 @@ export class Observer {
       const request = cluster.trace.last('requested', { id: options.operation.slice(0, 64) });
       if (request === undefined || request.operation === 'sign') return await honest(options, body);
       this.look();
-      // The sessions of one attempt are named by the id, the number of the attempt, and more.
+      // A session's name begins with the request id and the attempt number, so this detects the first session
+      // of each attempt.
       if (this.#isNew(request.id, Number.parseInt(options.operation.slice(64), 10)))
         cluster.note({ type: 'began', party: machine.self, id: request.id });
       return await honest(options, body).finally(() => this.#lookSoon());
@@ -59,7 +64,7 @@ export class Observer {
   recorded(event: AuditEvent): void {
     const cluster = this.#cluster;
     const party = this.#machine.self;
-    // Throws for a record that the real log refuses.
+    // Encode the record only to validate it. This throws if the real audit log would refuse the record.
     recordLine(event, startOf(party), new Date(0));
     if (CHANGES.has(event.event)) this.#lookSoon();
     if (event.event === 'requested') this.#requested(event);
@@ -79,7 +84,8 @@ export class Observer {
       cluster.note({ type: 'frozen', party, key: cluster.nameOf(event.key) });
     if (event.event === 'suspension' && event.suspended) {
       const author = /^relayed for (\w+)/.exec(event.reason ?? '')?.[1] ?? event.by;
-      // After the loss of its machine, an author gets back only a suspension that had reached a peer.
+      // After losing its machine, the party that issued a suspension can get it back only if it had reached a
+      // peer.
       const { trace } = cluster;
       const lost = trace.last('lost', { party })?.n ?? -1;
       const mayArrive = ({ name, n }: Fact<'prohibited'>): boolean =>
@@ -96,8 +102,8 @@ export class Observer {
   }
 
   /**
-   * No record says that a peer has told of its operator's freeze, so this looks for that after each message
-   * with statements.
+   * Called after each message with statements. Checks whether a peer has reported a freeze by its own
+   * operator, because no audit record shows that.
    */
   heardStatements(): void {
     const { life, self } = this.#machine;
@@ -110,14 +116,15 @@ export class Observer {
   }
 
   /**
-   * Notes what has changed of the approval policy and the keys. Looking does not count as a read of a failing
-   * disk.
+   * Adds any changes of the approval policy and the keys to the trace. A simulated disk failure is suspended
+   * meanwhile, so that it does not affect or count these reads.
    */
   look(): void {
     const machine = this.#machine;
     const { life, self: party, diskFault } = machine;
     if (life === undefined) return;
-    // The release of a recovered key has no record.
+    // Also check the list of recovering keys, because no audit record shows that a recovered key has been
+    // released for use.
     if (!this.#isNew('recovering', recoveryStateOf(life.context.store).keys) && !this.#isOutdated) return;
     this.#isOutdated = false;
     const cluster = this.#cluster;
@@ -145,7 +152,8 @@ export class Observer {
       const id = this.#isNew(`attributes ${keyId}`, [name, kinds, state, awaitsAttributes])
         ? this.#causes.get(keyId)
         : undefined;
-      // A request can change the attributes of a manifest before they are verified.
+      // A request can change attributes that came from a backup manifest, even before they have been
+      // verified.
       const isRequested = id !== undefined && !recoveryStateOf(life.context.store).lacksAttributes(keyId);
       const attributes = awaitsAttributes && !isRequested ? undefined : { name, kinds, state };
       this.#causes.delete(keyId);
@@ -227,7 +235,9 @@ export class Observer {
       this.#whenStored(() => this.#cluster.note({ type: 'heard', party: this.#machine.self, name }));
   }
 
-  /** Calls `stored` once the last record is on the disk, unless the daemon ends or the disk fails first. */
+  /**
+   * Calls `stored` once the latest audit record is on disk, unless the daemon exits or the disk fails first.
+   */
   #whenStored(stored: () => void): void {
     const machine = this.#machine;
     const { life } = machine;

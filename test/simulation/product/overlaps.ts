@@ -1,7 +1,13 @@
-/** Counts in how many histories two actions were under way at the same time, so that gaps in the mix show. */
+/**
+ * Counts the runs in which two actions were in progress at the same time. This shows which combinations the
+ * simulation does not cover.
+ */
 import { ACTIONS, type Action } from './plan.js';
 
-/** A request until its end, a prohibition until its lifting, or a fault until its repair. In milliseconds. */
+/**
+ * The time span of an action, in milliseconds. It lasts until a request finishes, a freeze or suspension is
+ * lifted, or a failure is repaired.
+ */
 export interface Span {
   readonly action: Action;
   readonly from: number;
@@ -10,7 +16,7 @@ export interface Span {
 
 const pairOf = (one: Action, other: Action): string => [one, other].sort().join(' + ');
 
-/** The pairs of actions that overlap in one history. */
+/** Returns the pairs of actions that overlap in one run. */
 export const overlapsOf = (spans: readonly Span[]): string[] => [
   ...new Set(
     spans.flatMap((one, i) =>
@@ -23,7 +29,7 @@ export const overlapsOf = (spans: readonly Span[]): string[] => [
   ),
 ];
 
-/** A table of the counts, and the pairs that have never overlapped. */
+/** Formats a table of the counts, followed by the pairs that have never overlapped. */
 export function overlapReport(counts: ReadonlyMap<string, number>): string[] {
   const cell = (count: number | undefined): string =>
     (count === undefined ? '.' : count > 999 ? '1k+' : `${count}`).padStart(4);

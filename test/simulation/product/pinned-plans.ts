@@ -1,6 +1,6 @@
 /**
- * Histories that have once found a bug. They are written out, since each new action changes what a seed
- * draws.
+ * Plans that have found a bug in the past. They are written out in full, because adding an action changes the
+ * plan that a seed produces.
  */
 import type { Plan, Step } from './plan.js';
 
@@ -30,7 +30,7 @@ const SETUP = {
   latency: undefined,
 } as const;
 
-/** Durable payments meet hanging disks, of peers and of their initiators. */
+/** Plans in which disks hang during durable payments, both at peers and at the initiators. */
 export const HANGING_DISKS: readonly Plan[] = [
   {
     ...SETUP,
@@ -134,7 +134,9 @@ const TWO_OF_THREE = {
   refreshesAllKeys: true,
 } as const;
 
-/** A payment through JSON-RPC while reads fail for a moment, after so many that succeed. */
+/**
+ * A plan with one JSON-RPC payment, during which disk reads fail briefly after `successes` successful reads.
+ */
 export const failedRead = (successes: number): Plan => ({
   ...TWO_OF_THREE,
   steps: [
@@ -144,8 +146,8 @@ export const failedRead = (successes: number): Plan => ({
 });
 
 /**
- * Tools that take their nonces from the endpoint, beside payments whose nonces the daemon chooses. In each,
- * one payment is mined.
+ * Plans that mix tools that take their nonces from the endpoint with payments whose nonces the daemon
+ * chooses. In each plan, exactly one payment is mined.
  */
 export const TOOLS_NONCES: Readonly<Record<string, Plan>> = {
   'a rerun after a lower nonce has become free': {

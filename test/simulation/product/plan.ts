@@ -1,7 +1,7 @@
 /**
- * The plan of a history: a cluster and a list of steps, both drawn from the seed. Each seed uses only a few
- * of the actions, so that these meet often (swarm testing). No step refers to another: any of them can be
- * left out.
+ * Generates the plan of a run from its seed: a cluster and a list of steps. Each seed uses only a few of the
+ * actions, so that those actions often overlap (swarm testing). No step refers to another, so any step can be
+ * removed when a plan is shrunk.
  */
 import { Dice } from '../world.js';
 import { CALLER_DRAWS, CHAIN_AREAS, CHAIN_NEEDS, NODE_DRAWS } from './chain/draws.js';
@@ -15,8 +15,8 @@ export const MINUTE = 60 * SECOND;
 export const DAY = 24 * 60 * MINUTE;
 
 /**
- * The signing policies, with the number of their holders, and how many of these can be dishonest without
- * satisfying them.
+ * The signing policies. `holders` is the number of holders, and `tolerates` is how many of them can be
+ * dishonest without forming a quorum.
  */
 export const SHAPES = {
   '2 of 3': { holders: 3, tolerates: 1, policy: { threshold: 2, of: PARTIES.slice(0, 3) } },
@@ -29,7 +29,7 @@ export interface Setup {
   readonly shape: keyof typeof SHAPES;
   /** The holders, and in some clusters a party that holds no key yet. */
   readonly parties: readonly string[];
-  /** The last of them, if the cluster file lists it only after `add-party`. */
+  /** The last entry of `parties`, if it joins the cluster file only through an `add-party` step. */
   readonly newcomer?: string | undefined;
   readonly dishonest: readonly string[];
   readonly approval: 'policy' | 'auto';
@@ -39,7 +39,7 @@ export interface Setup {
   readonly refreshesAllKeys: boolean;
   readonly presignatures: number;
   readonly hasRealSessions: boolean;
-  /** The time of a message in milliseconds. Undefined: each has its own. */
+  /** The delay of every message, in milliseconds. If undefined, each message gets a random delay. */
   readonly latency: number | undefined;
 }
 
@@ -51,8 +51,8 @@ const NEWER = { number: 1_000, unverified: false } as const;
 const LONG_AGO = '2001-01-01T00:00:00.000Z';
 
 /**
- * What dishonest parties can claim: false values, or functions of the true ones, for these fields of any
- * control message.
+ * The false claims that dishonest parties can make. Each claim maps field names to false values, or to
+ * functions of the true values. It applies to those fields in any control message.
  */
 export const CLAIMS = {
   'another name': { ...NEWER, name: 'vault' },
@@ -64,12 +64,13 @@ export const CLAIMS = {
   },
   'no share': { held: 'none', shares: [] },
   'lost attributes': { held: 'lost', confirmed: 1_000 },
-  // These three are made with statements: see `Adversary`.
+  // The next three claims are made with statements instead of fields: see `Adversary`.
   'nobody is suspended': {},
   'everybody is suspended': {},
   'nothing is frozen': {},
   'nothing was spent': { sums: [] },
-  // Statements in the names of others, which nobody can check.
+  // The remaining claims are statements in the names of other parties, with signatures that nobody can
+  // verify.
   'invented suspensions': {},
   'invented freezes': {},
   'invented liftings': {},
@@ -79,7 +80,8 @@ export type Claim = keyof typeof CLAIMS;
 type Draw = (dice: Dice, setup: Setup, longest: number) => object;
 
 /**
- * How operators follow a procedure: with a `pause` between its steps, and a longer one `after` so many steps.
+ * How fast operators follow a procedure. They wait `pause` milliseconds between steps, and may have one
+ * longer `interruption` after a given number of steps.
  */
 export interface Pace {
   readonly pause: number;
@@ -96,9 +98,15 @@ const duration = (dice: Dice): { millis: number } => ({
 });
 const key = (dice: Dice): { key: string } => ({ key: dice.oneIn(4) ? 'releases' : 'treasury' });
 const approver = (dice: Dice): { approver: string } => ({ approver: dice.pick(APPROVERS) });
-/** Chooses among what exists at that moment, such as open requests: 0 is the newest. */
+/**
+ * Draws an index into the candidates, such as open requests, that exist when the step runs. Index 0 is the
+ * newest.
+ */
 const choice = (dice: Dice): { choice: number } => ({ choice: dice.pick([0, 0, 0, 1, 2]) });
-/** Two approvers approve the request after `approveAfter`, if it waits for them. */
+/**
+ * Draws the common parameters of a request. If it needs approvals, two approvers approve it after
+ * `approveAfter` milliseconds.
+ */
 const request = (dice: Dice): { approver: string; approveAfter: number | undefined; isDurable: boolean } => ({
   ...approver(dice),
   approveAfter: dice.pick([500, 500, 500, SECOND, 4 * SECOND, 15 * SECOND, undefined]),
@@ -122,7 +130,7 @@ const pace = (dice: Dice, _: Setup, longest: number): Pace => ({
 const DRAWS = {
   pay: (dice, { parties }) => ({
     ...request(dice),
-    /** In tenths of an ether. The daily limit is 10 at first. */
+    /** The amount in tenths of an ether. The initial daily limit is 10 in these units. */
     amount: dice.pick([1, 1, 4, 6, 6, 6, 10, 30, 30, 90]),
     payee: dice.oneIn(6) ? 1 : 0,
     count: dice.pick([1, 1, 1, 1, 1, 3]),
@@ -131,8 +139,9 @@ const DRAWS = {
     cosigner: dice.oneIn(3) ? dice.pick(parties) : undefined,
   }),
   /**
-   * The daemon is down for `millis`, and a peer may propose another payee meanwhile. An application keeps
-   * trying, and so pays the newest payee in the daemon's first moment.
+   * The daemon is down for `millis`, and a peer may propose a different recipient in the meantime. An
+   * application keeps retrying, so its payment to the newest recipient arrives immediately after the daemon
+   * starts.
    */
   'pay-at-start': (dice) => ({
     millis: dice.pick([10 * SECOND, 40 * SECOND, 150 * SECOND]),
@@ -144,7 +153,9 @@ const DRAWS = {
   reject: (dice) => ({ ...approver(dice), ...choice(dice) }),
   cancel: choice,
   suspend: (dice) => ({ ...approver(dice), by: dice.oneIn(2) ? dice.pick(APPROVERS) : undefined }),
-  /** With `isHere` at the party of the step, and otherwise where the suspension was given. */
+  /**
+   * Lifts a suspension: at the step's party if `isHere` is true, and otherwise at the party that issued it.
+   */
   reinstate: (dice) => ({ ...choice(dice), isHere: dice.oneIn(3) }),
   freeze: (dice) => ({ ...key(dice), by: dice.oneIn(3) ? undefined : dice.pick(APPROVERS) }),
   unfreeze: (dice) => ({ ...request(dice), ...choice(dice) }),
@@ -177,7 +188,7 @@ const DRAWS = {
   reshare: (dice, setup) => ({ ...request(dice), ...key(dice), change: holderChange(dice, setup) }),
   'reshare-all': (dice, setup) => ({ ...request(dice), change: holderChange(dice, setup) }),
   'back-up': () => ({}),
-  // From here on, the procedures of procedures.ts, and losses.
+  // The following actions are the procedures of procedures.ts, and losses of machines.
   'install-policy': (dice, ...rest) => ({
     ...pace(dice, ...rest),
     ...approver(dice),
@@ -198,7 +209,10 @@ const DRAWS = {
   'new-ca': pace,
   'replace-recovery-key': pace,
   'lose-and-restore': (dice) => ({ ...duration(dice), hasNewCa: dice.oneIn(4) }),
-  /** The off-site copies are from the beginning, or from the party's last `back-up`. */
+  /**
+   * Recovers from stale off-site copies. They date from the start of the run, or from the party's last
+   * `back-up` step.
+   */
   'lose-and-restore-stale': (dice, ...rest) => ({
     ...duration(dice),
     ...pace(dice, ...rest),
@@ -207,7 +221,7 @@ const DRAWS = {
   'lose-and-reshare': duration,
   'lose-all': (dice) => ({ ...duration(dice), onlyQuorum: dice.oneIn(2) }),
   ...CALLER_DRAWS,
-  // From here on, faults.
+  // All remaining actions are failures.
   kill: duration,
   crash: (dice) => ({
     ...duration(dice),
@@ -229,7 +243,10 @@ const DRAWS = {
   'stall-disk': (dice) => ({ millis: dice.pick([10 * SECOND, 5 * MINUTE]) }),
   'jump-clock': (dice) => ({ ...duration(dice), days: dice.pick([-30, -1, 0.01, 2, 30, 30]) }),
   lie: (dice) => ({ claims: distinct(dice, 3, Object.keys(CLAIMS) as Claim[]) }),
-  /** At once, or from a last round on, when the party has all that it needs of the others. */
+  /**
+   * A dishonest party falls silent. It does so immediately, or at one of the last rounds, when it already has
+   * everything that it needs from the others.
+   */
   withhold: (dice) => ({
     ...duration(dice),
     round: dice.pick([undefined, undefined, 'confirm', 'confirm', 'stored', 'partial signature']),
@@ -242,8 +259,8 @@ export type Action = keyof typeof DRAWS;
 export const ACTIONS = Object.keys(DRAWS) as readonly Action[];
 
 /**
- * An action at `party`. It happens `at` so many milliseconds, or when daemons have sent `afterMessages` more
- * from then on.
+ * An action at `party`. It starts `at` milliseconds into the run, and first waits until the daemons have sent
+ * `afterMessages` further messages.
  */
 export type Step<A extends Action = Action> = {
   [Each in A]: Readonly<
@@ -260,10 +277,7 @@ export const FAULTS = ACTIONS.slice(ACTIONS.indexOf('kill'));
 const PROCEDURES = ACTIONS.slice(ACTIONS.indexOf('install-policy'), ACTIONS.indexOf('lose-and-restore'));
 const DISHONEST: readonly Action[] = ['lie', 'withhold', 'garble'];
 
-/**
- * Features that are close to each other. A seed takes most of its actions from one of these areas, and some
- * from all.
- */
+/** Groups of related actions. A seed takes most of its actions from one group, and a few from all actions. */
 const AREAS: Readonly<Record<string, readonly Action[]>> = {
   payments: ['pay', 'repeat', 'cancel', 'change-policy', 'crash', 'fail-disk', 'stall-disk', 'jump-clock'],
   approvals: ['pay', 'change-policy', 'approve', 'reject', 'cancel', 'reinstate', 'suspend', 'unfreeze'],
@@ -299,7 +313,10 @@ const AREAS: Readonly<Record<string, readonly Action[]>> = {
   all: ACTIONS,
 };
 
-/** Actions that have nothing to act on without one of some others. */
+/**
+ * The prerequisites of actions. Each of these actions has nothing to act on unless the plan also has one of
+ * the listed actions.
+ */
 const NEEDS: Partial<Record<Action, readonly Action[]>> = {
   repeat: ['pay'],
   'jump-clock': ['pay'],
@@ -318,8 +335,8 @@ const NEEDS: Partial<Record<Action, readonly Action[]>> = {
 };
 
 /**
- * Pauses between steps. After none, a step often waits for some messages, and so falls into the protocol of
- * the step before.
+ * The possible pauses between steps, in milliseconds. After a pause of 0, a step often waits for some
+ * messages, so that it hits the running protocol of the previous step.
  */
 const GAPS = [0, 0, 0, 0, 300, 2_000, 2_000, 6_000, 20_000, 70_000];
 
@@ -329,13 +346,13 @@ function actionsOf(dice: Dice): Action[] {
     ...distinct(dice, dice.below(3), ACTIONS),
     ...distinct(dice, dice.pick([1, 2, 3, 3, 4, 4, 5]), area),
   ].flatMap((action) => (NEEDS[action] ? [dice.pick(NEEDS[action]), action] : [action]));
-  // Where faults come again and again, little gets done.
+  // In half of the plans, do not repeat failures, because little work gets done if they keep occurring.
   const work = chosen.filter((action) => !FAULTS.includes(action));
   const repeated = dice.oneIn(2) && work.length > 0 ? work : chosen;
   const all = [...chosen, ...Array.from({ length: 2 + dice.below(8) }, () => dice.pick(repeated))];
   if (dice.oneIn(4)) return all;
-  // Most histories lose machines only once, when there is something to lose.
-  // They also follow each procedure only once, because a procedure costs as much as several other steps.
+  // Most plans lose machines only once, and near the end, when there is state to lose. They also run each
+  // procedure only once, because a procedure takes as long to simulate as several other steps.
   const others = all.filter(
     (action, i) => !action.startsWith('lose') && (!PROCEDURES.includes(action) || all.indexOf(action) === i),
   );
@@ -350,7 +367,8 @@ export function planOf(seed: number): Plan {
   let at = 0;
   const founders = foundersOf(setup);
   let party = dice.pick(founders);
-  // A day of scheduled refreshes, or of an outbox that polls its node, would take too long.
+  // Simulating a whole day would take too long with scheduled refreshes, or with an outbox that polls its
+  // node.
   const mayTakeDays = !actions.includes('schedule') && !actions.includes('send');
   const steps = actions.map((action, i) => {
     const gap = dice.oneIn(200) && mayTakeDays ? DAY : dice.pick(GAPS);
@@ -398,7 +416,7 @@ const fieldsOf = (fields: object): string =>
     .map(([name, value]) => (value === true ? name : `${name}=${JSON.stringify(value).replaceAll('"', '')}`))
     .join(' ');
 
-/** The plan, one line for the cluster and one for each step. */
+/** Formats the plan, with one line for the cluster and one line for each step. */
 export const describePlan = ({ steps, ...setup }: Plan): string[] => [
   fieldsOf(setup),
   ...steps.map(({ at, afterMessages, party, action, ...rest }) => {

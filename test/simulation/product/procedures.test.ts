@@ -1,5 +1,5 @@
-// The manual's procedures in histories that are written by hand: that each has its effect, and what seeds
-// seldom hit.
+// Runs the manual's procedures in hand-written plans. The tests check that each procedure has its effect, and
+// cover situations that random seeds seldom produce.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { simulate } from './history.js';
@@ -20,7 +20,8 @@ const at = (seconds: number, party: string, fields: Fields): Step => ({
 });
 
 /**
- * The trace of a cluster of 2 of 3, which dave may join. It has no violation, and no procedure has failed.
+ * Runs the steps in a 2-of-3 cluster that dave may join, and returns the trace. Asserts that no guarantee is
+ * violated and no procedure fails.
  */
 async function traceOf(...steps: Step[]): Promise<Trace> {
   const plan: Plan = {
@@ -36,7 +37,7 @@ async function traceOf(...steps: Step[]): Promise<Trace> {
 
 const holdersIn = (trace: Trace): string[] => holdersOf(sharingOf(trace, 'treasury')!.policy);
 
-test('a party that joins gets the suspensions of one that has left, and counts a lifted one as lifted', async () => {
+test('a new party learns of the suspensions issued by a removed party, and of their liftings', async () => {
   const trace = await traceOf(
     at(0, 'carol', { action: 'suspend', approver: 'bea', by: undefined }),
     at(2, 'carol', { action: 'reinstate', choice: 0, isHere: true }),
@@ -54,7 +55,7 @@ test('a party that joins gets the suspensions of one that has left, and counts a
   assert.deepEqual(trace.last('reinstated', { party: 'alice', approver: 'bea' })!.uncounted, []);
 });
 
-test('a key whose holder has left the cluster file does not stop the refresh of other keys', async () => {
+test('a key with a holder that has left the cluster file does not block the refresh of other keys', async () => {
   const trace = await traceOf(
     at(0, 'carol', { action: 'remove-party', pause: 0, interruption: { after: 2, millis: 70 * SECOND } }),
     at(20, 'alice', { action: 'keygen', ...APPROVED, curve: 'Ed25519' }),
@@ -78,7 +79,7 @@ test('a party is cut off until its peers have its new certificate', async () => 
   assert.match(trace.all('answered')[0]!.reason, /^UNREACHABLE/);
 });
 
-test("an operator's freeze and suspension come back to a machine that was lost with the CA's key", async () => {
+test("an operator's freeze and suspension are restored after losing both the machine and the CA key", async () => {
   const trace = await traceOf(
     at(0, 'alice', { action: 'freeze', key: 'treasury', by: undefined }),
     at(0, 'alice', { action: 'suspend', approver: 'ann', by: undefined }),
@@ -97,7 +98,7 @@ test('a party that is recovered with stale settings refuses to refresh and to ba
   assert.ok(trace.last('backed-up', { party: 'alice' })!.n < trace.last('lost')!.n);
 });
 
-test('the newest backups put an end to the replaced recovery key of stale backups and settings', async () => {
+test('recovering from the newest backups stops the use of a replaced recovery key from stale copies', async () => {
   const trace = await traceOf(
     at(0, 'alice', { action: 'replace-recovery-key', ...AT_ONCE }),
     at(30, 'alice', {

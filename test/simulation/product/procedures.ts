@@ -1,6 +1,6 @@
 /**
- * The procedures of the manual, as operators follow them: one party after the other, with pauses, and perhaps
- * with a long interruption. Everything else in a history goes on meanwhile.
+ * Simulates operators who follow the procedures of the manual. They work at one party after another, with
+ * pauses and sometimes a long interruption. The other steps of the run continue in the meantime.
  */
 import { approveByTwo, enrol, standing, succeeds } from './approvers.js';
 import { ask, type Call } from './callers.js';
@@ -10,12 +10,14 @@ import { holdersOf, satisfies, sharingOf } from './model/state.js';
 import { APPROVERS, KEYS, MINUTE, type Pace, SECOND, type Step } from './plan.js';
 import type { Site } from './site.js';
 
-/** So often an operator tries a command whose daemon is down, with ten seconds in between. */
+/**
+ * How many times an operator tries a command while the daemon is down. The attempts are ten seconds apart.
+ */
 const TRIES = 30;
 
 /** The operators who carry out one procedure. */
 class Operators {
-  /** Why commands have failed for good. */
+  /** The reasons of the commands that have failed in spite of all retries. */
   readonly failures: string[] = [];
   readonly #cluster: Cluster;
   readonly #pace: Pace;
@@ -33,7 +35,7 @@ class Operators {
     await this.#cluster.world.sleep(this.#steps === interruption?.after ? interruption.millis : pause);
   }
 
-  /** One step at each party of the cluster, beginning with `first`. */
+  /** Runs `act` at each party of the cluster in turn, beginning with `first`, and pauses after each. */
   async inTurn(first: Site, act: (site: Site) => unknown): Promise<void> {
     const { sites } = this.#cluster;
     const start = Math.max(0, sites.indexOf(first));
@@ -54,7 +56,8 @@ class Operators {
   }
 
   /**
-   * Makes a request, which approvers approve. "If it is interrupted, run it again": once, with a new draft.
+   * Submits a request, and lets approvers approve it. If it fails, retries once with a new draft, because the
+   * manual says "If it is interrupted, run it again".
    */
   async request(
     site: Site,
@@ -82,19 +85,21 @@ class Operators {
     });
   }
 
-  /** `approvals install`. */
+  /** Runs `approvals install`. */
   install(site: Site, text: string): Promise<boolean> {
     return this.run(site, () => site.command('install-approvals', { text }));
   }
 
-  /** `certs install --reload` with the newest bundle, and a restart if the daemon asks for one. */
+  /**
+   * Simulates `certs install --reload` with the newest bundle, and restarts the daemon if it asks for that.
+   */
   async reload(site: Site): Promise<void> {
     site.installBundle();
     if (site.running) await this.run(site, () => site.reload());
   }
 }
 
-/** The approver of the newest suspension that stands. */
+/** Returns the approver named in the newest suspension that has not been lifted. */
 const suspendedIn = (cluster: Cluster): string | undefined => standing(cluster, 'suspension').at(-1)?.subject;
 
 const approverAfter = (name: string | undefined): string =>
@@ -112,7 +117,9 @@ type Procedure<S> = (
   step: S,
 ) => Promise<false | undefined>;
 
-/** Makes a procedure a handler of steps. It returns `false` if it had nothing to act on. */
+/**
+ * Turns a procedure into a step handler. The handler returns `false` if the procedure had nothing to act on.
+ */
 const procedure =
   <S extends Pace & { readonly action: string }>(follow: Procedure<S>) =>
   async (cluster: Cluster, site: Site, step: S): Promise<false | undefined> => {
@@ -123,14 +130,14 @@ const procedure =
   };
 
 /**
- * docs/approvals/approvers.md: operators go back to the previous file, or install a wrong file and then the
- * right one.
+ * Operators revert to the previous policy file, or install a wrong file and then the right one
+ * (docs/approvals/approvers.md).
  */
 export const installPolicy = procedure<Step<'install-policy'>>(async (operators, cluster, site, step) => {
   const { policy } = site;
   if (policy === undefined) return false;
   const install = async (textOf: () => string): Promise<void> => {
-    // A newcomer gets its first approval policy when it is added.
+    // Skip a party that has no approval policy yet. A new party gets its first policy when it is added.
     const at = (each: Site): unknown =>
       cluster.trace.last('policy', { party: each.name }) && operators.install(each, textOf());
     if (step.isEverywhere) return await operators.inTurn(site, at);
@@ -148,7 +155,7 @@ export const installPolicy = procedure<Step<'install-policy'>>(async (operators,
     step.file === 'without an approver'
       ? withApprover(policy.text, policy.hash, suspendedIn(cluster) ?? step.approver, false)
       : editPolicy(policy.text, policy.hash, step.file);
-  // Two approvers must be left.
+  // Skip a wrong file that would leave fewer than two approvers.
   if (Object.keys(JSON.parse(wrong).people).length < 2) return false;
   cluster.knownPolicies.add(wrong);
   await install(() => wrong);
@@ -169,7 +176,7 @@ export const removeAndAddApprover = procedure<Step<'readd-approver'>>(
       await operators.run(each, () => enrol(each, approver));
       await operators.pause();
     }
-    // The enrolment must have reached all parties.
+    // Wait until the enrolment has reached all parties.
     await cluster.world.sleep(5 * SECOND);
     return void (await propose(true));
   },
@@ -183,7 +190,10 @@ export const renewCertificate = procedure<Step<'renew-certificate'>>(
   },
 );
 
-/** docs/deploy/tls.md, "A new CA". A daemon that restarts early uses the new bundle early. */
+/**
+ * Follows docs/deploy/tls.md, "A new CA". The bundles are installed first, so a daemon that restarts before
+ * its turn already uses the new bundle.
+ */
 export const replaceAuthority = procedure<Step<'new-ca'>>(async (operators, cluster, site) => {
   newCa(cluster, site);
   for (const each of cluster.sites) each.installBundle();
@@ -203,12 +213,13 @@ export const addParty = procedure<Step<'add-party'>>(async (operators, cluster, 
     withConsoles(text, hash, [...Object.keys(JSON.parse(text).consoles), newcomer.name]),
   );
   await operators.pause();
-  // `approvals setup` installs the policy of the others, and lets it decide.
+  // Simulate `approvals setup`, which installs the other parties' approval policy and switches the daemon to
+  // deciding by it.
   await operators.install(newcomer, cluster.agreedPolicy);
   newcomer.approveBy(cluster.plan.approval);
   await operators.reload(newcomer);
   await operators.pause();
-  // "A nested policy needs `--policy`."
+  // The manual says "A nested policy needs `--policy`", so give the whole signing policy in that case.
   const [first, ...others] = holdersOf(sharingOf(cluster.trace, 'treasury')!.policy);
   const policy = { and: [first, { threshold: 2, of: [...new Set([...others, newcomer.name])] }] };
   const fields = cluster.plan.shape === 'nested' ? { policy } : { add: [newcomer.name] };
@@ -216,8 +227,8 @@ export const addParty = procedure<Step<'add-party'>>(async (operators, cluster, 
 });
 
 /**
- * docs/operate/resharing.md, "Remove a party". The party of the step leaves. Operators give up if one of the
- * first two steps fails.
+ * Follows docs/operate/resharing.md, "Remove a party", for the step's party. The operators give up if one of
+ * the first two steps fails.
  */
 export const removeParty = procedure<Step<'remove-party'>>(async (operators, cluster, leaving) => {
   const { name } = leaving;
@@ -226,7 +237,8 @@ export const removeParty = procedure<Step<'remove-party'>>(async (operators, clu
   const names = others.map((each) => each.name);
   const site = others.find((each) => holdersOf(policies()[0]!).includes(each.name));
   if (site === undefined || !policies().every((policy) => satisfies(names, policy))) return false;
-  // The model of the chain has one endpoint.
+  // Do not remove the party that runs the JSON-RPC endpoint if the plan needs it, because the simulation has
+  // only one endpoint.
   if (name === cluster.endpoint.party && cluster.plan.steps.some(({ action }) => action === 'send'))
     return false;
   const holdsKeys = (): boolean => policies().some((policy) => holdersOf(policy).includes(name));
@@ -246,9 +258,10 @@ export const removeParty = procedure<Step<'remove-party'>>(async (operators, clu
     );
   if (!(await operators.propose(site, withoutConsole))) return undefined;
   await operators.pause();
-  // The party may have got one of the two keys again. Operators overlook keys that were created meanwhile.
+  // The party may have become a holder of one of the two initial keys again, so reshare once more if needed.
+  // The operators overlook keys that were created in the meantime.
   if (!(await takeKeys()) || holdsKeys()) return undefined;
-  // Another procedure may have removed this party, or one of the last three.
+  // Stop if another procedure has already removed this party, or has left only two parties in the cluster.
   const listed = cluster.authority.bundleOf(name)?.parties ?? [];
   if (listed.length < 3) return undefined;
   cluster.authority.remove(name);
@@ -258,7 +271,8 @@ export const removeParty = procedure<Step<'remove-party'>>(async (operators, clu
 });
 
 /**
- * docs/operate/incidents.md, "A recovery key is stolen". The off-site copy of the settings stays as it was.
+ * Follows docs/operate/incidents.md, "A recovery key is stolen". The off-site copy of the settings is not
+ * updated.
  */
 export const replaceRecoveryKey = procedure<Step<'replace-recovery-key'>>(async (operators, _, site) => {
   site.newestRecoveryKey += 1;
@@ -273,7 +287,7 @@ export interface Recovery extends Partial<Pace> {
   readonly trust?: readonly string[] | undefined;
   /** Whether the CA's key was lost, too. */
   readonly hasNewCa?: boolean;
-  /** What comes from the last off-site copy, although there is something newer. */
+  /** The items that are restored from the last off-site copy although newer versions exist. */
   readonly stale?: readonly ('backups' | 'settings' | 'approvals')[];
 }
 

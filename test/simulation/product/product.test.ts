@@ -1,5 +1,5 @@
-// A first sample of the simulation of the whole product, and its tools: test/README.md. seeds.test.ts has
-// more.
+// Runs a first sample of seeds of the product simulation, and tests its tools (see test/README.md).
+// seeds.test.ts runs more seeds.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Spending } from '#src/approvals/spending.js';
@@ -12,7 +12,7 @@ test('30 seeds show only known violations', async () => {
   for (let seed = 1; seed <= 30; seed += 1) await assertNothingNew(seed);
 });
 
-test('a seed has one history', async () => {
+test('the same seed gives the same history', async () => {
   for (const hasRealSessions of [false, true]) {
     const plan = { ...planOf(3), hasRealSessions };
     const { log } = await simulate(plan, { told: true });
@@ -27,7 +27,7 @@ test('seeds use every action with every signing policy', () => {
   assert.equal(pairs.size, Object.keys(SHAPES).length * ACTIONS.length);
 });
 
-test('a planted bug is found, and shrinks to the payments that exceed the limit', async ({ mock }) => {
+test('finds an injected bug, and shrinks the plan to the payments that exceed the limit', async ({ mock }) => {
   mock.method(Spending.prototype, 'spent', () => '0');
   for (let seed = 1; seed <= 100; seed += 1) {
     const finding = findingsOf(await simulate(planOf(seed))).find(

@@ -1,5 +1,5 @@
-// More seeds of the simulation of the whole product, the seeds of the known violations, and bugs that are
-// planted on purpose.
+// Runs further seeds of the product simulation and the seeds of the known violations, and checks that the
+// simulation finds deliberately injected bugs.
 
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
@@ -23,11 +23,11 @@ test(`the seeds up to ${LAST} show only known violations`, async () => {
   for (let seed = 31; seed <= LAST; seed += 1) await assertNothingNew(seed);
 });
 
-test('durable requests outlast a hanging disk of a peer, and of their initiator', async () => {
+test('durable requests survive a hanging disk at a peer or at their initiator', async () => {
   for (const plan of HANGING_DISKS) assert.deepEqual(findingsOf(await simulate(plan)), []);
 });
 
-describe('its seed still shows', () => {
+describe('the recorded seed still reproduces the known violation', () => {
   for (const [name, { seed }] of Object.entries(KNOWN_VIOLATIONS))
     if (seed !== undefined)
       test(name, async () => {
@@ -40,13 +40,17 @@ describe('its seed still shows', () => {
 });
 
 /**
- * Where the search for a rare history begins. These seeds have one, so the search ends at once. If plans
- * change, it goes on from there and takes minutes: then put the seed that it finds here.
+ * The seed at which the search for a rare run starts, keyed by check. Each of these seeds produces the wanted
+ * run, so the search ends immediately. If the generation of plans changes, the search continues from here and
+ * takes minutes. In that case, enter the seed that it finds.
  */
 const FIRST_SEED: Partial<Record<Violation['check'], number>> = { 'G1 attributes': 361 };
 
-describe('random seeds find', () => {
-  /** Tries only seeds with the action `action`, to save time. */
+describe('random seeds find an injected bug:', () => {
+  /**
+   * Declares a test that injects a bug with `plant`, and expects some seed to violate `check`. To save time,
+   * only seeds that contain `action` are tried.
+   */
   const finds = (
     what: string,
     check: Violation['check'],
@@ -93,7 +97,10 @@ describe('random seeds find', () => {
   finds('approvals that count again after a lifting', 'G3 voided approval', 'suspend', (mock) =>
     mock.method(Prohibitions.prototype, 'whyApprovalInvalid', nothing),
   );
-  /** Drops the statements of a type that peers bring, or all of them. */
+  /**
+   * Returns an injected bug that drops the statements of one type that arrive from peers. With `alsoOwn`, it
+   * also drops the party's own statements of that type.
+   */
   const dropping =
     (type: Statement['type'], alsoOwn = false) =>
     (mock: TestContext['mock']): void => {

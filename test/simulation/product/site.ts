@@ -1,6 +1,6 @@
 /**
- * One party as its operator runs it: a machine, its settings and backup folder, the service on its daemon,
- * and a supervisor.
+ * One party as its operator runs it. It consists of a machine, its settings and backup folder, the service on
+ * top of its daemon, and a supervisor that restarts the daemon.
  */
 import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -26,13 +26,16 @@ import { readWithForgeries } from './forgeries.js';
 import { Observer } from './observer.js';
 import { DAY, SECOND } from './plan.js';
 
-/** A daemon with what `serve` puts around it. */
+/** A running daemon, with the components that `serve` adds to it. */
 export interface Running extends Life {
   readonly requests: ClientRequests;
   readonly announcements: Announcements;
   readonly service: Service;
   readonly schedule: RefreshSchedule;
-  /** An application that may sign with the treasury. Undefined where the party does not hold that key. */
+  /**
+   * Returns the session of an API client that may sign with the treasury key, or undefined if the party does
+   * not hold that key.
+   */
   client(): ClientSession | undefined;
 }
 
@@ -43,17 +46,17 @@ const multiplication = openMultiplication(curveByName('secp256k1'));
 export class Site {
   readonly machine: Machine;
   readonly backupFolder: string;
-  /** Set from the loss of the machine until its replacement is ready. */
+  /** True from the loss of the machine until its replacement is ready. */
   isLost = false;
   /** False before the party has joined the cluster, and after it has left. */
   isMember: boolean;
-  /** The number of the recovery key that the operator wants to be used. */
+  /** The number of the recovery key that the operator intends to use. */
   newestRecoveryKey = 0;
   /** The approval policy in the last off-site copy. */
   offSitePolicy: string;
-  /** The fingerprints of the recovery keys that the settings have named, by their numbers. */
+  /** The fingerprints of the recovery keys that have appeared in the settings, indexed by key number. */
   readonly #recoveryKeys: string[] = [];
-  /** How many commands keep the daemon from starting. */
+  /** The number of running commands that prevent the daemon from starting. */
   #locks = 0;
   readonly #cluster: Cluster;
   readonly #deployment: Deployment;
@@ -151,7 +154,7 @@ export class Site {
   }
 
   /**
-   * Runs a command as the operator. Throws `UNREACHABLE` if the daemon is down, or ends before its answer.
+   * Runs a command as the operator. Throws `UNREACHABLE` if the daemon is down, or exits before it answers.
    */
   async command<N extends CommandName>(name: N, params: object = {}): Promise<CommandResult<N>> {
     return await this.call(({ service, end }) =>
@@ -159,7 +162,10 @@ export class Site {
     );
   }
 
-  /** The same for any call. */
+  /**
+   * Calls `act` with the running daemon. Throws `UNREACHABLE` if the daemon is down, or exits before `act`
+   * finishes.
+   */
   async call<T>(act: (running: Running) => T | Promise<T>): Promise<T> {
     const { running } = this;
     if (running === undefined) throw new Disconnected();
@@ -176,7 +182,10 @@ export class Site {
     }
   }
 
-  /** Puts the newest bundle in place, for the next start or reload. A party that was removed gets none. */
+  /**
+   * Installs the newest certificate bundle for the next start or reload. Does nothing for a party that has
+   * been removed.
+   */
   installBundle(): void {
     const bundle = this.#cluster.authority.bundleOf(this.name);
     if (bundle === undefined) return;
@@ -234,7 +243,7 @@ export class Site {
     if (existsSync(from!)) renameSync(from!, to!);
   }
 
-  /** `backup setup` with the newest recovery key. */
+  /** Simulates `backup setup` with the newest recovery key. */
   async setUpBackups(): Promise<void> {
     const number = this.newestRecoveryKey;
     this.#deployment.settings = { ...this.#deployment.settings, backup: this.#backupSetting(number) };
@@ -243,8 +252,8 @@ export class Site {
   }
 
   /**
-   * Replaces the off-site copy of the backup folder and the approval policy. Only a recovery from stale
-   * copies reads it.
+   * Updates the off-site copy of the backup folder and the approval policy. This is skipped unless the plan
+   * has a recovery from stale copies, because nothing else reads the copy.
    */
   copyOffSite(): void {
     const isNeeded = this.#cluster.plan.steps.some(({ action }) => action === 'lose-and-restore-stale');
@@ -265,21 +274,25 @@ export class Site {
     }
   }
 
-  /** A stale copy of the settings is from the installation, and names the first recovery key. */
+  /**
+   * Restores the settings on a replacement machine. A stale copy dates from the installation, so it names the
+   * first recovery key.
+   */
   restoreSettings(isStale: boolean): void {
     const backup = this.#backupSetting(isStale ? 0 : this.newestRecoveryKey);
     this.#deployment.settings = { ...this.#deployment.settings, backup };
   }
 
   /**
-   * `backup recover FOLDER`, with the newest recovery key, and then with earlier ones while files are left.
+   * Simulates `backup recover FOLDER`. Starts with the newest recovery key, and tries earlier keys as long as
+   * some backups remain unrecovered.
    */
   async recoverShares(isStale: boolean, trust?: readonly string[]): Promise<void> {
     const { name: party, machine } = this;
     const folder = isStale ? this.#offSiteFolder : this.backupFolder;
     this.mountBackups(true);
     this.installBundle();
-    // The faults of the plan are meant for daemons.
+    // Clear pending crashes and disk failures, because they are meant for daemons and not for this command.
     machine.crash = machine.diskFault = undefined;
     const { cluster, compute } = this.#deployment;
     const trusted = trust?.filter((peer) => cluster.parties.some(({ name }) => name === peer));
@@ -350,8 +363,8 @@ export class Site {
   }
 
   /**
-   * The daemon sends its last answers and exits. Its supervisor starts it again, unless all faults have
-   * stopped.
+   * Simulates a fatal error: the daemon sends its last answers and exits. Its supervisor restarts it, unless
+   * the run's failure phase is over.
    */
   exit(how: string, cause: unknown): void {
     const { world } = this.#cluster;
@@ -364,7 +377,7 @@ export class Site {
   }
 }
 
-/** The caller gets no answer. */
+/** The error for a caller that gets no answer because the daemon is down. */
 export class Disconnected extends MpcError {
   constructor() {
     super('UNREACHABLE', 'the daemon is down');

@@ -1,4 +1,4 @@
-/** Carries out the steps around the JSON-RPC endpoint. */
+/** Executes the plan steps that involve the JSON-RPC endpoint, the node and the chain. */
 import { memoized } from '#src/core/memoized.js';
 import type { SentTransaction } from '#src/core/sent-transaction.js';
 import type { Cluster } from '../cluster.js';
@@ -10,7 +10,7 @@ import { recordsOf } from './records.js';
 
 type ChainAction = keyof typeof CALLER_DRAWS | keyof typeof NODE_DRAWS;
 
-/** A step looks so often for something to act on. */
+/** How many times a step looks for something to act on before it gives up. */
 const LOOKS = 15;
 const LOOK_MILLIS = 4 * SECOND;
 
@@ -20,14 +20,17 @@ const isBeingSent = (transaction: SentTransaction | undefined): boolean =>
   transaction?.state === 'queued' || transaction?.state === 'sent';
 
 /**
- * `during` waits, and keeps the faults of the history going for so long. `false` means that the step had
- * nothing to act on.
+ * Returns the handlers of these steps. A handler returns `false` if its step had nothing to act on. `during`
+ * waits for the given time, and extends the run's failure phase to cover that time.
  */
 export function chainHandlers(
   clusterOf: () => Cluster,
   during: (step: { readonly millis: number }) => Promise<void>,
 ): { readonly [A in ChainAction]: (step: Step<A>) => Promise<unknown> } {
-  /** Acts on one of the things that `find` gives, as soon as there are any. */
+  /**
+   * Polls `find` until it returns something, and then calls `act` with one of the results. Returns false if
+   * nothing is found.
+   */
   async function withOne<T>(
     choice: number,
     find: (cluster: Cluster) => Promise<readonly T[]> | readonly T[],
@@ -60,7 +63,8 @@ export function chainHandlers(
           (await recordsOf(cluster)).filter(({ isOpen, transaction }) => isOpen || isBeingSent(transaction)),
         ({ id }, cluster) => {
           cluster.note({ type: 'cancelled', party, id });
-          // A cancellation that is too late still stops the sending.
+          // Ignore the `USAGE` error of a cancellation that comes after the signing. It still stops the
+          // daemon from sending the transaction.
           return cluster.endpoint.site.command('cancel', { id }).catch((error) => {
             if (error.code !== 'USAGE') throw error;
           });

@@ -1,18 +1,20 @@
 /**
- * The end of the payments of a history. The chain takes what it gets, and then the party's records are
- * compared with it.
+ * The final phase for the payments of a run. The chain mines every transaction that it receives, and the
+ * party's final records are then added to the trace for comparison with the chain.
  */
 import type { Cluster } from '../cluster.js';
 import { MINUTE } from '../plan.js';
 import { recordsOf } from './records.js';
 
 /**
- * Within this time an outbox has sent what is due, raised its alert for a gap, or seen that a block is final.
+ * The time within which the outbox sends all due transactions, raises its alert for a nonce gap, or sees that
+ * a block is final.
  */
 const QUIET_MILLIS = 4 * MINUTE;
 
 /**
- * `finishRequests` has approvers work off their consoles. A payment that moves into a gap needs them again.
+ * Waits until all payments have settled. `finishRequests` lets approvers process the open requests. It may be
+ * called repeatedly, because a payment that is moved into a nonce gap needs new approvals.
  */
 export async function settlePayments(cluster: Cluster, finishRequests: () => Promise<void>): Promise<void> {
   const { endpoint, world, trace } = cluster;
@@ -30,7 +32,8 @@ export async function settlePayments(cluster: Cluster, finishRequests: () => Pro
     const { frozen } = keys.find(({ keyId }) => keyId === cluster.idOf('treasury')) ?? {};
     const isFrozen = frozen !== undefined && (frozen.at.includes(party) || !frozen.othersCanSign);
     cluster.note({ type: 'stalled', party, nonce, transactions, isFrozen, alerts: outboxProblems });
-    // The endpoint may be unable to sign by now, so the gap is closed from outside.
+    // Close the nonce gap with a transaction that was signed elsewhere, because the endpoint may no longer be
+    // able to sign.
     chain.useNextNonce(endpoint.orders.account!);
   }
   for (const { id, transaction } of await recordsOf(cluster))

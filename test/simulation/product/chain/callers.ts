@@ -1,6 +1,6 @@
 /**
- * Programs that pay with `eth_sendTransaction`. They retry all but rejections, and follow the advice of
- * errors and of the manual.
+ * Simulates applications that pay with `eth_sendTransaction`. They retry after every error except a
+ * rejection, and follow the advice in error messages and in the manual.
  */
 import type { SentTransaction } from '#src/core/sent-transaction.js';
 import type { Cluster } from '../cluster.js';
@@ -13,12 +13,15 @@ import { PATIENT, type Patience, type RpcAnswer } from './endpoint.js';
 import { hexOf, USUAL_TIP } from './node.js';
 import type { Fees, Payment } from './orders.js';
 
-/** The fields of a call that a caller may leave to the daemon, and where it has the nonce from. */
+/**
+ * The optional fields of a call, which the caller may leave to the daemon. `nonce` also records where the
+ * caller got the nonce.
+ */
 interface Choices extends Pick<Observation<'ordered'>, 'nonce' | 'cancels'> {
   readonly fees?: Fees | undefined;
 }
 
-/** The code of EIP-1193 for a rejection. */
+/** The EIP-1193 error code for a rejected request. */
 const REJECTED = 4001;
 
 const FEES = {
@@ -33,8 +36,9 @@ const doubled = ({ maxFeePerGas, maxPriorityFeePerGas }: Fees): Fees => ({
 });
 
 /**
- * Whether the caller gives the transaction's nonce in its next call: because the error says so, or after a
- * refusal, as the manual of version 0.4 told programs that set their own fees.
+ * Whether the caller reuses the transaction's nonce in its next call. It does so if the error message says
+ * to. A caller that sets its own fees also does so after the node has refused the transaction, as the manual
+ * of version 0.4 advised.
  */
 const takesNonce = ({ fees }: Step<'send'>, { state }: SentTransaction, message: string): boolean =>
   /give that nonce|same nonce/.test(message) || (state === 'refused' && fees !== 'daemon');
@@ -49,8 +53,8 @@ export class Callers {
   }
 
   /**
-   * Makes the payments of the step, one after the other. Returns whether the daemon has made a request for
-   * any.
+   * Makes the step's payments one after another. Returns whether the daemon created a request for any of
+   * them.
    */
   async send(asked: Step<'send'>): Promise<boolean> {
     const { trace, endpoint } = this.#cluster;
@@ -78,14 +82,14 @@ export class Callers {
     return requestsOf(trace, run.payments[0]!).length > 0;
   }
 
-  /** Sends the payment of a request again, with its nonce and twice its fees. */
+  /** Sends the payment of request `id` again, with the same nonce and doubled fees. */
   async speedUp(id: string, approveAfter: number | undefined): Promise<void> {
     const { payment, nonce } = this.#transactionOf(id);
     const fees = this.#cluster.endpoint.orders.feesFor({ ...payment, approveAfter }, doubled(payment));
     await this.#order(payment, { nonce: this.#advised(nonce), fees });
   }
 
-  /** Sends 0 to the account itself, in the place of the transaction of a request. */
+  /** Replaces the transaction of request `id` with a transfer of 0 ETH to the account itself. */
   async cancel(id: string): Promise<void> {
     const { payment, nonce } = this.#transactionOf(id);
     await this.#sendZero(nonce, doubled(payment), payment.number);
@@ -95,7 +99,10 @@ export class Callers {
     await this.#sendZero(nonce, doubled(FEES.usual));
   }
 
-  /** The manual asks to run one such tool at a time for each account. */
+  /**
+   * Whether a tool that takes its nonces from the endpoint is still running, or still has an unsigned
+   * request. The manual says to run only one such tool at a time per account.
+   */
   #isToolBusy(): boolean {
     const { trace } = this.#cluster;
     const { isRunning = false, payments = [] } = this.#tool ?? {};
@@ -104,7 +111,8 @@ export class Callers {
   }
 
   /**
-   * Returns the hash, if the caller learns it. `previous` is the hash of the equal payment before this one.
+   * Makes one payment, with retries. Returns the transaction hash, or undefined if the caller never learns
+   * it. `previous` is the hash of the identical payment before this one.
    */
   async #pay(
     step: Step<'send'>,
@@ -121,8 +129,8 @@ export class Callers {
       if (needsNonce) {
         const since = trace.facts.length;
         const pending = await endpoint.call('eth_getTransactionCount', [endpoint.orders.account, 'pending']);
-        // The manual asks to check the requests before a rerun. Nothing protects the rerun of a signed
-        // payment.
+        // Do not rerun a payment that has been signed. The manual says to check the requests before a rerun,
+        // because the daemon cannot stop such a rerun from paying twice.
         if (requestsOf(trace, payment.number).some(({ id }) => isSigned(trace, id))) return undefined;
         if (pending?.result === undefined) continue;
         const nonce = { value: Number(pending.result), from: 'pending', since } as const;
@@ -133,7 +141,8 @@ export class Callers {
         choices = { ...choices, nonce: this.#advised(choices.nonce.value) };
       const { result, error } = (await this.#order(payment, choices, step)) ?? {};
       const isPrevious = previous !== undefined && error?.message.includes(previous) === true;
-      // The daemon takes an equal call for a new payment once the client has asked about the hash.
+      // Query the hash, as tools do. Once the client has done so, the daemon treats an identical call as a
+      // new payment.
       const known = isPrevious ? previous : step.asksAboutHash ? result : undefined;
       if (known !== undefined) await endpoint.call('eth_getTransactionByHash', [known]);
       if (result !== undefined || error?.code === REJECTED) return result;
@@ -149,7 +158,10 @@ export class Callers {
     return undefined;
   }
 
-  /** A nonce that an error, a record or an alert has named. The caller relies on it at this moment. */
+  /**
+   * Describes a nonce that the daemon has named in an error, a record or an alert. `since` is the current
+   * position in the trace, from which on the caller relies on the nonce.
+   */
   #advised(value: number): Choices['nonce'] {
     return { value, from: 'advice', since: this.#cluster.trace.facts.length };
   }

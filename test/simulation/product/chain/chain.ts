@@ -1,13 +1,19 @@
-/** The chain of the treasury's account: the sequencer's pool, blocks, finality and reorganisations. */
+/**
+ * A model of the chain as seen from the treasury's account: the sequencer's pool, blocks, finality and
+ * reorganisations.
+ */
 import type { Cluster } from '../cluster.js';
 import { sha256 } from '../fixtures.js';
 import type { Step } from '../plan.js';
 
 export const GWEI = 10n ** 9n;
 const BLOCK_MILLIS = 12_000;
-/** A block is final below so many others. */
+/** A block is final once this many blocks follow it. */
 export const FINAL_DEPTH = 8;
-/** The action `pay` signs with lower nonces, so none of its messages counts as a replacement. */
+/**
+ * The account's first nonce. It is high because the `pay` action signs transactions with low nonces, which
+ * must not count as replacements of the transactions on this chain.
+ */
 const FIRST_NONCE = 10_000;
 
 export interface ChainTransaction {
@@ -29,11 +35,11 @@ const outbids = (one: ChainTransaction, other: ChainTransaction): boolean =>
   (['maxFeePerGas', 'maxPriorityFeePerGas'] as const).every((fee) => 10n * one[fee] >= 11n * other[fee]);
 
 export class Chain {
-  /** In the order of their nonces. */
+  /** The mined transactions, in nonce order. */
   readonly mined: MinedTransaction[] = [];
-  /** By nonce. */
+  /** The unmined transactions, keyed by nonce. */
   readonly pool = new Map<number, ChainTransaction>();
-  /** All that was ever in the pool. Some builder may still have it. */
+  /** Every transaction that has ever been in the pool. A block builder may still have any of them. */
   readonly #seen = new Set<ChainTransaction>();
   readonly #cluster: Cluster;
   readonly #party: string;
@@ -44,7 +50,9 @@ export class Chain {
     this.#party = party;
   }
 
-  /** Empty blocks cost no events: the time gives the number. */
+  /**
+   * The number of the latest block. It is computed from the time, so empty blocks need no simulation events.
+   */
   get head(): number {
     return Math.floor(this.#cluster.world.time / BLOCK_MILLIS);
   }
@@ -53,7 +61,7 @@ export class Chain {
     return this.#cluster.isRepaired ? GWEI : 10n * GWEI;
   }
 
-  /** The account's next nonce after a block. */
+  /** Returns the account's next nonce as of the given block. */
   nonceAt(block = this.head): number {
     return FIRST_NONCE + this.mined.filter((each) => each.block <= block).length;
   }
@@ -62,7 +70,7 @@ export class Chain {
     return this.mined.filter(({ block }) => block > this.head - FINAL_DEPTH);
   }
 
-  /** Takes the transaction into the pool, or returns geth's error. */
+  /** Adds the transaction to the pool. Returns geth's error message if the transaction is refused. */
   submit(transaction: ChainTransaction): string | undefined {
     const { nonce, hash } = transaction;
     const rival = this.pool.get(nonce);
@@ -75,7 +83,7 @@ export class Chain {
     return undefined;
   }
 
-  /** Has a transaction that was signed elsewhere take the next nonce. */
+  /** Submits a transaction that was signed outside the cluster and uses the account's next nonce. */
   useNextNonce(to: string): void {
     const nonce = this.nonceAt();
     const hash = `0x${sha256(`nonce ${nonce}`).toString('hex')}`;
@@ -83,7 +91,10 @@ export class Chain {
     this.submit({ hash, nonce, ...fees, to, value: 0n, reverts: false });
   }
 
-  /** Replaces all blocks that are not final by empty ones. */
+  /**
+   * Replaces all blocks that are not final with empty blocks. `fate` decides what happens to their
+   * transactions.
+   */
   reorganise(fate: Step<'reorganise'>['transactions']): void {
     for (const undone of this.mined.splice(this.mined.length - this.unfinal.length)) {
       const { hash, nonce } = undone;

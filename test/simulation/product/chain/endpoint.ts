@@ -1,6 +1,6 @@
 /**
- * The real JSON-RPC endpoint of one party, with the model node behind it, and stand-ins for the sockets of
- * its callers.
+ * Runs the real JSON-RPC endpoint of one party, with the simulated node behind it and fake sockets for its
+ * callers.
  */
 import { EventEmitter } from 'node:events';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
@@ -20,10 +20,10 @@ import { urlOf } from './http.js';
 import { Node } from './node.js';
 import { Orders } from './orders.js';
 
-// Loading a library takes real time. That must not happen within a history.
+// Load the libraries now. Loading takes real time, which must not pass during a simulated run.
 await preload('chains');
-// The endpoint gets an account's address together with its PEM, which needs both coordinates of a point of
-// the real curve. The treasury's key is chosen to be one.
+// The endpoint gets an account's address together with its PEM, and the PEM needs both coordinates of a point
+// on the real curve. The simulation chooses the treasury's key so that its encoding is also such a point.
 Object.assign(curveByName('secp256k1').parameters, {
   encodeForUsers: (point: { toBytes(): Uint8Array }): Uint8Array => {
     const bytes = point.toBytes();
@@ -49,7 +49,7 @@ export class Endpoint {
   readonly chain: Chain;
   readonly node: Node;
   readonly orders: Orders;
-  /** Set when callers have gone home. */
+  /** Set to true when the run's final phase begins. Callers get no answers after that. */
   isClosed = false;
   readonly #cluster: Cluster;
   readonly #served = new WeakMap<Running, EthereumEndpoint>();
@@ -66,7 +66,10 @@ export class Endpoint {
     return this.#cluster.at(this.party);
   }
 
-  /** Opens the endpoint as `serve` does: when the daemon has resumed its durable requests. */
+  /**
+   * Called when a daemon starts. Like `serve`, this opens the endpoint only after the daemon has resumed its
+   * durable requests.
+   */
   started(party: string, running: Running): void {
     if (party !== this.party) return;
     const { daemon, end } = running;
@@ -82,7 +85,10 @@ export class Endpoint {
     };
   }
 
-  /** Notes what the party records of its transactions, and calls the approvers. */
+  /**
+   * Called for each audit record. Adds the party's records about its transactions to the trace, and schedules
+   * the approvals for new payments.
+   */
   recorded(party: string, event: AuditEvent): void {
     const cluster = this.#cluster;
     if (party !== this.party) return;
@@ -99,8 +105,8 @@ export class Endpoint {
   }
 
   /**
-   * Undefined if the caller gets no answer. A lost machine takes the API client with it, and nobody adds that
-   * again.
+   * Makes a JSON-RPC call. Returns undefined if the caller gets no answer. That is always the case after the
+   * party's machine has been lost, because the API client is lost with it and is not added again.
    */
   async call<T = string>(
     method: string,

@@ -1,24 +1,24 @@
 /**
- * Replaces `request` of node:http in this process, so that the daemon's own client calls the model node. No
- * socket is opened.
+ * Replaces the `request` function of node:http in this process, so that the daemon's real HTTP client calls
+ * the simulated node. No socket is opened.
  */
 import { EventEmitter } from 'node:events';
 import http from 'node:http';
 import { syncBuiltinESMExports } from 'node:module';
 import { Readable } from 'node:stream';
 
-/** A response, or the code of an error of the connection. */
+/** An HTTP response, or the code of a connection error. */
 export type Reply =
   | { readonly status: number; readonly headers?: Readonly<Record<string, string>>; readonly body: string }
   | { readonly code: string };
 
-/** A server that hangs never calls `reply`. */
+/** Handles a request. To simulate a hanging server, it never calls `reply`. */
 export type Server = (body: string, reply: (reply: Reply) => void) => void;
 
 const servers = new Map<string, Server>();
 let count = 0;
 
-/** The URL at which `server` answers until `signal` is aborted. */
+/** Registers `server` until `signal` is aborted, and returns its URL. */
 export function urlOf(server: Server, signal: AbortSignal): string {
   const url = `http://node.invalid/${count++}`;
   servers.set(url, server);

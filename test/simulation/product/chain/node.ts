@@ -1,6 +1,7 @@
 /**
- * The node that the endpoint's settings name, with its faults. It answers as geth does. It checks no
- * signature, since the curve is a stand-in: every transaction is one of the treasury.
+ * The simulated Ethereum node that the endpoint is configured with, including its failures. It answers as
+ * geth does. It cannot check signatures, because the curve is simulated, so it attributes every transaction
+ * to the treasury.
  */
 import { Transaction } from 'micro-eth-signer';
 import type { Cluster } from '../cluster.js';
@@ -28,11 +29,14 @@ export class Node {
   readonly #cluster: Cluster;
   readonly #chain: Chain;
   readonly #orders: Orders;
-  /** The faults that last, each with the block in which it began. */
+  /** The active failures, each with the number of the block in which it began. */
   readonly #faults = new Map<Step<Fault>, number>();
-  /** What the node shows although the sequencer has lost it, by nonce. */
+  /** The transactions that the node still shows although the sequencer has lost them, keyed by nonce. */
   readonly #copies = new Map<number, ChainTransaction>();
-  /** What the node has refused, and still passes on when the refusals end. */
+  /**
+   * The transactions that the node has refused but kept. It forwards them to the chain when it stops
+   * refusing.
+   */
   readonly #kept: ChainTransaction[] = [];
 
   constructor(cluster: Cluster, chain: Chain, orders: Orders) {
@@ -41,7 +45,7 @@ export class Node {
     this.#orders = orders;
   }
 
-  /** Has the fault last until `end` resolves. */
+  /** Keeps the failure active until `end` resolves. */
   async suffer(fault: Step<Fault>, end: Promise<void>): Promise<void> {
     this.#faults.set(fault, this.#chain.head);
     this.#forget();
@@ -51,7 +55,10 @@ export class Node {
       for (const each of this.#kept.splice(0)) this.#chain.submit(each);
   }
 
-  /** The server for one run of a daemon, which must remember the pauses that it was asked for. */
+  /**
+   * Creates the server for one run of a daemon. The server records a violation if the daemon calls it before
+   * a `Retry-After` period from the same run has ended.
+   */
   serverFor(party: string): Server {
     const { world } = this.#cluster;
     const travel = (arrive: () => void): void => void world.after(5 + world.dice.below(60), arrive);
@@ -146,7 +153,10 @@ export class Node {
     }
   }
 
-  /** The newest block of the machine that answers. */
+  /**
+   * Returns the latest block number that the answering machine knows. It is behind the chain while the node
+   * lags.
+   */
   #head(): number {
     const lag = this.#fault('lag-node');
     if (lag === undefined || (lag.isBalanced && this.#cluster.world.dice.oneIn(2))) return this.#chain.head;

@@ -1,7 +1,8 @@
 /**
- * What callers mean to pay, and which of these payments each transaction of the daemon serves. The value
- * tells payments apart: each step `send` pays some wei less than its amount. The tip tells apart the calls in
- * which the caller gives the fees.
+ * Tracks the payments that callers intend to make, and maps each transaction of the daemon to its payment.
+ *
+ * The value identifies the payment, because each `send` step subtracts a unique number of wei from its
+ * amount. If the caller sets the fees, a unique tip also identifies the individual call.
  */
 import { Transaction } from 'micro-eth-signer';
 import type { Cluster } from '../cluster.js';
@@ -11,7 +12,7 @@ import { OWN } from '../model/payment-trace.js';
 export interface Payment {
   readonly number: number;
   readonly to: string;
-  /** In wei, and in tenths of an ether. */
+  /** `value` is in wei. `amount` is the same value rounded to tenths of an ether. */
   readonly value: bigint;
   readonly amount: number;
   readonly reverts: boolean;
@@ -23,7 +24,7 @@ export interface Fees {
   readonly maxPriorityFeePerGas: bigint;
 }
 
-/** The fields of a decoded transaction. The chain has a base fee, so each is of type 2. */
+/** The fields of a decoded transaction. All transactions are of type 2, because the chain has a base fee. */
 export type RawFields = Fees & { readonly nonce: bigint; readonly to: string; readonly value: bigint };
 
 export class Orders {
@@ -31,16 +32,16 @@ export class Orders {
   account: string | undefined;
   readonly #cluster: Cluster;
   readonly #payments: Payment[] = [];
-  /** By tip: the payment, with the delay of the approvers for that call. */
+  /** Maps each unique tip to its payment, which includes the approval delay for the call with that tip. */
   readonly #byTip = new Map<bigint, Payment>();
-  /** By the number of the message. */
+  /** Maps each message number to its payment and fees. */
   readonly #byMessage = new Map<number, Payment & Fees>();
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
   }
 
-  /** A value near `amount` that no other step has. */
+  /** Returns a value in wei that is close to `amount` and differs from the value of every other step. */
   valueNear(amount: number): bigint {
     return BigInt(amount) * 10n ** 17n - BigInt(this.#payments.length);
   }
@@ -51,7 +52,7 @@ export class Orders {
     return payment;
   }
 
-  /** Fees a few wei above these, which no other call has. */
+  /** Returns the given fees with the tip raised by a few wei, so that no other call has the same tip. */
   feesFor(payment: Payment, { maxFeePerGas, maxPriorityFeePerGas }: Fees): Fees {
     let tip = maxPriorityFeePerGas + 1n;
     while (this.#byTip.has(tip)) tip += 1n;
@@ -68,8 +69,9 @@ export class Orders {
   }
 
   /**
-   * Makes a transaction that the daemon has filled in known to the observer. Of equal payments, only the
-   * newest is unsigned.
+   * Registers an unsigned transaction that the daemon has filled in, so that the observer recognises it. If
+   * several payments have the same value, the transaction belongs to the newest, because the earlier ones are
+   * already signed.
    */
   register(unsigned: Uint8Array): void {
     const { messages } = this.#cluster;

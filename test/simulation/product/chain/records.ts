@@ -1,4 +1,4 @@
-/** What an operator reads with `requests ID` about the requests of the JSON-RPC endpoint. */
+/** Reads the requests of the JSON-RPC endpoint as an operator sees them with `requests ID`. */
 import { asMpcError } from '#src/core/errors.js';
 import type { SentTransaction } from '#src/core/sent-transaction.js';
 import type { Cluster } from '../cluster.js';
@@ -10,7 +10,10 @@ export interface PaymentRecord {
   readonly transaction: SentTransaction | undefined;
 }
 
-/** The oldest first. A request is missing if the daemon is down, cannot read it, or does not know it. */
+/**
+ * Returns the records of the endpoint's requests, oldest first. A request is omitted if the daemon is down,
+ * cannot read it, or does not know it.
+ */
 export async function recordsOf({ trace, endpoint }: Cluster): Promise<PaymentRecord[]> {
   const records: PaymentRecord[] = [];
   for (const { id, message } of trace.all('requested', { party: endpoint.party })) {

@@ -1,5 +1,5 @@
-// Seeds of the simulation of the whole product that pay through JSON-RPC, and bugs that are planted in the
-// outbox on purpose.
+// Runs seeds of the product simulation that pay through JSON-RPC, and checks that the simulation finds bugs
+// that are deliberately injected into the outbox.
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { NodeRateLimit } from '#src/endpoints/http/ethereum/rate-limit.js';
@@ -14,8 +14,9 @@ import { type Plan, planOf, type Step } from '../plan.js';
 import { CALLER_DRAWS, NODE_DRAWS } from './draws.js';
 
 /**
- * Where the search for a rare history begins, by action or check. These seeds have one, so the search ends at
- * once. If plans change, it goes on from there and takes minutes: then put the seed that it finds here.
+ * The seed at which the search for a rare run starts, keyed by action or check. Each of these seeds produces
+ * the wanted run, so the search ends immediately. If the generation of plans changes, the search continues
+ * from here and takes minutes. In that case, enter the seed that it finds.
  */
 const FIRST_SEED: Partial<Record<string, number>> = {
   'close-gap': 1036,
@@ -23,7 +24,10 @@ const FIRST_SEED: Partial<Record<string, number>> = {
   'G6 displacement': 40,
 };
 
-/** The first history that `isWanted`. To save time, only seeds with a fitting step are tried. */
+/**
+ * Returns the first run that satisfies `isWanted`. To save time, only plans with a step that satisfies `fits`
+ * are simulated.
+ */
 async function firstHistory(
   fits: (step: Step, plan: Plan) => boolean,
   isWanted: (history: History) => boolean,
@@ -38,7 +42,7 @@ async function firstHistory(
   return assert.fail('2,000 seeds have no such history');
 }
 
-describe('a payment is under way, and the guarantees hold, during', () => {
+describe('the guarantees hold when a payment overlaps with', () => {
   for (const action of Object.keys({ ...CALLER_DRAWS, ...NODE_DRAWS }))
     test(action, async (t) => {
       const history = await firstHistory(
@@ -54,7 +58,7 @@ describe('a payment is under way, and the guarantees hold, during', () => {
 
 for (const [name, plan] of Object.entries(TOOLS_NONCES))
   test(`the guarantees hold for ${name}`, async () => {
-    // The seed decides the races between the callers. The wanted history has a retry.
+    // The seed decides the races between the callers. Try seeds until a caller retries.
     for (let seed = 1; seed <= 20; seed += 1) {
       const history = await simulate({ ...plan, seed });
       assert.deepEqual(findingsOf(history).map(describeFinding), []);
@@ -64,7 +68,7 @@ for (const [name, plan] of Object.entries(TOOLS_NONCES))
     assert.fail('no caller has retried');
   });
 
-test('a failed read of the journal does not part a payment from its request', async () => {
+test('a failed journal read does not disconnect a payment from its request', async () => {
   for (let successes = 0; successes < 8; successes += 1) {
     const history = await simulate(failedRead(successes));
     assert.deepEqual(findingsOf(history).map(describeFinding), [], `after ${successes} reads`);
@@ -72,7 +76,7 @@ test('a failed read of the journal does not part a payment from its request', as
   }
 });
 
-test('a seed with payments has one history', async () => {
+test('the same seed with payments gives the same history', async () => {
   const { plan } = await firstHistory(
     ({ action }) => action === 'speed-up',
     ({ trace }) => trace.last('tracked', { state: 'replaced' }) !== undefined,
@@ -81,7 +85,7 @@ test('a seed with payments has one history', async () => {
   assert.deepEqual((await simulate(plan, { told: true })).log, log);
 });
 
-describe('random seeds find', () => {
+describe('random seeds find an injected bug:', () => {
   const finds = (
     what: string,
     check: Violation['check'],

@@ -1,6 +1,6 @@
 /**
- * The guarantees G1 to G9 of docs/security/guarantees.md, as checks of a trace. Each check yields the facts
- * that contradict it, with a sentence.
+ * Checks a trace against the guarantees G1 to G9 of docs/security/guarantees.md. Each check yields the
+ * observations that violate its guarantee, each with a description.
  */
 import { PAYMENT_CHECKS } from './payment-guarantees.js';
 import {
@@ -36,9 +36,9 @@ const isByMajority = ({ operation }: Fact<'requested'>): boolean =>
   operation === 'approvals' || operation === 'unfreeze';
 
 /**
- * Each time that an honest party has acted on a request, with the moments at which it may have committed
- * itself. For a signing that is exact. Otherwise the commit point lies between the start of the session and
- * its effect.
+ * Yields each case in which an honest party has acted on a request, with the moments at which it may have
+ * committed. For a signing, the commit point is known exactly. For other operations, it lies between the
+ * start of the session and the effect, so both moments are given.
  */
 function* commitments(
   trace: Trace,
@@ -50,7 +50,7 @@ function* commitments(
   }
 }
 
-/** The signatures of the message with this number, one for each request. */
+/** Returns the signatures of the message with this number, at most one per request. */
 const signaturesOf = (trace: Trace, number: number): Fact<'effect'>[] =>
   trace
     .all('requested')
@@ -58,9 +58,11 @@ const signaturesOf = (trace: Trace, number: number): Fact<'effect'>[] =>
       message?.number === number ? trace.all('effect', { id }).slice(0, 1) : [],
     );
 
-/** Actions that give no cause to end a payment, or to let it wait for long. */
+/** The actions that are no reason for a payment to fail or to wait for long. */
 const CALM = ['pay', 'repeat', 'sign-text', 'approve', 'keygen', 'back-up', 'unmount-backups', 'stall-disk'];
-/** Actions that may delay a durable payment or use up a limit, and still give no cause to end it. */
+/**
+ * The actions that may delay a durable payment or use up a limit, but are no reason for the payment to fail.
+ */
 const HARMLESS = [
   ...CALM,
   'reject',
@@ -78,10 +80,13 @@ const HARMLESS = [
   'new-ca',
 ];
 
-/** Actions that give a procedure no cause to fail. */
+/** The actions that are no reason for a procedure to fail. */
 const UNOBTRUSIVE = ['pay', 'repeat', 'sign-text', 'approve', 'back-up', 'reinstate'];
 
-/** Payments among honest parties that nobody has stopped, and that have not expired. */
+/**
+ * Yields the payments that nobody has cancelled or rejected, and that have not expired. Yields nothing unless
+ * all parties are honest and use an approval policy.
+ */
 function* unopposedPayments(
   trace: Trace,
 ): Iterable<readonly [Fact<'called'>, Fact<'requested'>, Fact<'answered'>]> {
@@ -122,8 +127,8 @@ export const CHECKS = {
   },
 
   /**
-   * Without a request, a party takes only attributes that an honest party has, or had when its machine was
-   * lost.
+   * If a party's key attributes change without a request, the new attributes must be those of an honest
+   * party. That includes the attributes that a party had when its machine was lost.
    */
   *'G1 attributes'(trace) {
     for (const fact of trace.honest('key', { id: undefined })) {
@@ -149,7 +154,8 @@ export const CHECKS = {
     for (const erased of trace.honest('erased')) {
       const { party, key, why, n, time } = erased;
       const deletion = deletionOf(trace, key, n);
-      // One wrong clock erases nothing.
+      // A single wrong clock must not cause an early erasure. It is excused only if at least two parties have
+      // a wrong clock or are dishonest.
       const hasWrongClocks =
         new Set(trace.all('step', { action: 'jump-clock' }, n).map((each) => each.party)).size +
           trace.cast.dishonest.length >
@@ -193,7 +199,8 @@ export const CHECKS = {
       if (moments.every((at) => allowingAt(trace, at, request).length === 0))
         yield [fact, `${fact.party} takes part in ${titleOf(request)} although no rule is met`];
     }
-    // A party that catches up on a policy change or a lifting has no session.
+    // A party that catches up on a policy change or an unfreeze runs no session, so the loop above does not
+    // cover it.
     for (const effect of trace.honest('effect')) {
       const { party, id, n } = effect;
       const request = trace.last('requested', { id });
@@ -208,8 +215,8 @@ export const CHECKS = {
   },
 
   /**
-   * The lifting of a suspension voids all earlier approvals of that approver, while its party is in the
-   * cluster.
+   * Lifting a suspension invalidates all earlier approvals of that approver. This holds as long as the party
+   * that lifted it is in the cluster.
    */
   *'G3 voided approval'(trace) {
     for (const [fact, request, moments] of commitments(trace)) {
@@ -260,7 +267,7 @@ export const CHECKS = {
   *'G5 prohibition'(trace) {
     for (const [fact, request, [at]] of commitments(trace))
       for (const { what, subject, by = 'its operator', n } of prohibitionsAt(trace, at)) {
-        // A suspended approver cannot stop a policy change or a lifting.
+        // A suspended approver cannot stop a policy change or an unfreeze.
         if (isByMajority(request) && trace.last('prohibited', { subject: by }, n)) continue;
         if (
           subject === request.id ||
@@ -275,8 +282,9 @@ export const CHECKS = {
     for (const status of trace.honest('status'))
       for (const prohibition of trace.all('prohibited')) {
         const { what, subject, by, time } = prohibition;
-        // An approver who has been removed can still freeze at a party that is on an older approval policy.
-        // A party that knows of the removal when the freeze arrives, within a second, need not take it.
+        // An approver who has been removed can still freeze a key at a party that has an older approval
+        // policy. Another party may ignore that freeze if it already knows of the removal when the freeze
+        // arrives, which takes at most a second.
         const policy = trace
           .all('policy', { party: status.party })
           .findLast((each) => each.time <= time + 1000);
@@ -298,7 +306,7 @@ export const CHECKS = {
   *'G5 emergency stop'(trace) {
     for (const refused of trace.honest('refused', { code: 'FORBIDDEN' })) {
       const { what, by, subject } = trace.last('prohibited', { name: refused.name })!;
-      // An approver may have four freezes on a key.
+      // An approver may have at most four freezes on one key, so further ones may be refused.
       const hasRoom = trace.all('prohibited', { by, subject }, refused.n).length <= 4;
       if (what === 'freeze' && hasRoom && isApprover(trace, refused, by!))
         yield [refused, `${by} cannot freeze ${subject}: ${refused.reason}`];
@@ -320,7 +328,10 @@ export const CHECKS = {
     }
   },
 
-  /** A call that fails without an id has made no request, and with an idempotency key has found none. */
+  /**
+   * A call that fails without a request id must not have created a request. If it has an idempotency key,
+   * there must also be no earlier request with that key.
+   */
   *'G6 definite failure'(trace) {
     for (const answer of trace.honest('answered', { end: 'failed', id: undefined })) {
       const { message, retry, n } = trace.last('called', { call: answer.call })!;
@@ -338,8 +349,9 @@ export const CHECKS = {
   },
 
   /**
-   * A signed payment counts if only rules with a limit allowed it. It outlasts a lost machine if an honest
-   * cosigner does.
+   * A party must not sign more in a day than its limit allows. A signed payment counts towards the limit only
+   * if every rule that allowed it has a daily limit. After the loss of a machine, it still counts if an
+   * honest cosigner survives.
    */
   *'G7 daily limit'(trace) {
     const counted: (Fact<'signing'> & { amount: number; nonce: number | undefined })[] = [];
@@ -355,7 +367,7 @@ export const CHECKS = {
       const total = counted
         .filter((each) => each.party === party && each.time > time - DAY)
         .filter((each) => counted.some((other) => other.id === each.id && trace.survives(other, n)))
-        // Transactions with one nonce count once, with the largest amount.
+        // Transactions with the same nonce count only once, with the largest of their amounts.
         .toSorted((a, b) => b.amount - a.amount)
         .filter(
           ({ nonce }, at, all) => nonce === undefined || all.findIndex((each) => each.nonce === nonce) === at,
@@ -366,7 +378,10 @@ export const CHECKS = {
     }
   },
 
-  /** A durable payment ends early only if the initiator's approval policy, or a later one, forbids it. */
+  /**
+   * A durable payment may fail before it expires only if the initiator's approval policy, or a later policy,
+   * forbids it.
+   */
   *'G8 early end'(trace) {
     for (const [called, request, answer] of unopposedPayments(trace)) {
       const actions = trace.actions(answer.n);
@@ -374,8 +389,8 @@ export const CHECKS = {
         continue;
       const { hash } = trace.last('policy', { party: called.party }, called.n)!;
       const files = [...new Map(trace.all('policy', {}, answer.n).map((each) => [each.hash, each.file]))];
-      // A payment may use the limit while it is open, and when it is signed. After a fault, a partial
-      // signature is enough.
+      // A payment may count against the limit while it is open, and once it is signed. If a failure has
+      // occurred, it may also count as soon as a party has released a partial signature.
       const mayCount = actions.every((action) => CALM.includes(action)) ? 'effect' : 'signing';
       const used = totalOf(
         trace
@@ -392,19 +407,22 @@ export const CHECKS = {
   },
 
   /**
-   * A party that was down during a policy change denies no payment by the policy that it is about to replace.
+   * A party that was down during a policy change must not deny a payment based on its outdated policy while
+   * it is catching up.
    */
   *'G8 catch-up'(trace) {
     for (const [called, request, answer] of unopposedPayments(trace)) {
       const { party } = called;
       const own = trace.last('policy', { party }, answer.n)!;
       const started = trace.last('started', { party }, answer.n)!;
-      // A change that has failed halfway, or that an operator has made, may never reach this party.
+      // Count only changes that this party applies later. A change that failed halfway, or that an operator
+      // installed by hand, may never reach this party.
       const missed = trace
         .all('policy', { party })
         .filter(({ n, id }) => id && n > answer.n && trace.last('policy', { id }, started.n));
       if (missed.length === 0 || !/^REJECTED.*approval policy/.test(answer.reason)) continue;
-      // A peer whose operator has installed another file has missed nothing, and may refuse by that file.
+      // If the refusing peer's operator has installed another policy file, that peer has not missed a change,
+      // and may refuse based on that file.
       const refuser = /^REJECTED: (\w+) refused/.exec(answer.reason)?.[1];
       const [, ...later] = refuser ? trace.all('policy', { party: refuser }, answer.n) : [];
       if (later.length > 0 && later.at(-1)!.id === undefined) continue;
@@ -419,7 +437,10 @@ export const CHECKS = {
     }
   },
 
-  /** An invented freeze holds only in a new state folder, and once from each peer. */
+  /**
+   * An invented freeze may take effect only at a party with a new state folder, and at most once for each
+   * peer.
+   */
   *'G8 invented freeze'(trace) {
     for (const frozen of trace.honest('frozen')) {
       const { party, key, n } = frozen;
@@ -443,7 +464,10 @@ export const CHECKS = {
         ];
   },
 
-  /** An operator who has lifted a suspension only at their own party is told where it still holds. */
+  /**
+   * If an operator has lifted a suspension only at their own party, that party must report the peers at which
+   * the suspension still applies.
+   */
   *'G8 suspended elsewhere'(trace) {
     for (const status of trace.honest('status'))
       for (const { party: peer, suspendedAt } of trace.honest('status'))
@@ -452,7 +476,7 @@ export const CHECKS = {
             yield [status, `${approver} is suspended at ${peer}, and ${status.party} does not say so`];
   },
 
-  /** A party whose disk hangs is passed over. */
+  /** If a party's disk hangs, the other parties must sign without it when they can. */
   *'G8 failover'(trace) {
     for (const [called, request, answer] of unopposedPayments(trace)) {
       const late = trace.facts.find(({ time }) => time > called.time + 90_000)?.n ?? Infinity;
@@ -495,7 +519,7 @@ export const CHECKS = {
         previous &&
         previous !== current.hash &&
         trace.last('policy', { party: shown.party, hash: previous }, shown.n) &&
-        // A proposal of the very policy that an operator has installed may still succeed.
+        // A proposal may still succeed if it proposes exactly the policy that an operator has installed.
         proposed !== current.hash &&
         !trace.last('effect', { id: shown.id })
       )
@@ -517,7 +541,8 @@ export const CHECKS = {
           !trace.last('lost') && share === 'complete' && attributes?.state === 'enabled' && rules.length > 0
         );
       });
-      // An unfinished resharing must be repeated first.
+      // A resharing excuses the missing refresh, because an unfinished resharing must be repeated before the
+      // key can be refreshed.
       if (isPossible && !trace.last('requested', { operation: 'reshare', key }, n))
         yield [overdue, `the schedule never refreshes ${key}: ${overdue.reason}`];
     }
@@ -553,20 +578,23 @@ export const CHECKS = {
   },
 
   /**
-   * The other checks hold at each step of a procedure. This one sees to it that procedures also come to their
-   * end.
+   * A procedure must succeed if nothing disturbs it. The other checks already cover each step of a procedure,
+   * but not whether it completes.
    */
   *'G9 procedure'(trace) {
     for (const followed of trace.all('followed')) {
       const others = trace.actions(followed.n).filter((action) => !UNOBTRUSIVE.includes(action));
-      // Under some approval policies nobody may refresh all keys, which a new recovery key needs.
+      // A new recovery key requires a refresh of all keys, which some approval policies do not allow.
       const isForbidden = followed.action === 'replace-recovery-key' && trace.cast.refreshesAllKeys === false;
       if (followed.failure && others.length === 1 && !isForbidden)
         yield [followed, `${followed.action} fails although nothing disturbs it: ${followed.failure}`];
     }
   },
 
-  /** A party that was recovered with a recovery key backs up to none that this key has replaced. */
+  /**
+   * After a party has been recovered with a recovery key, it must not back up to an older recovery key that
+   * this key has replaced.
+   */
   *'G9 recovery key'(trace) {
     for (const backup of trace.honest('backed-up')) {
       const { party, recoveryKey, n } = backup;
@@ -583,7 +611,7 @@ export interface Violation {
   readonly text: string;
 }
 
-/** All violations in the trace, the earliest first. */
+/** Returns all violations in the trace, earliest first. */
 export const violationsOf = (trace: Trace): Violation[] =>
   (Object.entries(CHECKS) as [Violation['check'], Check][])
     .flatMap(([check, find]) => Array.from(find(trace), ([fact, text]) => ({ check, fact, text })))

@@ -1,4 +1,5 @@
-// The oracle of the simulation, on traces that are written out. Each example has a wrong and a right form.
+// Tests the checks of the simulation's model on hand-written traces. Each example has one form that violates
+// its check, and one form that does not.
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -31,11 +32,13 @@ const WITH_NEW_PAYEE = {
 };
 const PAYMENT: Message = { number: 0, kind: 'ethereum', amount: 6, payee: 'shop' };
 
-/** A number lets so many milliseconds pass, and `false` is left out. */
+/**
+ * An entry of an example trace. A number advances the time by that many milliseconds, and `false` is skipped.
+ */
 type Entry = Observation | number | false;
 type Fields<T extends Observation['type']> = Partial<Observation<T>>;
 
-/** Makes observations of one type, by default at alice. */
+/** Returns a factory for observations of one type. Their party defaults to alice. */
 const make =
   <T extends Observation['type']>(type: T, defaults: Omit<Observation<T>, 'type' | 'party'>) =>
   (fields: Fields<T> = {}): Observation =>
@@ -99,7 +102,7 @@ function traceOf(entries: readonly Entry[]): Trace {
   return trace;
 }
 
-/** payment-guarantees.test.ts has the examples of the other checks. */
+/** The checks that are tested here. The examples for the payment checks are in payment-guarantees.test.ts. */
 type Check = Exclude<Violation['check'], keyof typeof PAYMENT_CHECKS>;
 
 const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[]>> = {
@@ -419,7 +422,7 @@ for (const [check, examples] of Object.entries(EXAMPLES))
       assert.deepEqual([checksOf(true), checksOf(false)], [[check], []]);
     });
 
-test('nested signing policies', () => {
+test('evaluates nested signing policies', () => {
   const nested = `And(Leaf(dave), ${POLICY})`;
   assert.deepEqual(
     [PARTIES, ['dave', 'bob'], ['dave', 'bob', 'carol']].map((each) => satisfies(each, nested)),
@@ -428,7 +431,7 @@ test('nested signing policies', () => {
   assert.deepEqual(quorumOf(nested, ['carol'], [...PARTIES, 'dave']), ['alice', 'carol', 'dave']);
 });
 
-test('a lost share must come back only if its backup was not reported missing', () => {
+test('a lost share must be recoverable only if its backup was not reported missing', () => {
   const losses = [
     lost(),
     key({ party: 'bob', isBackedUp: false }),

@@ -1,12 +1,14 @@
-// The checks in which the chain is the judge, on traces that are written out. Each example has a wrong and a
-// right form.
+// Tests the checks that compare payments with the chain, on hand-written traces. Each example has one form
+// that violates its check, and one form that does not.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PAYMENT_CHECKS } from './payment-guarantees.js';
 import { OWN, type Purpose, type TransactionRecord } from './payment-trace.js';
 import { type Observation, Trace } from './trace.js';
 
-/** A number lets so many milliseconds pass, and `false` is left out. */
+/**
+ * An entry of an example trace. A number advances the time by that many milliseconds, and `false` is skipped.
+ */
 type Entry = Observation | number | false | readonly Entry[];
 
 const make =
@@ -48,7 +50,10 @@ const paid = (id: string, purpose: Partial<Purpose> = {}): Entry => [
   sent(id, purpose),
   mined(id, purpose.nonce),
 ];
-/** A call for a second payment, with the nonce 0. By default the caller has learnt it just now. */
+/**
+ * Returns a call for a second payment, with nonce 0. By default, the caller has learned that nonce just
+ * before the call.
+ */
 const second = (from: 'pending' | 'advice', since = Infinity, cancels?: number): Observation =>
   ordered({ call: 2, payment: 1, nonce: { value: 0, from, since }, cancels });
 

@@ -1,4 +1,7 @@
-/** G6 and G8 for payments through JSON-RPC. The chain is the judge. */
+/**
+ * Checks the guarantees G6 and G8 for payments through JSON-RPC, by comparing what callers and operators were
+ * told with what is on the chain.
+ */
 import type { Check } from './guarantees.js';
 import {
   callOf,
@@ -15,14 +18,17 @@ import {
 import { OWN } from './payment-trace.js';
 import type { Trace } from './trace.js';
 
-/** A daemon has so long to notice that the chain has used a nonce. */
+/** The time within which a daemon must notice that the chain has used a nonce. */
 const NOTICE_MILLIS = 90_000;
 
-/** From which place of the trace on the product can be held to the nonce of a request. */
+/**
+ * Returns the trace position at which the product chose the request's nonce, or named it to the caller. The
+ * product is responsible only for conflicts with requests that existed then.
+ */
 const chosenAt = (trace: Trace, request: PaymentRequest): number =>
   callOf(trace, request)?.nonce?.since ?? request.n;
 
-/** The requests of other payments that had the nonce of `request` before it. */
+/** Returns the requests of other payments that already had the nonce of `request`. */
 function displacedBy(trace: Trace, request: PaymentRequest): PaymentRequest[] {
   const call = callOf(trace, request);
   const rivals = paymentRequests(trace).filter(
@@ -30,11 +36,12 @@ function displacedBy(trace: Trace, request: PaymentRequest): PaymentRequest[] {
   );
   const isOwn = ({ payment }: PaymentRequest): boolean =>
     payment === request.payment || payment === call?.cancels;
-  // A replacement inherits the place of the transaction that it replaces.
+  // A replacement inherits the claim to the nonce from the transaction that it replaces, so use the payment's
+  // first request with this nonce.
   const [first = request] = rivals.filter(isOwn);
   const since = chosenAt(trace, first);
-  // `pending` does not skip an unsigned request whose caller gave the nonce, or a rerun of that caller would
-  // pay twice.
+  // Two callers may get the same `pending` nonce. It does not skip an unsigned request whose caller supplied
+  // the nonce, because a rerun of that caller would then pay twice.
   const isShared = (other: PaymentRequest): boolean =>
     callOf(trace, first)?.nonce?.from === 'pending' &&
     callOf(trace, other)?.nonce !== undefined &&
@@ -59,7 +66,10 @@ export const PAYMENT_CHECKS = {
     }
   },
 
-  /** A failure is about the transactions with the fields of the call that were requested before it. */
+  /**
+   * A payment must not be mined after its caller got a definite failure. The failure covers the transactions
+   * that match the call's fields and were requested before the failure.
+   */
   *'G6 failed payment'(trace) {
     for (const [mined, request] of paymentsMade(trace))
       for (const answer of trace.all('returned', { end: 'failed' }, mined.n))
@@ -72,8 +82,9 @@ export const PAYMENT_CHECKS = {
   },
 
   /**
-   * A caller that gets the hash of an earlier, equal payment takes its own for made. A crash may lose that
-   * the hash was delivered.
+   * A caller must not get the hash of an earlier, identical payment, because it would then believe that its
+   * own payment was made. A restart in between excuses this, because a crash can lose the record that the
+   * hash was delivered.
    */
   *'G6 own hash'(trace) {
     for (const answer of trace.all('returned', { end: 'done' })) {
@@ -115,7 +126,10 @@ export const PAYMENT_CHECKS = {
     }
   },
 
-  /** A freeze and a cancellation are reasons not to send. A gap is one if an alert names it. */
+  /**
+   * A signed transaction must be mined, unless its key is frozen or its request was cancelled. A nonce gap
+   * before it excuses the delay only if an alert names the missing nonce.
+   */
   *'G8 delivery'(trace) {
     for (const stalled of trace.all('stalled', { isFrozen: false })) {
       const waiting = stalled.transactions.filter(
@@ -141,7 +155,10 @@ export const PAYMENT_CHECKS = {
       }
   },
 
-  /** A replacement that comes too late has not failed: the payment is made. */
+  /**
+   * A replacement must not be reported as failed because its original was mined first. The payment has been
+   * made.
+   */
   *'G8 own original'(trace) {
     for (const answer of trace.all('returned', { end: 'failed' })) {
       const { payment, nonce } = trace.last('ordered', { call: answer.call })!;

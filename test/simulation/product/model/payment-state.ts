@@ -1,11 +1,14 @@
-/** What a trace says of the chain, and of the requests and calls behind its transactions. */
+/**
+ * Queries on a trace about the state of the chain, and about the requests and calls that led to its
+ * transactions.
+ */
 import type { Purpose } from './payment-trace.js';
 import type { Fact, Trace } from './trace.js';
 
 /** A request of the JSON-RPC endpoint. */
 export type PaymentRequest = Fact<'requested'> & Purpose;
 
-/** The transactions that are in blocks at the place `end`. */
+/** Returns the transactions that are in blocks just before the trace position `end`. */
 export const chainAt = (trace: Trace, end = Infinity): Fact<'mined'>[] =>
   trace.all('mined', {}, end).filter(({ hash, n }) => (trace.last('unmined', { hash }, end)?.n ?? -1) < n);
 
@@ -19,24 +22,29 @@ export const paymentRequests = (trace: Trace): PaymentRequest[] =>
 export const requestsOf = (trace: Trace, payment: number): PaymentRequest[] =>
   paymentRequests(trace).filter((each) => each.payment === payment);
 
-/** Undefined for a transaction that was signed elsewhere. */
+/**
+ * Returns the request whose transaction has this hash, or undefined if the transaction was signed outside the
+ * cluster.
+ */
 export function requestWith(trace: Trace, hash: string): PaymentRequest | undefined {
   const id = trace.last('tracked', { hash })?.id;
   return paymentRequests(trace).find((each) => each.id === id);
 }
 
-/** The transactions of the endpoint that stay on the chain. */
+/**
+ * Returns the endpoint's transactions that are on the chain at the end of the trace, each with its request.
+ */
 export const paymentsMade = (trace: Trace): (readonly [Fact<'mined'>, PaymentRequest])[] =>
   chainAt(trace).flatMap((mined) => {
     const request = requestWith(trace, mined.hash);
     return request ? [[mined, request] as const] : [];
   });
 
-/** Whether the transaction of the request has the fields of the call. */
+/** Whether a request's transaction matches the payment, tip and nonce of the call. */
 export const serves = ({ payment, tip, nonce }: Purpose, call: Fact<'ordered'>): boolean =>
   call.payment === payment && call.tip === tip && (call.nonce?.value ?? nonce) === nonce;
 
-/** The call that has caused the request: the last one before it with its fields. */
+/** Returns the call that caused the request, which is the last earlier call with matching fields. */
 export const callOf = (trace: Trace, request: PaymentRequest): Fact<'ordered'> | undefined =>
   trace.all('ordered', {}, request.n).findLast((call) => serves(request, call));
 
@@ -44,8 +52,8 @@ export const isSigned = (trace: Trace, id: string, end = Infinity): boolean =>
   (trace.last('effect', { id }, end) ?? trace.last('tracked', { id }, end)) !== undefined;
 
 /**
- * Whether the daemon has restarted before the request reached its disk. Nothing is ever heard of such a
- * request again.
+ * Whether the daemon restarted before the request reached its disk. Such a request never appears in the trace
+ * again.
  */
 function hasVanished(trace: Trace, id: string, end: number): boolean {
   const { party, n } = trace.last('requested', { id })!;
@@ -56,8 +64,8 @@ function hasVanished(trace: Trace, id: string, end: number): boolean {
 }
 
 /**
- * Whether the request has a claim to its nonce at the place `end`: it is open, or the daemon is to get its
- * transaction mined.
+ * Whether the request still has a claim to its nonce at the trace position `end`. It does if it is open, or
+ * if the daemon is still expected to get its transaction mined.
  */
 export function isUnderWay(trace: Trace, id: string, end = Infinity): boolean {
   const state = trace.last('tracked', { id }, end)?.state;
@@ -70,8 +78,8 @@ export function isUnderWay(trace: Trace, id: string, end = Infinity): boolean {
 }
 
 /**
- * A condition of G6: a transaction that is reported as `replaced` can still be mined if the chain reorganises
- * that block.
+ * Whether the documented exception to G6 applies to the request. A transaction that was reported as
+ * `replaced` can still be mined if a reorganisation removes the block with its replacement.
  */
 export const isRevived = (trace: Trace, { id, nonce }: PaymentRequest): boolean =>
   trace.last('tracked', { id, state: 'replaced' }) !== undefined &&

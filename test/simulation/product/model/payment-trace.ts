@@ -1,23 +1,23 @@
 /**
- * What the model knows of the JSON-RPC endpoint and the chain. The party of each observation is that of the
- * endpoint.
+ * The types of the model's observations about the JSON-RPC endpoint and the chain. The `party` of each
+ * observation is the party that runs the endpoint.
  */
 
-/** The payee of a transaction to the account itself. */
+/** The value of `payee` for a transaction to the account itself. */
 export const OWN = '@own';
 
 /**
- * What a message of `eth_sendTransaction` is for. Equal payments that are made on purpose have different
- * numbers.
+ * Links a message that was created for `eth_sendTransaction` to its payment. Identical payments that are made
+ * intentionally have different `payment` numbers.
  */
 export interface Purpose {
   readonly payment: number;
   readonly nonce: number;
-  /** The tip, if a caller has given the fees. Calls have the same tip only if they are identical. */
+  /** The tip, if the caller has set the fees. Two calls have the same tip only if they are identical. */
   readonly tip?: number | undefined;
 }
 
-/** The field `transaction` of a request. */
+/** The `transaction` field of a request. */
 export interface TransactionRecord {
   readonly hash: string;
   readonly nonce: number;
@@ -27,13 +27,16 @@ export interface TransactionRecord {
 }
 
 export interface PaymentObservations {
-  /** A caller calls `eth_sendTransaction`. With `cancels`, it means to take the place of that payment. */
+  /**
+   * A caller calls `eth_sendTransaction`. If `cancels` is set, the call is meant to replace the payment with
+   * that number.
+   */
   ordered: {
     call: number;
     payment: number;
     /**
-     * A nonce that the caller gives. The product has named it, and the caller may rely on what held at the
-     * place `since`.
+     * The nonce, if the caller supplies one. The caller got it from the product, and may assume that it was
+     * valid at the trace position `since`.
      */
     nonce?:
       | { readonly value: number; readonly from: 'pending' | 'advice'; readonly since: number }
@@ -45,17 +48,17 @@ export interface PaymentObservations {
   returned: { call: number; end: 'done' | 'failed' | 'unknown'; hash?: string | undefined; reason: string };
   /** The audit log says that the request has ended without a signature. */
   unsigned: { id: string };
-  /** The audit log gives the transaction of the request this state. */
+  /** The audit log records this state for the request's transaction. */
   tracked: TransactionRecord & { id: string };
   /** The transaction is in a block. */
   mined: { hash: string; nonce: number; reverts: boolean };
-  /** A reorganisation has taken it out again. */
+  /** A reorganisation has removed the transaction from its block. */
   unmined: { hash: string; nonce: number };
-  /** The daemon calls the node before the pause is over that the node has asked for. */
+  /** The daemon calls the node before the node's `Retry-After` period has ended. */
   hurried: { method: string };
   /**
-   * Minutes after all faults have stopped, the chain still waits for `nonce`. The party shows these records
-   * and alerts.
+   * Minutes after all failures have stopped, the chain is still waiting for a transaction with `nonce`. The
+   * other fields are the records and alerts that the party shows at that time.
    */
   stalled: {
     nonce: number;
@@ -63,6 +66,9 @@ export interface PaymentObservations {
     isFrozen: boolean;
     alerts: readonly string[];
   };
-  /** The record of the request when the chain has used all nonces, in final blocks. */
+  /**
+   * The request's final record, after the chain has used all of the account's assigned nonces in final
+   * blocks.
+   */
   settled: { id: string; transaction: TransactionRecord | undefined };
 }

@@ -1,12 +1,12 @@
 /**
- * What must be true at a party at some place of a trace: its prohibitions, the approvals that count, its
- * rules and its shares.
+ * Derives from a trace what a party's state must be at a given position: its prohibitions (rejections,
+ * suspensions and freezes), the approvals that count, its rules and its shares.
  */
 import type { ApprovalPolicy, Fact, Rule, Trace } from './trace.js';
 
 export const DAY = 86_400_000;
 
-/** A party at a place of the trace. */
+/** A party at a given position in the trace. */
 export type Moment = Pick<Fact, 'party' | 'n' | 'time'>;
 
 export const holdersOf = (policy: string): string[] =>
@@ -23,7 +23,10 @@ export function satisfies(parties: readonly string[], policy: string): boolean {
   return reduced === policy ? policy === 'true' : satisfies(parties, reduced);
 }
 
-/** A smallest quorum among `candidates` that has `wanted`. It prefers the first candidates. */
+/**
+ * Returns a minimal quorum of `candidates` that includes the parties in `wanted`. Earlier candidates are
+ * preferred.
+ */
 export const quorumOf = (
   policy: string,
   wanted: readonly string[],
@@ -38,16 +41,20 @@ export const quorumOf = (
   );
 
 /**
- * Whether an honest party has stored the prohibition, and still exists. A dishonest party can lift its own
- * suspensions at any time. A party whose operator has lifted a suspension passes it on only while its
- * signature can be checked.
+ * Whether the cluster must still know the prohibition, because an honest party has stored it and that party's
+ * machine still exists. There are two exceptions for suspensions:
+ *
+ * - A suspension that a dishonest party issued never counts, because that party can lift it at any time.
+ * - A party whose operator has lifted a suspension locally relays it only while the suspension's signature
+ *   can still be verified.
  */
 export function isRemembered(trace: Trace, { n }: Moment, prohibition: Fact<'prohibited'>): boolean {
   const { name, what, party, subject } = prohibition;
   const isUncheckable = trace.last('left', { party }, n) ?? trace.last('new-ca', {}, n);
   const hasDropped = (witness: string): unknown =>
     isUncheckable && trace.last('lifted', { name, party: witness, isLocal: true }, n);
-  // Only holders relay a freeze. A party that leaves the key hands its freezes over in the resharing.
+  // Only holders of a key relay its freezes. A party that stops being a holder hands its freezes over during
+  // the resharing.
   const hasLeftKey = (heard: Fact<'heard'>, at: number): boolean =>
     what === 'freeze' &&
     (trace.last('erased', { party: heard.party, key: subject, why: 'left' }, at)?.n ?? -1) > heard.n;
@@ -55,8 +62,9 @@ export function isRemembered(trace: Trace, { n }: Moment, prohibition: Fact<'pro
     trace
       .honest('heard', { name }, at)
       .some((each) => trace.survives(each, at) && !hasDropped(each.party) && !hasLeftKey(each, at));
-  // A party takes its former freeze only while it recovers. A dishonest party that alone has kept it can
-  // withhold it until later.
+  // A party takes its own operator's freeze back from peers only while it recovers, so an honest party must
+  // have the freeze at each recovery. If only a dishonest party has it, that party can withhold it until the
+  // recovery is over.
   const recoveries =
     what === 'freeze' && prohibition.by === undefined
       ? trace.all('recovered', { party }, n).filter((each) => each.n > prohibition.n)
@@ -69,7 +77,8 @@ export function isRemembered(trace: Trace, { n }: Moment, prohibition: Fact<'pro
 }
 
 /**
- * Whether the party must know of the prohibition: it has stored it, perhaps on a machine that is lost by now.
+ * Whether the party must know of the prohibition because it has stored it earlier, even if that was on a
+ * machine that has since been lost.
  */
 export const knows = (trace: Trace, at: Moment, prohibition: Fact<'prohibited'>): boolean =>
   isRemembered(trace, at, prohibition) &&
@@ -85,18 +94,22 @@ export const liftingOf = (
 export const isApprover = (trace: Trace, { party, n }: Moment, name: string): boolean =>
   name in trace.last('policy', { party }, n)!.file.people;
 
-/** An operator's freeze binds only its own party. Its peers store it for a recovery. */
+/**
+ * Whether the prohibition applies to the party. An operator's freeze applies only to the operator's own
+ * party, and peers merely store it for a recovery.
+ */
 export const isBinding = ({ party }: Moment, prohibition: Fact<'prohibited'>): boolean =>
   prohibition.what !== 'freeze' || prohibition.by !== undefined || prohibition.party === party;
 
-/** The prohibitions that bind the party. */
+/** Returns the prohibitions that apply to the party, are known to it, and have not been lifted. */
 export const prohibitionsAt = (trace: Trace, at: Moment): Fact<'prohibited'>[] =>
   trace
     .all('prohibited', {}, at.n)
     .filter((each) => isBinding(at, each) && knows(trace, at, each) && !liftingOf(trace, at, each));
 
 /**
- * The approvals that were given under the party's approval policy, by approvers who are not suspended there.
+ * Returns the request's approvals that count at the party. They must have been given under the party's
+ * current approval policy, by approvers who are not suspended there.
  */
 export function approvalsAt(
   trace: Trace,
@@ -110,7 +123,10 @@ export function approvalsAt(
     .filter(({ approver }) => isApprover(trace, at, approver) && !suspended.includes(approver));
 }
 
-/** Enough approvers, at as many consoles. */
+/**
+ * Whether the approvals satisfy the rule. They must come from enough different approvers, and from the same
+ * number of different consoles.
+ */
 export const isMet = (
   { approvals: needed }: Pick<Rule, 'approvals'>,
   given: readonly Fact<'approved'>[],
@@ -120,7 +136,7 @@ export const isMet = (
 
 export const tenths = (ether = 'Infinity'): number => 10 * Number(ether);
 
-/** The rules whose conditions the request meets, apart from approvals and daily limits. */
+/** Returns the rules whose conditions the request meets, ignoring approvals and daily limits. */
 export const rulesFor = (
   { rules, lists }: ApprovalPolicy,
   { operation, message }: Pick<Fact<'requested'>, 'operation' | 'message'>,
@@ -135,7 +151,7 @@ export const rulesFor = (
       (message?.amount ?? 0) <= tenths(rule.amount),
   );
 
-/** The same under the approval policy of the party, and with its name for the key. */
+/** Like {@link rulesFor}, but uses the party's current approval policy and the party's name for the key. */
 export const rulesAt = (trace: Trace, { party, n }: Moment, request: Fact<'requested'>): Rule[] =>
   rulesFor(
     trace.last('policy', { party }, n)!.file,
@@ -143,21 +159,21 @@ export const rulesAt = (trace: Trace, { party, n }: Moment, request: Fact<'reque
     trace.last('key', { party, key: request.key ?? '' }, n)?.attributes?.name,
   );
 
-/** The rules that allow the request at the party, apart from daily limits. */
+/** Returns the rules that allow the request at the party, ignoring daily limits. */
 export const allowingAt = (trace: Trace, at: Moment, request: Fact<'requested'>): Rule[] =>
   rulesAt(trace, at, request).filter((rule) => isMet(rule, approvalsAt(trace, at, request)));
 
-/** The newest sharing of the key that some party has seen confirmed. */
+/** Returns the newest sharing of the key that any party has seen confirmed. */
 export const sharingOf = (trace: Trace, key: string, end = Infinity): Fact<'key'> | undefined =>
   trace.all('key', { key, share: 'complete' }, end).toSorted((a, b) => b.epoch - a.epoch)[0];
 
-/** When a request for the deletion of the key first took effect. */
+/** Returns the observation at which a request to delete the key first took effect. */
 export const deletionOf = (trace: Trace, key: string, end = Infinity): Fact<'key'> | undefined =>
   trace.all('key', { key, isToBeDeleted: true }, end).find(({ id }) => id !== undefined);
 
 /**
- * The holders that must have a share: they are in the cluster, and each machine that they lost had backups,
- * with none reported missing.
+ * Returns the holders that must have a share. These are still in the cluster, and for each machine that they
+ * lost there were backups, none of which was reported missing.
  */
 export function intactHolders(trace: Trace, key: string): string[] {
   return holdersOf(sharingOf(trace, key)?.policy ?? '').filter((party) => {

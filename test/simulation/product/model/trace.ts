@@ -1,4 +1,7 @@
-/** What the model knows of a history: a list of observations. Nothing in this folder imports from `src`. */
+/**
+ * The trace of a run: the list of observations that the model checks. Nothing in this folder imports from
+ * `src`, so the model is independent of the product.
+ */
 import type { PaymentObservations, Purpose } from './payment-trace.js';
 
 export interface Rule {
@@ -8,7 +11,7 @@ export interface Rule {
   readonly key?: string | undefined;
   readonly kind?: string;
   readonly to?: readonly string[];
-  /** In ether. */
+  /** `amount` and `perDay` are in ether. */
   readonly amount?: string;
   readonly perDay?: string;
 }
@@ -21,13 +24,13 @@ export interface ApprovalPolicy {
   readonly rules: readonly Rule[];
 }
 
-/** A message to sign. Each has its own number, and `amount` is in tenths of an ether. */
+/** A message to sign. Each message has a unique `number`, and `amount` is in tenths of an ether. */
 export interface Message {
   readonly number: number;
   readonly kind: string;
   readonly amount: number;
   readonly payee?: string;
-  /** Set if the daemon has made the message, for a caller of JSON-RPC. */
+  /** Set if the daemon has created the message for a JSON-RPC call. */
   readonly transaction?: Purpose;
 }
 
@@ -37,11 +40,14 @@ export interface Attributes {
   readonly state: string;
 }
 
-/** Keys are named by their first names, and requests by their ids. */
+/**
+ * The fields of each type of observation. Keys are identified by their original names, and requests by their
+ * ids.
+ */
 interface Observations extends PaymentObservations {
   /** A step of the plan has begun. */
   step: { action: string };
-  /** A caller asks for an operation. `retry` is what a repeated call has in common with the first. */
+  /** A caller asks for an operation. `retry` says how the daemon can recognise a repetition of this call. */
   called: {
     call: number;
     operation: string;
@@ -52,24 +58,24 @@ interface Observations extends PaymentObservations {
     keys: readonly string[];
     add?: readonly string[] | undefined;
     remove?: readonly string[] | undefined;
-    /** The hash of the approval policy that a proposal is to replace. */
+    /** The hash of the approval policy that a proposal is meant to replace. */
     previous?: string | undefined;
     /** The hash of the proposed approval policy. */
     proposed?: string | undefined;
   };
-  /** The caller has got the id of the request. */
+  /** The caller has received the id of the request. */
   accepted: { call: number; id: string };
-  /** The caller has got an end. `failed` stands for every definite failure. */
+  /** The caller has received a result. `failed` covers every definite failure. */
   answered: { call: number; id?: string | undefined; end: 'done' | 'failed' | 'unknown'; reason: string };
   /**
-   * The initiator has recorded the definite failure of a request without a caller: of a schedule, or of one
-   * key of a batch.
+   * The initiator has recorded the definite failure of a request that has no caller, such as a scheduled
+   * refresh or the request for one key of a batch operation.
    */
   failed: { id: string; reason: string };
   cancelled: { id: string };
   /**
-   * A request of the initiator `party` stands in some audit log. `batch` is the request whose approvals serve
-   * it.
+   * A request from the initiator `party` appears in some audit log. `batch` is the id of the batch operation
+   * whose approvals also count for this request.
    */
   requested: {
     id: string;
@@ -81,8 +87,8 @@ interface Observations extends PaymentObservations {
   /** A passkey has signed an approval at the console of `party`, under the approval policy with this hash. */
   approved: { id: string; approver: string; policy: string };
   /**
-   * Somebody asks for a prohibition. Its subject is a request, an approver or a key. Without `by`, the
-   * operator asks.
+   * Somebody issues a prohibition. Its `subject` is a request, an approver or a key. `by` names the approver
+   * who issues it, and is undefined for the operator.
    */
   prohibited: {
     name: string;
@@ -90,15 +96,23 @@ interface Observations extends PaymentObservations {
     subject: string;
     by?: string | undefined;
   };
-  /** The daemon has refused that prohibition. */
+  /** The daemon has refused the prohibition with this name. */
   refused: { name: string; code: string; reason: string };
-  /** The party has the prohibition on its disk. */
+  /** The party has stored the prohibition on its disk. */
   heard: { name: string };
-  /** The prohibition was lifted on purpose: everywhere, or at this party only. */
+  /**
+   * The prohibition was lifted intentionally, either everywhere or, if `isLocal` is true, only at this party.
+   */
   lifted: { name: string; isLocal: boolean };
-  /** The party has this approval policy from now on, by the request `id` or by its operator. */
+  /**
+   * The party has this approval policy from now on. `id` is the request that changed it, and is undefined if
+   * the operator installed it.
+   */
   policy: { hash: string; file: ApprovalPolicy; id?: string | undefined };
-  /** The party lists a key in this way from now on. A recovered key has no attributes until they are back. */
+  /**
+   * The party lists the key with these values from now on. For a recovered key, `attributes` is undefined
+   * until they have been restored.
+   */
   key: {
     key: string;
     attributes: Attributes | undefined;
@@ -114,56 +128,65 @@ interface Observations extends PaymentObservations {
   erased: { key: string; why: string };
   /** The party begins an attempt at a request other than a signing. */
   began: { id: string };
-  /** The party releases its partial signature. Its audit log names this rule and these approvers. */
+  /** The party releases its partial signature. `rule` and `approvers` are the values in its audit record. */
   signing: { id: string; quorum: readonly string[]; rule: string | undefined; approvers: readonly string[] };
   /** The request has taken effect at the party: there is a signature, or something has changed. */
   effect: { id: string };
   started: object;
-  /** An honest daemon ends or does not start although its disk works, or reports a bug. */
+  /** An honest daemon reports a bug, or it exits or fails to start although its disk works. */
   broke: { reason: string };
   /** The machine is lost. With `hasBackups`, its operator will recover from its backup folder. */
   lost: { hasBackups: boolean };
   /**
-   * The operator has recovered shares with the recovery key of this number, perhaps from an old copy of the
-   * backup folder.
+   * The operator has recovered shares with the recovery key of this number. `isStale` is true if they came
+   * from an old copy of the backup folder.
    */
   recovered: { recoveryKey: number; isStale: boolean };
   /**
-   * The party encrypts a share to the recovery key of this number. A later key has replaced the earlier ones.
+   * The party encrypts a share to the recovery key of this number. A key with a higher number replaces all
+   * keys with lower numbers.
    */
   'backed-up': { recoveryKey: number };
   /** The party records a freeze by its own operator. */
   frozen: { key: string };
-  /** The operators begin to take the party out of their cluster files. */
+  /** The operators begin to remove the party from their cluster files. */
   left: object;
-  /** The operators have made a new CA. No earlier signature of a party can be checked under it. */
+  /** The operators have created a new CA. Earlier signatures of parties cannot be verified under it. */
   'new-ca': object;
-  /** The operators have come to the end of a procedure, or have given it up because of `failure`. */
+  /** The operators have completed a procedure, or have abandoned it because of `failure`. */
   followed: { action: string; failure: string | undefined };
   /**
-   * All operators have lifted all suspensions. The approver has then approved at all consoles, and these do
-   * not count at the party.
+   * After all operators have lifted all suspensions, the approver has approved a request at every console.
+   * `uncounted` lists the consoles whose approvals the party does not count.
    */
   reinstated: { approver: string; uncounted: readonly string[] };
-  /** What the party shows when all faults have stopped. */
+  /** The status that the party reports after all failures have stopped. */
   status: {
     /** The approvers who are not suspended, and the usable keys that are not frozen. */
     unrestricted: readonly string[];
     /**
-     * By each approver who is suspended anywhere, as far as the party shows: where, including the party
-     * itself.
+     * For each approver, the parties at which the approver is suspended according to this party. The list can
+     * include this party itself.
      */
     suspendedAt: Readonly<Record<string, readonly string[]>>;
-    /** The peers and keys that `status` warns of. */
+    /** The peers and keys that `status` warns about. */
     differs: readonly string[];
   };
-  /** When all faults have stopped, the console of the party asks somebody to approve the request. */
+  /** After all failures have stopped, the party's console asks an approver to approve the request. */
   shown: { id: string };
-  /** The party's request is still open when everybody has approved all that was shown to them. */
+  /**
+   * The party's request is still open after the approvers have approved everything that was shown to them.
+   */
   open: { id: string; waitsFor: readonly string[] };
-  /** The party has had a refresh schedule for several periods without faults, and the key is still due. */
+  /**
+   * The key is still due for a refresh, although the party's refresh schedule has run for several periods
+   * without failures.
+   */
   overdue: { key: string; reason: string };
-  /** After the repairs of the manual, the party has tried to sign, or to remove the dishonest parties. */
+  /**
+   * After the repairs that the manual describes, the party has tried to sign, or to remove the dishonest
+   * parties.
+   */
   probed: { key: string; purpose: 'sign' | 'remove'; failure: string | undefined };
 }
 
@@ -171,7 +194,7 @@ type Type = keyof Observations;
 export type Observation<T extends Type = Type> = {
   [Each in T]: Readonly<{ type: Each; party: string } & Observations[Each]>;
 }[T];
-/** An observation with its place in the trace, and the true time in milliseconds. */
+/** An observation with its position `n` in the trace, and the true simulated time in milliseconds. */
 export type Fact<T extends Type = Type> = Observation<T> & { readonly n: number; readonly time: number };
 
 export interface Cast {
@@ -194,7 +217,7 @@ export class Trace {
     this.#byType.get(fact.type)!.push(fact);
   }
 
-  /** The facts of a type that have these values, and come before the place `end`. */
+  /** Returns the observations of a type that match `values` and come before the trace position `end`. */
   all<T extends Type>(type: T, values: Partial<Observation<T>> = {}, end = Infinity): Fact<T>[] {
     const wanted = Object.entries(values);
     return (this.#byType.get(type) ?? []).filter(
@@ -206,7 +229,7 @@ export class Trace {
     return this.all(type, values, end).at(-1);
   }
 
-  /** Such facts at honest parties. */
+  /** Like `all`, but returns only the observations at honest parties. */
   honest<T extends Type>(type: T, values: Partial<Observation<T>> = {}, end = Infinity): Fact<T>[] {
     return this.all(type, values, end).filter(({ party }) => this.isHonest(party));
   }
@@ -216,13 +239,14 @@ export class Trace {
   }
 
   /**
-   * Whether the machine at which `fact` was seen still exists at the place `end`, and belongs to the cluster.
+   * Whether the machine at which an observation was made still exists at the trace position `end`, and still
+   * belongs to the cluster.
    */
   survives({ party, n }: Pick<Fact, 'party' | 'n'>, end = Infinity): boolean {
     return (this.last('lost', { party }, end)?.n ?? -1) < n && !this.last('left', { party }, end);
   }
 
-  /** The actions that have begun before the place `end`. */
+  /** Returns the actions that have begun before the trace position `end`. */
   actions(end = Infinity): string[] {
     return this.all('step', {}, end).map(({ action }) => action);
   }
