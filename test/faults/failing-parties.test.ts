@@ -39,7 +39,7 @@ interface Disaster {
   /** Returns the victim's environment variables for a failure in `step`. */
   readonly env?: (step: StepName) => NodeJS.ProcessEnv;
   readonly strike: (victim: PartyProcess, lines: Lines) => Promise<void> | void;
-  /** Checks how the victim's process has ended. */
+  /** A check of how the victim's process should have ended. */
   readonly victim: (ended: Ended, others: readonly PartyName[]) => void;
   /** The error codes with which the other parties may exit. */
   readonly codes: readonly ErrorCode[];

@@ -77,7 +77,8 @@ test('job 28: pay USDC without gas through EIP-3009, with ethers', async () => {
     nonce: ethers.id('invoice 18'),
   };
   const rule = { asset: 'USDC', to: '@suppliers', amount: '100' };
-  // A rule without `allow` applies only to transactions, so it must not allow this typed data.
+  // A rule without the `allow` field cannot match the asset, recipient or amount of this typed data, so the
+  // request must be refused.
   await permit({ rules: [rule] });
   await refused(() => signer.signTypedData(domain, types, payment));
   await permit({ rules: [{ ...rule, allow: [], type: 'TransferWithAuthorization' }] });
