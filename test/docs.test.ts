@@ -1,4 +1,5 @@
-// Keeps the documents and the sources together: what one lists, the other has.
+// Checks that the documentation and the source code agree: whatever one of them lists must exist in the
+// other.
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -27,7 +28,7 @@ const allSources = readdirSync(join(root, 'src'), { recursive: true, encoding: '
   .map((name) => read(join('src', name)))
   .join('\n');
 
-/** What the groups of `pattern` match, sorted and without repeats. */
+/** Returns the matches of the first group of `pattern`, sorted and without duplicates. */
 const matches = (text: string, pattern: RegExp): string[] =>
   [...new Set([...text.matchAll(pattern)].map((match) => match[1]!))].sort();
 
@@ -51,7 +52,7 @@ const rows = (text: string): string[][] =>
         .map((cell) => cell.trim()),
     );
 
-test('the generated tables are those that the program makes now', async () => {
+test('the generated reference tables are up to date', async () => {
   const { generated } = (await import(pathToFileURL(join(root, 'scripts', 'reference.js')).href)) as {
     generated: () => (readonly [path: string, text: string])[];
   };
@@ -59,7 +60,7 @@ test('the generated tables are those that the program makes now', async () => {
     assert.ok(read(path) === text, `${path}: write them anew with \`make reference\``);
 });
 
-test('docs/approvals/hooks.md lists what a program that decides is given', () => {
+test("docs/approvals/hooks.md lists every field of an approval hook's input", () => {
   const request = /^export interface ApprovalRequest \{\n(.*?)^\}/ms.exec(
     read('src/daemon/approvals/approval-request.ts'),
   )![1]!;
@@ -80,7 +81,7 @@ test('the recipes in docs/approvals/rules.md form a policy that passes its tests
   assert.deepEqual([...warningsOf(policy)], []);
 });
 
-test('no example of a rule in the guides has a warning', () => {
+test('the example rules in the guides cause no warnings', () => {
   const { lists, tokens } = policyFile();
   const mint = {
     chain: 'solana',
@@ -131,7 +132,7 @@ test('docs/security/protocol.md lists every hash tag', () => {
   assert.deepEqual([...listed].sort(), used);
 });
 
-test('sections of docs/security/protocol.md that sources cite exist', () => {
+test('every section of docs/security/protocol.md that the source cites exists', () => {
   const cited = matches(allSources, /docs\/security\/protocol\.md §(\d+)/g);
   const sections = matches(read('docs/security/protocol.md'), /^## (\d+)\. /gm);
   assert.ok(cited.length > 0);
@@ -157,7 +158,7 @@ interface Locked {
   readonly license?: string;
 }
 
-test('no package needs an install script; docs/security/dependencies.md counts the packages and names their licences', () => {
+test('no package has an install script, and docs/security/dependencies.md has the right counts and licences', () => {
   const { packages } = JSON.parse(read('package-lock.json')) as { packages: Record<string, Locked> };
   const locked = Object.entries(packages).filter(([path]) => path !== '');
   assert.deepEqual(
@@ -191,14 +192,15 @@ const anchorOf = (heading: string): string =>
     .replace(/[^\p{L}\p{N} _-]/gu, '')
     .replaceAll(' ', '-');
 
-test('messages that docs/operate/troubleshooting.md explains are those of the program', () => {
+test('every message that docs/operate/troubleshooting.md explains exists in the source', () => {
   const strings = [allSources, read('scripts/ecdsa-mpc.js')].join('\n').replace(/(['`]) \+\s*['`]/g, '');
   const explained = rows(read('docs/operate/troubleshooting.md')).flatMap(([message = '']) =>
     matches(message, /`([^`]+)`/g),
   );
   assert.ok(explained.length > 30);
   for (const message of explained) {
-    // Names, numbers and paths in it are examples: three words in a row must be the program's.
+    // The names, numbers and paths in a documented message are only examples. So it is enough that three
+    // consecutive words appear in the source.
     const words = message.split(/[\s…]+/).filter(Boolean);
     const length = Math.max(1, Math.min(3, words.length - 1));
     const runs = words
@@ -211,7 +213,7 @@ test('messages that docs/operate/troubleshooting.md explains are those of the pr
   }
 });
 
-test('the index of the manual leads to every page', () => {
+test('the index of the manual links to every page', () => {
   const index = read('docs/README.md');
   const pages = DOCUMENTS.filter((name) => name.startsWith('docs/')).map((name) =>
     name.slice('docs/'.length),
@@ -222,24 +224,24 @@ test('the index of the manual leads to every page', () => {
   );
 });
 
-test('files and folders of the repository that the documents name exist', () => {
-  // The changelog tells of earlier versions, whose files may have moved.
+test('every repository path that the documents mention exists', () => {
+  // Skip the changelog. It describes earlier versions, whose files may have moved.
   for (const document of DOCUMENTS.filter((name) => name !== 'CHANGELOG.md'))
     for (const path of matches(read(document), /`((?:src|test|scripts)\/[\w./@-]+)`/g))
       assert.ok(existsSync(join(root, path)), `${document}: ${path}`);
 });
 
-test('CHANGELOG.md begins with the present version', () => {
+test('CHANGELOG.md begins with the current version', () => {
   const [, version, date] = /^## (\S+) - (.+)$/m.exec(read('CHANGELOG.md'))!;
   assert.equal(version, JSON.parse(read('package.json')).version);
   assert.match(date!, /^(unreleased|\d{4}-\d\d-\d\d)$/);
 });
 
-test('no document has npx install a package of that name, which anybody could register', () => {
+test('no document uses npx in a way that could download a package that anybody could have registered', () => {
   for (const document of DOCUMENTS) assert.doesNotMatch(read(document), /npx (?!--no\b|would\b)/, document);
 });
 
-test('links between the documents lead somewhere', () => {
+test('every link between the documents has an existing target', () => {
   for (const document of DOCUMENTS) {
     for (const link of matches(read(document), /\]\(([^)\s]+)\)/g)) {
       if (/^https?:/.test(link)) continue;
@@ -277,8 +279,8 @@ test('docs/performance.md shows every plot, and names targets and benchmarks tha
 });
 
 /**
- * Whether `source` declares a test called `name`, also by a template that `name` fits with words of the same
- * file.
+ * Whether `source` declares a test called `name`. A title that is a template also counts, if `name` matches
+ * it and the values of its placeholders appear in the same file.
  */
 function declaresTest(source: string, name: string): boolean {
   const quoted = matches(source, /\btest\(\s*'((?:[^'\\]|\\.)*)'/g);
@@ -290,7 +292,7 @@ function declaresTest(source: string, name: string): boolean {
   });
 }
 
-test('the tests that docs/security/pitfalls.md names exist', () => {
+test('every test that docs/security/pitfalls.md names exists', () => {
   const text = read('docs/security/pitfalls.md').replace(/\n {4}/g, ' ');
   const lists = [...text.matchAll(/^ {2}- Tests: (.+)$/gm)].map(([, tests = '']) => tests);
   assert.ok(lists.length > 20);

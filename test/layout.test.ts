@@ -1,4 +1,7 @@
-/** Keeps the layout of the sources: who may import whom, and what each floor must not touch. */
+/**
+ * Enforces the layout of src: which folders may import which, and which modules and functions each layer must
+ * not use.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, normalize } from 'node:path';
@@ -8,8 +11,8 @@ import { fileURLToPath } from 'node:url';
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 
 /**
- * Folders of src from the ground up: a file may import from its own folder and from the rows above it in this
- * list, not from its neighbours in a row.
+ * The layers of src, starting with the lowest. A file may import from its own folder and from earlier rows of
+ * this list. It may not import from the other folders in its own row.
  */
 const FLOORS: readonly (readonly string[])[] = [
   ['core'],
@@ -37,14 +40,17 @@ const FLOORS: readonly (readonly string[])[] = [
   ['dev'],
   ['cli'],
 ];
-/** The folder of {@link FLOORS} that `path` stands in. */
+/** Returns the folder of {@link FLOORS} that contains `path`. */
 const folderOf = (path: string): string | undefined =>
   FLOORS.flat()
     .filter((folder) => path.startsWith(`${folder}/`))
     .toSorted((a, b) => b.length - a.length)[0];
 const floorOf = (folder: string | undefined): number =>
   FLOORS.findIndex((row) => folder !== undefined && row.includes(folder));
-/** Up to here code is given its randomness, and reads no clock, file, log or environment. */
+/**
+ * The highest pure layer. Code in this layer and below receives its randomness from the caller, and uses no
+ * clock, file, log or environment.
+ */
 const PURE = floorOf('protocol/backup');
 
 /** Modules that only some folders or files may import. */
@@ -71,15 +77,18 @@ const RESERVED: readonly (readonly [module: RegExp, ...owners: string[]])[] = [
   [/^(hono|@hono)(\/.*)?$/, 'endpoints/http', 'endpoints/console'],
 ];
 
-/** Words that only some folders or files may hold; no owner: nobody. */
+/**
+ * Code patterns that only the listed folders or files may contain. A pattern without owners is forbidden
+ * everywhere.
+ */
 const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]])[] = [
   [
     'a modular power',
     /createDiffieHellman|getDiffieHellman|bigintUtils\.modPow|import \{[^}]*\bmodPow\b[^}]*\} from 'bigint-crypto-utils'/,
     'crypto/math/modpow.ts',
   ],
-  // RSA without padding is one: encryption in time that depends on what it computes with, decryption in
-  // constant time.
+  // RSA without padding is also a modular power. Encryption takes a time that depends on its operands,
+  // whereas decryption runs in constant time.
   [
     'a power by RSA',
     /RSA_NO_PADDING/,
@@ -121,11 +130,11 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
   [
     'JSON that may have a field twice',
     /JSON\.parse\(|\.json\(\)/,
-    // One reads what the page has written. The other cuts an ABI out of a file, and people read what the
-    // daemon makes of it.
+    // The first file parses JSON that the page itself has written. The second extracts an ABI from a file,
+    // and approvers then review how the daemon has interpreted that ABI.
     'endpoints/console/page/approvers.ts',
     'endpoints/console/page/proposals.ts',
-    // These look for such fields, or read a text that has been looked through.
+    // These files check for duplicate fields themselves, or parse text that has already been checked.
     'core/json.ts',
     'config/json-file.ts',
     'content/json.ts',
@@ -133,30 +142,30 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'approvals/draft.ts',
     'certificates/bundle.ts',
     'storage/audit/record.ts',
-    // These read what this program has just written.
+    // These files parse JSON that ecdsa-mpc itself has just written.
     'service/clients/requests.ts',
     'endpoints/console/page/client.ts',
     'endpoints/control/client.ts',
     'cli/actions/demo.ts',
     'cli/version.ts',
   ],
-  // Hellos of other versions are read for their version only.
+  // A hello from another version may have unknown fields, and is parsed only to find out its version.
   [
     'a schema that ignores unknown fields',
     /\bz\.(object|looseObject)\(/,
     'protocol/session/frames.ts',
     'network/hello.ts',
-    // Programs made for another service send fields that mean nothing here.
+    // Applications that were written for another service send fields that ecdsa-mpc does not use.
     'endpoints/http/kms/input.ts',
     'cli/cosign/call.ts',
     'service/clients/clients.ts',
-    // Receipts and blocks have other fields on each chain.
+    // Receipts and blocks have different fields on each chain.
     'service/ethereum/chain-queries.ts',
-    // The package may meet a later daemon.
+    // The SDK may be connected to a newer daemon, which can send additional fields.
     'library/https.ts',
   ],
-  // It throws on a byte string where it expects a list: what a peer sent would look like a bug of this
-  // program.
+  // A schema with `.readonly()` throws if it gets a byte string instead of a list. Invalid input from a peer
+  // would then look like a bug in ecdsa-mpc.
   ['a schema that freezes its value', /\.readonly\(\)/],
 ];
 const IMPURE: readonly (readonly [what: string, word: RegExp, ...owners: string[]])[] = [
@@ -173,7 +182,7 @@ const IMPURE: readonly (readonly [what: string, word: RegExp, ...owners: string[
     /\brandomBytes\b|\bgetRandomValues\b|\brandomUUID\b|Secret\.random\b/,
     'core/bytes.ts',
     'protocol/compute',
-    // To blind a scalar: nothing that comes out depends on it.
+    // These files use randomness only to blind a scalar, so no result depends on it.
     'crypto/curve/secp256k1.ts',
     'crypto/curve/summands.ts',
   ],
@@ -188,7 +197,7 @@ const importsOf = (code: string): string[] =>
 const owns = (path: string, owners: readonly string[]): boolean =>
   owners.some((owner) => path === owner || path.startsWith(`${owner}/`));
 
-/** What is wrong with the file at `path` below src. */
+/** Returns the layout violations of the file at `path`, relative to src. */
 function faults(path: string, source: string, dependencies: readonly string[]): string[] {
   const found: string[] = [];
   const folder = folderOf(path);
@@ -230,7 +239,7 @@ const SOURCES: ReadonlyMap<string, string> = new Map(
     .map((path) => [path, readFileSync(join(root, 'src', path), 'utf8')]),
 );
 
-test('every source file keeps to the layout', () => {
+test('every source file follows the layout', () => {
   assert.ok(SOURCES.size > 10);
   const all = [...SOURCES].flatMap(([path, text]) =>
     judge(path, text).map((fault) => `src/${path} ${fault}`),
@@ -238,7 +247,7 @@ test('every source file keeps to the layout', () => {
   assert.deepEqual(all, []);
 });
 
-/** The circles among the imports of `sources`. Imports of types count, too. */
+/** Returns the import cycles in `sources`. Type-only imports count, too. */
 function circlesOf(sources: ReadonlyMap<string, string>): string[] {
   const circles: string[] = [];
   const seen = new Set<string>();
@@ -253,7 +262,7 @@ function circlesOf(sources: ReadonlyMap<string, string>): string[] {
   return circles;
 }
 
-test('imports form no circle', () => {
+test('there are no import cycles', () => {
   assert.deepEqual(circlesOf(SOURCES), []);
   const circle = new Map([
     ['a.ts', "import { b } from './b/b.js';"],
@@ -262,7 +271,10 @@ test('imports form no circle', () => {
   assert.deepEqual(circlesOf(circle), ['a.ts → b/b.ts → a.ts']);
 });
 
-/** The pairs of folders that import each other. A folder and its own subfolders are one unit, and may. */
+/**
+ * Returns the pairs of folders that import each other. A folder and its own subfolders count as one unit, so
+ * they may import each other.
+ */
 function mutualFoldersOf(sources: ReadonlyMap<string, string>): string[] {
   const imports = new Set<string>();
   for (const [path, text] of sources)
@@ -299,8 +311,8 @@ test('comments in src are at most 110 columns wide', () => {
   assert.deepEqual(wide, []);
 });
 
-// Scripts are plain JavaScript: the compiler does not check what they import.
-test('scripts import compiled files that have a source', () => {
+// The scripts are plain JavaScript, so the compiler does not check their imports.
+test('every compiled file that a script imports has a source file', () => {
   const scripts = join(root, 'scripts');
   const files = readdirSync(scripts, { recursive: true, encoding: 'utf8' }).filter(
     (name) => name.endsWith('.js') && !name.includes('node_modules'),
@@ -319,7 +331,7 @@ test('scripts import compiled files that have a source', () => {
   );
 });
 
-test('each rule is tripped by what it forbids, and by nothing else', () => {
+test('each layout rule reports what it forbids, and nothing else', () => {
   const refused: readonly (readonly [path: string, source: string, fault: string])[] = [
     ['core/a.ts', "import { mod } from '../crypto/math/modular.js';", 'imports ../crypto/math/modular.js'],
     [

@@ -1,4 +1,4 @@
-// Prometheus checks the alert rules and the configuration that the documents give.
+// Uses Prometheus's promtool to check the alert rules and the configuration from the documentation.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { REPOSITORY } from './support/processes/command.js';
 
-/** Has Prometheus check something in `cwd`. */
+/** Runs promtool in `cwd`, and asserts that it succeeds. Skips the test if promtool is not installed. */
 function promtool(context: TestContext, cwd: string, ...args: readonly string[]): void {
   const { error, status, stdout, stderr } = spawnSync('promtool', args, { cwd, encoding: 'utf8' });
   if (error !== undefined) context.skip('promtool is not on PATH');
@@ -19,7 +19,7 @@ test('the alert rules fire when they should', (context) => {
   promtool(context, folder, 'test', 'rules', ...readdirSync(folder));
 });
 
-test('Prometheus takes the configuration in docs/operate/monitoring.md', (context) => {
+test('Prometheus accepts the configuration in docs/operate/monitoring.md', (context) => {
   const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-prometheus-'));
   context.after(() => rmSync(folder, { recursive: true }));
   const [, configuration = ''] = /^```yaml\n(.*?)^```/ms.exec(

@@ -1,7 +1,8 @@
 /**
- * `make bench-against REF=COMMIT`: this version against an earlier one, which is built beside it with the
- * same packages. Both take turns or run at the same time, so that the ratios hold on a noisy machine. Each
- * runs its own costs.ts: the questions that it answers must stay the same.
+ * `make bench-against REF=COMMIT` compares this version with an earlier one, which it builds in a temporary
+ * folder with the same packages. The two versions take turns or run at the same time, so that the ratios are
+ * valid even on a noisy machine. Each version runs its own costs.ts, so the messages that costs.ts accepts
+ * must not change.
  */
 import { type ChildProcess, execFileSync, fork } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
@@ -19,7 +20,7 @@ import { COUNTS, fillTo, prepare, SETTING } from './waiting.js';
 const KEYS = QUICK ? 1 : 3;
 const USES = QUICK ? 1 : 12;
 
-/** Two of everything: of the earlier version, and of this one. */
+/** A pair of values: one for the earlier version, and one for this version. */
 type Both<T> = readonly [before: T, now: T];
 
 const git = (...args: string[]): Buffer => execFileSync('git', args, { cwd: ROOT, maxBuffer: 2 ** 30 });
@@ -27,27 +28,27 @@ const git = (...args: string[]): Buffer => execFileSync('git', args, { cwd: ROOT
 const commitOf = (ref: string): string =>
   git('rev-parse', '--verify', '--end-of-options', `${ref}^{commit}`).toString().trim();
 
-/** A folder with the sources of `commit`, built with the packages of this version. */
+/** Builds `commit` in a temporary folder with the packages of this version, and returns that folder. */
 function buildOf(commit: string): string {
   const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-against-'));
   execFileSync('tar', ['-x', '-C', folder], { input: git('archive', commit) });
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
   const compiler = join(ROOT, 'node_modules/.bin/tsc');
   execFileSync(compiler, ['-b', 'test', 'scripts/bench'], { cwd: folder, stdio: 'inherit' });
-  // Without a lock file the launcher installs nothing. npm would replace the packages of this version through
-  // the link.
+  // Remove the lock file, so that the launcher installs nothing. Otherwise npm would follow the link and
+  // replace this version's packages.
   rmSync(join(folder, 'package-lock.json'));
   return folder;
 }
 
-/** A sample of both; whose turn comes first changes from one `turn` to the next. */
+/** Takes one sample of each version. Which version goes first alternates with `turn`. */
 async function inTurns<T>(turn: number, sample: (which: 0 | 1) => Promise<T>): Promise<Both<T>> {
   if (turn % 2 === 0) return [await sample(0), await sample(1)];
   const now = await sample(1);
   return [await sample(0), now];
 }
 
-/** Samples of both versions under several names. */
+/** Samples of both versions, grouped by name. */
 class Samples {
   readonly #samples = new Map<string, Both<number>[]>();
 
@@ -55,7 +56,7 @@ class Samples {
     this.#samples.set(name, [...(this.#samples.get(name) ?? []), sample]);
   }
 
-  /** Prints both medians and their ratio. The range of the ratios of single turns shows the noise. */
+  /** Prints both medians and their ratio. The range of the ratios of individual turns shows the noise. */
   print(title: string, format = duration): void {
     const rows = [...this.#samples].map(([name, samples]) => {
       const [before, now] = [
@@ -72,7 +73,7 @@ class Samples {
 
 const MULTIPLICATIONS = ['paillier', 'ot'] as const;
 
-/** A key's life, with so many signatures. */
+/** Returns the steps in the life of a key that signs `uses` times. */
 const lifeOf = (uses: number): readonly Step[] => [
   'keygen',
   'setUp',
@@ -80,10 +81,10 @@ const lifeOf = (uses: number): readonly Step[] => [
   'refresh',
 ];
 
-/** What warms up the threads. */
+/** The steps that warm up the worker threads before the measurement. */
 const BEGINNING = lifeOf(1).slice(0, -1);
 
-/** Rejects when the child ends instead of answering. */
+/** Asks a child process to measure a step. Rejects if the child exits without answering. */
 function ask(child: ChildProcess, question: Question): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const ended = () => reject(new Error(`a version has ended at ${question.step}`));
@@ -96,7 +97,7 @@ function ask(child: ChildProcess, question: Question): Promise<Answer> {
   });
 }
 
-/** CPU of every step of a key of four parties. */
+/** Compares the CPU time of every step, for a key with four parties. */
 async function compareSteps(roots: Both<string>): Promise<void> {
   const start = (root: string) => fork(join(root, 'dist/bench/costs.js'), { cwd: root });
   const children: Both<ChildProcess> = [start(roots[0]), start(roots[1])];
@@ -129,12 +130,15 @@ async function compareCommands(roots: Both<string>): Promise<void> {
   samples.print('Commands');
 }
 
-/** The pool that makes a version fast if its pool does not follow the demand. */
+/**
+ * The size of the presignature pool for the earlier version. A version whose pool does not grow with demand
+ * needs a large pool to be fast.
+ */
 const LARGE_POOL = 64;
 
 /**
- * Gives `measure` the daemons of both versions, with a key each. This version has its default pool, unless
- * `PRESIGNATURES` is set. The earlier one has a large pool.
+ * Starts the daemons of both versions, creates a key in each cluster, and calls `measure`. This version uses
+ * its default presignature pool, unless `PRESIGNATURES` is set. The earlier version uses a large pool.
  */
 async function withDaemons(
   roots: Both<string>,
@@ -150,7 +154,7 @@ async function withDaemons(
   await measure(atOnce, [earlier, present]);
 }
 
-/** Lets both versions do something at the same time, so that both meet the same machine. */
+/** Runs an action on both versions at the same time, so that both see the same load on the machine. */
 type AtOnce = <T>(act: (daemons: Daemons) => Promise<T>) => Promise<Both<T>>;
 
 const figureOf = <K extends string>(
@@ -160,7 +164,10 @@ const figureOf = <K extends string>(
 
 const largest = async ({ sizes }: Daemons): Promise<number> => Math.max(...sizes.memory);
 
-/** CPU of all daemons for a signature and for a key, and the memory of the largest daemon. */
+/**
+ * Compares the total CPU time of all daemons for a signature and for a key generation, and the memory of the
+ * largest daemon.
+ */
 async function measureCpu(roots: Both<string>, curve: CurveName): Promise<void> {
   const setting = { ...WALLET, curve };
   const [cpus, memory] = [new Samples(), new Samples()];
@@ -184,8 +191,8 @@ const compareWallet = (roots: Both<string>): Promise<void> => measureCpu(roots, 
 const compareNist = (roots: Both<string>): Promise<void> => measureCpu(roots, 'P-256');
 
 /**
- * Time and speed with a delay. On few cores, two versions at once hold each other back, so they also take
- * turns.
+ * Compares latency and throughput with a network delay. On a machine with few cores, two versions that run at
+ * once slow each other down, so throughput is also measured in turns.
  */
 async function compareDelayed(roots: Both<string>): Promise<void> {
   const setting = { ...WALLET, delay: FAR };
@@ -208,7 +215,10 @@ async function compareDelayed(roots: Both<string>): Promise<void> {
   rates.print(`Signatures a second with round trips of ${FAR} ms: a ratio above 1 is a gain`, rounded);
 }
 
-/** The turns at each count last over a minute, so they include a review of all waiting requests. */
+/**
+ * Compares the cost of signing while many requests wait. The turns for each count take over a minute in
+ * total, so they include one periodic review of all waiting requests.
+ */
 async function compareWaiting(roots: Both<string>): Promise<void> {
   const [cpus, memory] = [new Samples(), new Samples()];
   await withDaemons(roots, SETTING, async (atOnce) => {
@@ -228,7 +238,7 @@ async function compareWaiting(roots: Both<string>): Promise<void> {
   memory.print('Memory of the largest daemon', (megabytes) => `${megabytes} MB`);
 }
 
-/** Both versions have their default pools. */
+/** Compares the everyday workloads. Both versions use their default presignature pools. */
 async function compareEveryday(roots: Both<string>): Promise<void> {
   const cpus = new Samples();
   for (const { name, setting, prepare, measure } of WORKLOADS) {
@@ -253,7 +263,10 @@ const WHOLE: Comparisons = {
   commands: compareCommands,
   service: compareServices,
 };
-/** The parts of `service` can be named alone. `waiting` and `everyday` need version 0.3 or later. */
+/**
+ * All comparisons that can be named, including the individual parts of `service`. `waiting` and `everyday`
+ * need version 0.3 or later.
+ */
 const COMPARISONS: Comparisons = {
   ...WHOLE,
   wallet: compareWallet,

@@ -11,8 +11,8 @@ import { ROOT } from './measure.js';
 export const launcherOf = (root: string): string => join(root, 'scripts/ecdsa-mpc.js');
 
 /**
- * A folder with the example cluster, or its first `count` parties, on free ports, and with the fields
- * `changed`.
+ * Creates a folder with the first `count` parties of the example cluster, on free ports. `changed` overrides
+ * fields of the cluster file.
  */
 export async function makeCluster(changed: Readonly<Record<string, unknown>>, count = 4): Promise<string> {
   const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-bench-'));
@@ -30,8 +30,8 @@ export async function makeCluster(changed: Readonly<Record<string, unknown>>, co
 export const clusterFileOf = (party: string): string => `cluster-${party}.json`;
 
 /**
- * Gives each party in `cwd` a cluster file in which a round trip to each peer takes `delay` milliseconds:
- * proxies hold the bytes back.
+ * Gives each party in `cwd` its own cluster file, which routes its peer connections through delaying proxies.
+ * A round trip to a peer then takes `delay` milliseconds.
  */
 export async function delayLinks(cwd: string, delay: number): Promise<AsyncDisposable> {
   const cluster = JSON.parse(readFileSync(join(cwd, 'cluster.json'), 'utf8'));

@@ -1,6 +1,6 @@
 /**
- * Commands from start to exit: the help, and the whole ceremony of four processes over TLS, with its search
- * for primes.
+ * Measures whole commands from start to exit: the help, and the complete ceremony with four processes over
+ * TLS, including the search for primes.
  */
 import { rmSync } from 'node:fs';
 import { start } from '#test/support/processes/command.js';
@@ -21,7 +21,7 @@ export const COMMANDS: readonly Command[] = [
 
 export const nameOf = ({ args }: Command): string => `\`ecdsa-mpc ${args.join(' ')}\``;
 
-/** Milliseconds. CPU is that of the command and of all processes that it starts. */
+/** Times in milliseconds. `cpu` covers the command and all processes that it starts. */
 export interface CommandCost {
   readonly time: number;
   readonly cpu: number;
@@ -32,7 +32,7 @@ export async function costOf({ args }: Command, root = ROOT): Promise<CommandCos
   const cwd = await makeCluster({});
   try {
     const began = performance.now();
-    // The second line of the shell's `times` tells what its children have used.
+    // The second line of the shell's `times` output has the CPU time of its child processes.
     const shell = ['-c', '"$@" >&2 && times', 'sh', process.execPath, launcherOf(root), ...args];
     const { status, stdout, stderr } = await start('sh', shell, { cwd }).ended;
     const time = performance.now() - began;

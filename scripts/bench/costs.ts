@@ -1,6 +1,6 @@
 /**
- * The program that against.ts runs in both versions: measures one step of a key of four parties whenever it
- * is asked to, so that the versions take turns.
+ * The child process that against.ts starts in each of the two versions. It measures one step of a four-party
+ * key for each message that it receives, so that against.ts can let the versions take turns.
  */
 import { availableParallelism } from 'node:os';
 import { WorkerPool } from '#src/protocol/compute/pool.js';
@@ -11,7 +11,7 @@ const PARTIES = 4;
 
 export type Step = 'keygen' | 'setUp' | 'presign' | 'sign' | 'refresh';
 
-/** A step of the key at hand; with keygen a new key begins. */
+/** Asks for one step with the current key. The step `keygen` starts a new key. */
 export interface Question {
   readonly multiplication: MultiplicationName;
   readonly step: Step;

@@ -1,7 +1,8 @@
 /**
- * The daemons of one key on this machine, and a program that asks the first daemon through its control
- * socket, with one request for each signature. The daemons have the settings that `init` writes, but approve
- * by themselves, or by an approval policy. Linux only: their CPU, memory and open files are read from /proc.
+ * Runs a cluster of daemons on this machine, and generates load through the first daemon's control socket,
+ * with one request for each signature. The daemons have the settings that `init` writes, except that they
+ * approve automatically or by an approval policy. Linux only, because their CPU time, memory and open files
+ * are read from /proc.
  */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -20,13 +21,18 @@ import { cpuOfMainThread, cpuOfProcess, middle, QUICK, ROOT } from './measure.js
 /** The longest wait for a full pool of presignatures. */
 const REFILL_MILLIS = 20_000;
 
-/** A steady load does not count its beginning, in which it uses up the pool. */
+/**
+ * The initial period of a steady load that is not measured, because it still uses up the presignature pool.
+ */
 const LEAD_MILLIS = QUICK ? 200 : 3_000;
 
-/** After a refusal a client waits a moment. */
+/** How long a client waits after a rejected request. */
 const REFUSED_MILLIS = 50;
 
-/** Not 32: on secp256k1 the daemons refuse a message that could be a hash. */
+/**
+ * The size of a message. It is not 32 bytes, because on secp256k1 the daemons reject a message that could be
+ * a hash.
+ */
 const MESSAGE_BYTES = 48;
 
 export interface Setting {
@@ -34,37 +40,37 @@ export interface Setting {
   readonly parties: number;
   readonly multiplication: MultiplicationName;
   readonly curve: CurveName;
-  /** The size of the pool. Default: that of the daemons. */
+  /** The size of the presignature pool. If omitted, the daemons use their default. */
   readonly presignatures?: number | undefined;
-  /** The time of a round trip between any two parties, milliseconds. Default: that of the loopback. */
+  /** The round-trip time between any two parties, in milliseconds. By default no delay is added. */
   readonly delay?: number;
-  /** The text of an approval policy. Default: the daemons approve everything. */
+  /** The text of an approval policy. Without one, the daemons approve everything. */
   readonly policy?: string;
   /** Whether the first daemon serves HTTPS. */
   readonly https?: boolean;
 }
 
-/** What some signatures took. */
+/** The measurements for a series of signatures. */
 export interface Load {
   readonly perSecond: number;
   /** The median time from a request to its answer, milliseconds. */
   readonly time: number;
-  /** CPU of all daemons for one signature, milliseconds. */
+  /** The total CPU time of all daemons for one signature, in milliseconds. */
   readonly cpu: number;
 }
 
 export interface SteadyLoad extends Load {
-  /** The largest part of `cpu` that one main thread has taken. */
+  /** The part of `cpu` that the busiest main thread has used. */
   readonly mainThread: number;
 }
 
-/** Milliseconds. CPU is that of all daemons. */
+/** Times in milliseconds. `cpu` is the total of all daemons. */
 export interface Effort {
   readonly time: number;
   readonly cpu: number;
 }
 
-/** When a request left, and when its answer came. */
+/** The times at which a request was sent and answered. */
 type Span = readonly [began: number, ended: number];
 
 const medianTime = (spans: readonly Span[]): number => middle(spans.map(([began, ended]) => ended - began));
@@ -76,7 +82,9 @@ interface Pool {
 
 type Answer = Readonly<Record<string, unknown>>;
 
-/** The last event of the answer to an order. Throws when the daemon refuses it. */
+/**
+ * Makes a call on a control socket, and returns the result event. Throws if the daemon answers with an error.
+ */
 function ask(path: string, params: object): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const socket = connect({ path }).setEncoding('utf8').on('error', reject);
@@ -103,9 +111,9 @@ export class Daemons implements AsyncDisposable {
   readonly #links: AsyncDisposable;
   /** The id of the key that signs. */
   #key: unknown;
-  /** The parties whose daemons the clients ask for signatures. */
+  /** The parties at which the clients request signatures. */
   requesters: readonly string[] = ['alice'];
-  /** Makes the next message. */
+  /** Returns the next message to sign. */
   message = (): Uint8Array => randomBytes(MESSAGE_BYTES);
   /** Requests one signature. */
   send = (party: string | undefined): Promise<unknown> =>
@@ -113,7 +121,7 @@ export class Daemons implements AsyncDisposable {
       { do: 'sign', key: this.#key, items: [{ message: Buffer.from(this.message()).toString('base64') }] },
       party,
     );
-  /** The pause of a client after each signature, milliseconds. */
+  /** How long a client pauses after each signature, in milliseconds. */
   gap = 0;
 
   private constructor(cwd: string, daemons: readonly Running[], links: AsyncDisposable) {
@@ -159,7 +167,7 @@ export class Daemons implements AsyncDisposable {
       await daemons[Symbol.asyncDispose]();
       throw error;
     }
-    // Further output is read, and not kept: an hour has hundreds of megabytes.
+    // Discard all further output, because a run of an hour produces hundreds of megabytes.
     for (const { child } of running) child.stdout?.removeAllListeners('data').resume();
     return daemons;
   }
@@ -171,19 +179,19 @@ export class Daemons implements AsyncDisposable {
     rmSync(this.#cwd, { recursive: true });
   }
 
-  /** The last event of the answer of `party` to an order. */
+  /** Makes a call on the control socket of `party`, and returns the result event. */
   ask(params: object, party = 'alice'): Promise<Answer> {
     return ask(join(this.#cwd, 'state', party, 'control.sock'), params);
   }
 
-  /** Makes a key with its set-up. The newest key signs. */
+  /** Creates a key, including its pairwise setup. Later signatures use this key. */
   async keygen(curve: CurveName, kinds?: readonly string[]): Promise<Effort> {
     const [began, cpu] = [performance.now(), this.cpu];
     this.#key = (await this.ask({ do: 'keygen', curve, kinds })).keyId;
     return { time: performance.now() - began, cpu: this.cpu - cpu };
   }
 
-  /** The newest key, as a new client gets it through the SDK and HTTPS. */
+  /** Adds a client, and returns that client's SDK handle for the newest key, over HTTPS. */
   async keyOverHttps(): Promise<Key> {
     const read = (name: string): string => readFileSync(join(this.#cwd, name), 'utf8');
     const client = await this.ask({ do: 'add-client', name: 'bench', keys: [this.#key], may: ['sign'] });
@@ -207,23 +215,23 @@ export class Daemons implements AsyncDisposable {
     }
   }
 
-  /** CPU of all daemons so far, milliseconds. */
+  /** The total CPU time of all daemons so far, in milliseconds. */
   get cpu(): number {
     return this.#daemons.reduce((sum, { child }) => sum + cpuOfProcess(child.pid!), 0);
   }
 
-  /** CPU of each daemon's main thread so far, milliseconds. */
+  /** The CPU time of each daemon's main thread so far, in milliseconds. */
   get mainThreads(): number[] {
     return this.#daemons.map(({ child }) => cpuOfMainThread(child.pid!));
   }
 
-  /** Lets all daemons run on these cores only, such as `0,1`. */
+  /** Restricts all daemons to these cores, such as `0,1`. */
   pin(cores: string): void {
     for (const { child } of this.#daemons)
       execFileSync('taskset', ['-a', '-p', '-c', cores, String(child.pid)]);
   }
 
-  /** Resident memory of each daemon, MB, and its open files. */
+  /** Each daemon's resident memory in MB, and its number of open files. */
   get sizes(): { readonly memory: readonly number[]; readonly files: readonly number[] } {
     const kilobytes = this.#facts('status').map((text) => Number(/VmRSS:\s*(\d+)/.exec(text)?.[1]));
     const files = this.#daemons.map(({ child }) => readdirSync(`/proc/${child.pid}/fd`).length);
@@ -234,19 +242,22 @@ export class Daemons implements AsyncDisposable {
     return this.#daemons.map(({ child }) => readFileSync(`/proc/${child.pid}/${name}`, 'utf8'));
   }
 
-  /** Makes `count` signatures, with so many requests at a time. */
+  /** Requests `count` signatures, with `atATime` concurrent requests. */
   sign(count: number, atATime: number): Promise<Load> {
     let left = count;
     return this.#load(atATime, () => left-- > 0);
   }
 
-  /** Sends requests for `millis`, so many at a time, and waits for their answers. */
+  /** Keeps `atATime` concurrent requests running for `millis`, and then waits for the last answers. */
   signFor(millis: number, atATime: number): Promise<Load> {
     const end = performance.now() + millis;
     return this.#load(atATime, () => performance.now() < end);
   }
 
-  /** The median time of `count` requests, each of which finds the daemons idle and a presignature ready. */
+  /**
+   * Returns the median latency of `count` single requests. Before each, the daemons are idle and have a
+   * presignature ready.
+   */
   async lone(count: number): Promise<number> {
     const times: number[] = [];
     for (let turn = 0; turn < count; turn += 1) {
@@ -257,15 +268,17 @@ export class Daemons implements AsyncDisposable {
   }
 
   /**
-   * A load that the pool does not flatter. Speed and time are those of `millis` after the beginning. CPU
-   * counts from a full pool to a full pool, so that each signature pays for its presignature.
+   * Measures a sustained load, without the advantage of an initially full presignature pool. Throughput and
+   * latency are measured for `millis` after {@link LEAD_MILLIS}. CPU time is measured from a full pool until
+   * the pool is full again, so it includes the cost of each signature's presignature.
    */
   async steady(millis: number, atATime: number): Promise<SteadyLoad> {
     await this.refilled();
     const [from, cpu, mainThreads] = [performance.now() + LEAD_MILLIS, this.cpu, this.mainThreads];
     const spans = await this.#request(atATime, () => performance.now() < from + millis);
     await this.refilled();
-    // Answers come in heaps. A request counts with the part of its time that lies within the measurement.
+    // Answers arrive in bursts, so counting whole requests would be imprecise. Count each request by the
+    // fraction of its duration that lies within the measured period.
     const parts = spans.map(
       ([began, ended]) => (Math.min(ended, from + millis) - Math.max(began, from)) / (ended - began),
     );

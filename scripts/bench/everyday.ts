@@ -1,4 +1,6 @@
-/** Two common workloads: a trickle of signatures, and durable payments over HTTPS under a daily limit. */
+/**
+ * Two common workloads: occasional single signatures, and durable payments over HTTPS under a daily limit.
+ */
 import { randomUUID } from 'node:crypto';
 import { policyWith } from '#test/support/approvals/people.js';
 import { Daemons, type Setting, type SteadyLoad } from './daemons.js';

@@ -1,6 +1,7 @@
 /**
- * What each step of a key costs by the number of its parties, with both multiplications: CPU, bytes, and
- * messages in sequence. All parties live in this process. Draws docs/performance-cpu.svg.
+ * Measures how the cost of each protocol step grows with the number of parties, for both multiplications: CPU
+ * time, bytes sent, and sequential messages. All parties run in this process. Also draws
+ * docs/performance-cpu.svg.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,7 +29,10 @@ interface Measured {
 
 const cheapest = (costs: readonly Cost[]): Cost => costs.reduce((a, b) => (a.cpu < b.cpu ? a : b));
 
-/** Makes the key once, and three signatures, of which the cheapest counts. */
+/**
+ * Measures one key generation and setup, and three signatures. Returns the lowest cost for presigning and for
+ * signing.
+ */
 async function costsOf(key: MemoryKey): Promise<Costs> {
   using _key = key;
   const keygen = await key.keygen();
@@ -46,14 +50,17 @@ async function growth({ compute }: WorkerPool, primes: readonly PrimeSource[]): 
   for (const multiplication of MULTIPLICATIONS) {
     const keyOf = (parties: number) =>
       new MemoryKey(NAMES.slice(0, parties), multiplicationOf(multiplication, primes), { compute });
-    await costsOf(keyOf(2)); // warms up the threads
+    await costsOf(keyOf(2)); // Warm up the worker threads.
     for (const parties of COUNTS)
       measured.push({ multiplication, parties, costs: await costsOf(keyOf(parties)) });
   }
   return measured;
 }
 
-/** Messages in sequence, with the two that open each session. The number of parties does not matter. */
+/**
+ * Counts the sequential messages of each step, including the two that open each session. The count does not
+ * depend on the number of parties.
+ */
 async function sequences(primes: readonly PrimeSource[]): Promise<Row[]> {
   const rows: Row[] = [];
   for (const multiplication of MULTIPLICATIONS) {

@@ -1,6 +1,6 @@
 /**
- * `ecdsa-mpc history` from start to exit, over a million payments in one month. The searches must read all of
- * them.
+ * Measures `ecdsa-mpc history` from start to exit, on a history with a million payments in one month. The
+ * filters match only the oldest payments, so each filtered search must read the whole history.
  */
 import { createHash } from 'node:crypto';
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
@@ -18,7 +18,9 @@ const TURNS = QUICK ? 1 : 3;
 const hexOf = (n: number): string => createHash('sha512').update(String(n)).digest('hex');
 const payeeOf = (n: number): string => `0x${hexOf(n).slice(44, 84)}`;
 
-/** Only the first request has another key, person and state. */
+/**
+ * Returns the history line of request `n`. Only the first request has a different key, approver and state.
+ */
 function lineOf(n: number): HistoryLine {
   const [hex, payee, isFirst] = [hexOf(n), payeeOf(n), n === 1];
   const time = new Date(Date.UTC(2026, 0, 1) + n * 2000).toISOString();

@@ -1,4 +1,4 @@
-/** The multiplications of more parties than the tests have stored primes for. */
+/** Provides multiplications for clusters with more parties than the tests have stored primes for. */
 import { Secret } from '#src/core/bytes.js';
 import { securityLevel } from '#src/crypto/math/params.js';
 import type { WorkerPool } from '#src/protocol/compute/pool.js';
@@ -12,7 +12,10 @@ import { CURVE } from './memory-key.js';
 
 const LEVEL = 112;
 
-/** Two primes for each party: the stored ones, and new ones where there are no more. */
+/**
+ * Returns two primes for each party. It uses the stored primes first, and generates new ones when those run
+ * out.
+ */
 export async function primesOf(count: number, pool: WorkerPool): Promise<readonly PrimeSource[]> {
   const stored = Math.min(count, testSafePrimes[1024].length / 2);
   const made = await Promise.all(
@@ -21,7 +24,7 @@ export async function primesOf(count: number, pool: WorkerPool): Promise<readonl
       return secret.prime;
     }),
   );
-  // A set-up wipes its primes, and a refresh needs some again.
+  // Return copies, because a pairwise setup wipes its primes, and a later refresh needs primes again.
   const copy = (k: number) => Secret.own(Uint8Array.from(made[k]!));
   return Array.from({ length: count }, (_, i): PrimeSource => {
     const first = 2 * (i - stored);

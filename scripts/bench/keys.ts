@@ -1,5 +1,6 @@
 /**
- * What a state folder of many keys costs: to open it, to use a key, to store one, and to list a page of keys.
+ * Measures a state folder with many keys: the CPU time to open it, to use a key, to store a key, and to list
+ * a page of keys.
  */
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -25,7 +26,7 @@ const TIMES = 25;
 
 const nameOf = (index: number): string => `key-${index}`;
 
-/** A state folder with so many keys, written without a sync for each. */
+/** Creates a state folder with `count` keys. It does not sync the files, to save time. */
 async function makeFolder(count: number): Promise<string> {
   const path = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-bench-'));
   chmodSync(path, 0o700);
@@ -39,7 +40,7 @@ async function makeFolder(count: number): Promise<string> {
   return path;
 }
 
-/** Stores a key with a set-up, as key generation does. */
+/** Stores a key with a pairwise setup, as key generation does. */
 function addKey(store: Keystore, name: string): void {
   using share = testKey().share(0);
   using setup = testSetup();
@@ -47,7 +48,7 @@ function addKey(store: Keystore, name: string): void {
   store.confirmSharing(share.sharing.keyId, share.sharing.shid);
 }
 
-/** The share of the key of that name, as a signature needs it. */
+/** Loads the share of the named key, as a signing does. */
 function useKey(store: Keystore, name: string): void {
   const { keyId } = store.find(name)[0]!;
   const { sharing } = store.key(keyId)!.sharings[0]!;

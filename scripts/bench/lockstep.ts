@@ -1,18 +1,21 @@
 /**
- * Counts the messages in sequence of an operation: how often a party waits for the way through the network.
+ * Counts the sequential messages of an operation, that is, how many one-way network delays a party must wait
+ * for.
  */
 import { setImmediate as turn } from 'node:timers/promises';
 import type { PartyName } from '#src/core/errors.js';
 import { CountingCluster } from './memory-key.js';
 
 /**
- * After as many turns of the event loop without a message, nobody sends anything before another one arrives.
+ * After this many turns of the event loop without a new message, all parties are assumed to be waiting for
+ * input.
  */
 const QUIET_TURNS = 50;
 
 /**
- * Delivers in waves: all that was sent since the last wave, once no party can go on without it. The jobs of
- * its parties run in this thread, which is busy while anybody computes.
+ * A network that delivers messages in waves. It holds all messages back until no party can make progress, and
+ * then delivers them together. The parties' jobs must run in this thread, so that the event loop cannot look
+ * idle while a party is computing.
  */
 export class LockstepCluster extends CountingCluster {
   waves = 0;

@@ -1,6 +1,6 @@
 /**
- * `make bench`: every table of docs/performance.md in one run. With names as arguments, only those
- * benchmarks.
+ * `make bench` prints every table of docs/performance.md in one run. If benchmark names are given as
+ * arguments, it runs only those.
  */
 import { availableParallelism, cpus } from 'node:os';
 import { benchCommands } from './commands.js';

@@ -5,14 +5,17 @@ import { fileURLToPath } from 'node:url';
 /** The folder of the repository. */
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-/** `QUICK=1` makes the least run that shows whether a benchmark works. Its figures mean little. */
+/**
+ * `QUICK=1` selects a minimal run, which only shows whether a benchmark works. Its figures are not
+ * meaningful.
+ */
 export const QUICK = process.env.QUICK === '1';
 
 export type Row = readonly string[];
 
 /**
- * Median CPU time of `run` in milliseconds, over all threads of the process, from `times` runs after one to
- * warm up.
+ * Returns the median CPU time of `run` in milliseconds, across all threads of the process. It measures
+ * `times` runs, after one warm-up run.
  */
 export function cpuMillis(run: () => unknown, times: number): number {
   run();
@@ -25,10 +28,10 @@ export function cpuMillis(run: () => unknown, times: number): number {
   return middle(samples);
 }
 
-/** CPU of all threads of a process so far, milliseconds. Linux only. */
+/** Returns the CPU time that all threads of a process have used so far, in milliseconds. Linux only. */
 export const cpuOfProcess = (pid: number): number => cpuIn(`/proc/${pid}/stat`);
 
-/** The same for its main thread alone. */
+/** Like {@link cpuOfProcess}, for the main thread only. */
 export const cpuOfMainThread = (pid: number): number => cpuIn(`/proc/${pid}/task/${pid}/stat`);
 
 function cpuIn(path: string): number {
@@ -37,10 +40,10 @@ function cpuIn(path: string): number {
   return 10 * (Number(fields[11]) + Number(fields[12]));
 }
 
-/** `value` with two significant digits. A third would be noise. */
+/** Formats `value` with two significant digits. A third digit would be noise. */
 export const rounded = (value: number): string => Number(value.toPrecision(2)).toLocaleString('en-US');
 
-/** Milliseconds with their unit; from a second on, seconds. */
+/** Formats a duration in milliseconds, or in seconds if it is a second or longer. */
 export const duration = (millis: number): string =>
   millis < 995 ? `${rounded(millis)} ms` : `${rounded(millis / 1000)} s`;
 
@@ -51,6 +54,6 @@ export function printTable(title: string, heading: Row, rows: readonly Row[]): v
   );
 }
 
-/** The median; of an even number of samples the larger of the two in the middle. */
+/** Returns the median. For an even number of samples, returns the larger of the two middle values. */
 export const middle = (samples: readonly number[]): number =>
   samples.toSorted((a, b) => a - b)[Math.floor(samples.length / 2)] ?? Number.NaN;

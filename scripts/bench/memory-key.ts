@@ -1,5 +1,6 @@
 /**
- * A key of parties in one process, over a network in memory, and what each step of its life costs them.
+ * Runs the protocol steps of one key with all parties in one process, over an in-memory network, and measures
+ * the cost of each step.
  */
 
 import type { PartyName } from '#src/core/errors.js';
@@ -22,11 +23,11 @@ export const CURVE = curveByName('P-256');
 
 const MESSAGE = new TextEncoder().encode('Hello, MPC World!');
 
-/** Of one step, for one party on average. */
+/** The average cost of one step for one party. */
 export interface Cost {
-  /** Milliseconds of CPU, of all threads. */
+  /** The CPU time of all threads, in milliseconds. */
   readonly cpu: number;
-  /** Bytes sent; as many are received, as everything that is sent arrives. */
+  /** The bytes sent. The average number of bytes received is the same, because every message arrives. */
   readonly bytes: number;
 }
 
@@ -39,7 +40,10 @@ export class CountingCluster extends MemoryCluster {
     super.deliver(from, to, ...frames);
   }
 
-  /** Resolves to what all parties have, when they have come to an end. */
+  /**
+   * Waits until all parties have finished a step, and returns their results. A subclass can control the
+   * delivery of messages meanwhile.
+   */
   during<T>(all: Promise<T>): Promise<T> {
     return all;
   }
@@ -47,11 +51,14 @@ export class CountingCluster extends MemoryCluster {
 
 export interface MemoryKeyOptions {
   readonly cluster?: CountingCluster;
-  /** Default: jobs run in this thread. */
+  /** Runs the jobs. By default they run in the current thread. */
   readonly compute?: Compute;
 }
 
-/** The steps of a key, to be run in their order; presigning, signing and refreshing as often as one likes. */
+/**
+ * The protocol steps of one key. Run them in the order of their declaration. Presigning, signing and
+ * refreshing can be repeated.
+ */
 export class MemoryKey implements Disposable {
   readonly #names: readonly PartyName[];
   readonly #cluster: CountingCluster;
@@ -102,7 +109,7 @@ export class MemoryKey implements Disposable {
     );
   };
 
-  /** With the presignature made last; every party gets the signature and verifies it. */
+  /** Signs with the most recent presignature. Every party receives the signature and verifies it. */
   sign = (): Promise<Cost> => {
     const operation = this.#newOperation('sign');
     return this.#measured((party) => {

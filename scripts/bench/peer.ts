@@ -1,7 +1,8 @@
 /**
- * The peer of the benchmark: Silence Laboratories' DKLs23, as native code. Cargo fetches the makers' crate
- * and builds the program in ./peer with it. The crate's licence allows non-commercial use only, so nothing of
- * the crate is in this repository or in its package. `PEER=0` leaves the peer out.
+ * The third-party implementation that the benchmark compares against, called "the peer" here: Silence
+ * Laboratories' DKLs23, as native code. Cargo fetches the vendor's crate, and builds the wrapper in ./peer
+ * with it. The crate's licence allows only non-commercial use, so no part of the crate is in this repository
+ * or in its release tarball. `PEER=0` skips the comparison.
  */
 import { type ChildProcessByStdio, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,10 +16,10 @@ export const PEER_BUILD = '`sl-dkls23` 1.0.1-beta, native Rust, release build';
 const SOURCE = join(ROOT, 'scripts/bench/peer');
 const TARGET = join(ROOT, 'dist/bench/peer-build');
 
-/** Signatures of one measurement. */
+/** The number of signatures in one measurement. */
 const SIGNATURES = QUICK ? 10 : 100;
 
-/** Builds the program. Returns why there is none, if so. */
+/** Builds the wrapper. Returns the reason if it was not built, and undefined on success. */
 function build(): string | undefined {
   if (process.env.PEER === '0') return 'PEER=0 is set';
   if (spawnSync('cargo', ['--version']).status !== 0) return 'it needs cargo, the build tool of Rust';
@@ -37,7 +38,7 @@ export class Peer implements AsyncDisposable {
   readonly #ended = once(this.#child, 'close');
   readonly #lines = createInterface(this.#child.stdout)[Symbol.asyncIterator]();
 
-  /** The peer with a key of 2 of 3; `undefined` if it is left out. */
+  /** Starts the peer with a 2-of-3 key. Returns undefined if the comparison is skipped. */
   static async start(): Promise<Peer | undefined> {
     const obstacle = build();
     if (obstacle !== undefined) {
@@ -45,12 +46,12 @@ export class Peer implements AsyncDisposable {
       return undefined;
     }
     const peer = new Peer();
-    // The first measurement would include the key generation.
+    // Discard the first measurement, because it includes the key generation.
     await peer.cpuOfSignature();
     return peer;
   }
 
-  /** CPU of both signers for one signature, milliseconds. */
+  /** Returns the total CPU time of both signers for one signature, in milliseconds. */
   async cpuOfSignature(): Promise<number> {
     const before = cpuOfProcess(this.#child.pid!);
     this.#child.stdin.write(`${SIGNATURES}\n`);

@@ -1,25 +1,25 @@
 /**
- * Line charts as SVG, small multiples with one scale of x: axes with units, lines that bear their names.
- * Legible on light and dark pages.
+ * Draws line charts as SVG. A chart has several small panels that share one x scale. The axes show their
+ * units, and each line is labelled with its name. The charts are legible on both light and dark pages.
  */
 
 export interface Line {
-  /** Written at the line's end; lines alone in their panel need none. */
+  /** The label at the end of the line. It can be empty if the panel has only one line. */
   readonly name: string;
   readonly points: readonly (readonly [x: number, y: number])[];
 }
 
 export interface Panel {
   readonly title: string;
-  /** What y is, with its unit. */
+  /** The label of the y axis, including the unit. */
   readonly y: string;
   readonly lines: readonly Line[];
 }
 
 export interface Chart {
-  /** Read out instead of the picture. */
+  /** The alternative text for screen readers. */
   readonly description: string;
-  /** What x is, and where its axis has marks. */
+  /** The label of the x axis. `marks` has the positions of its tick marks. */
   readonly x: string;
   readonly marks: readonly number[];
   readonly panels: readonly Panel[];
@@ -54,7 +54,10 @@ const at = (value: number): string => `${Number(value.toFixed(1))}`;
 const label = (x: number, y: number, text: string, kind = '', anchor = 'start'): string =>
   `<text x="${at(x)}" y="${at(y)}" class="${kind}" text-anchor="${anchor}">${escaped(text)}</text>`;
 
-/** Marks from 0 to `most` or a little above, in steps of 1, 2 or 5: five of them at most. */
+/**
+ * Returns tick marks from 0 to `most` or slightly above. There are at most five, and their spacing is 1, 2 or
+ * 5 times a power of ten.
+ */
 function scaleTo(most: number): number[] {
   const rough = most / 4;
   const power = 10 ** Math.floor(Math.log10(rough));
@@ -62,7 +65,7 @@ function scaleTo(most: number): number[] {
   return Array.from({ length: Math.ceil(most / step) + 1 }, (_, k) => Number((k * step).toPrecision(3)));
 }
 
-/** Moves labels apart that would cover one another, downwards; their order stays. */
+/** Moves overlapping labels downwards until they no longer overlap, and preserves their order. */
 function apart(heights: readonly number[]): number[] {
   const order = heights.map((_, i) => i).sort((i, j) => heights[i]! - heights[j]!);
   const moved = [...heights];

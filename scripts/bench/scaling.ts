@@ -1,10 +1,13 @@
-/** What a second core, a second asking party and a second cluster give. Needs two cores, and `taskset`. */
+/**
+ * Measures the gain from a second core, a second initiator and a second cluster. It needs two cores and
+ * `taskset`.
+ */
 import { readFileSync } from 'node:fs';
 import { Daemons } from './daemons.js';
 import { duration, printTable, type Row, rounded } from './measure.js';
 import { STEADY_MILLIS, WALLET } from './service.js';
 
-/** Requests at a time for each asking party. */
+/** The number of concurrent requests at each initiator. */
 const AT_A_TIME = 64;
 
 /** The cores on which this process may run. */
@@ -45,7 +48,7 @@ export async function benchScaling(): Promise<void> {
   one.pin(`${first},${second}`);
   rows.push(await rowOf('two cores', one));
   one.requesters = ['alice', 'bob'];
-  // The second party's code for asking must be warm, too.
+  // Warm up the initiator code at the second party, too.
   await one.signFor(STEADY_MILLIS, 2 * AT_A_TIME);
   rows.push(await rowOf('two cores, two initiators', one), twoClusters);
   printTable(

@@ -1,6 +1,6 @@
 /**
- * The CPU of a Schnorr signature, beside that of one of ECDSA with its presignature, for the same kind of
- * message.
+ * Compares the CPU time of a Schnorr signature with that of an ECDSA signature including its presignature,
+ * for the same message type.
  */
 import { randomBytes } from 'node:crypto';
 import { Address, OutScript, Transaction } from '@scure/btc-signer';
@@ -39,7 +39,7 @@ export async function benchSchemes(): Promise<void> {
     await using ecdsa = await Daemons.start(WALLET);
     await Promise.all([prepare(schnorr, curve, kind), prepare(ecdsa, WALLET.curve, kind)]);
     for (const atATime of [1, loadAt()]) {
-      // Both clusters run at the same time, so that they meet the same machine.
+      // Both clusters run at the same time, so that they see the same load on the machine.
       const turns: (readonly number[])[] = [];
       for (let turn = 0; turn < TURNS; turn += 1) {
         const loads = await Promise.all([schnorr, ecdsa].map((each) => each.steady(STEADY_MILLIS, atATime)));

@@ -1,9 +1,12 @@
-/** What real daemons take for a signature: with the default settings, under load, and over an hour. */
+/**
+ * Measures the cost of a signature with real daemons: with the default settings, under load, and over an
+ * hour.
+ */
 import { Daemons, type Load, type Setting } from './daemons.js';
 import { duration, middle, printTable, QUICK, type Row, rounded } from './measure.js';
 import { PEER_BUILD, Peer } from './peer.js';
 
-/** What `init` and `keygen` choose for four parties, and for three. */
+/** The defaults of `init` and `keygen` for four parties. {@link OF_THREE} has those for three. */
 const OF_FOUR: Setting = { signers: 3, parties: 4, multiplication: 'ot', curve: 'P-256' };
 const OF_THREE: Setting = { ...OF_FOUR, signers: 2, parties: 3 };
 
@@ -17,10 +20,10 @@ const CLUSTERS: Readonly<Record<string, Setting>> = {
   [`${policyOf(OF_FOUR)}, \`paillier\``]: { ...OF_FOUR, multiplication: 'paillier' },
 };
 
-/** Requests at a time in a rush. */
+/** The number of concurrent requests in the high-load measurement. */
 const MANY = 64;
 
-/** Signatures after a pause, of which the median counts. */
+/** The number of single requests to idle daemons, whose median latency is reported. */
 export const SINGLES = QUICK ? 3 : 15;
 export const STEADY_MILLIS = QUICK ? 1_000 : 10_000;
 
@@ -33,7 +36,7 @@ export async function benchDefaults(): Promise<void> {
     await using daemons = await Daemons.start(setting);
     const atStart = [duration(daemons.cpu / setting.parties), memoryOf(daemons)];
     const keygen = await daemons.keygen(setting.curve);
-    // The first request makes the pool.
+    // The daemons start to fill the presignature pool only after the first request.
     await daemons.sign(1, 1);
     const lone = await daemons.lone(SINGLES);
     const row = await daemons.signFor(STEADY_MILLIS, 1);
@@ -57,16 +60,19 @@ export async function benchDefaults(): Promise<void> {
 /** The cluster of a wallet: the defaults for three parties, on secp256k1. */
 export const WALLET: Setting = { ...OF_THREE, curve: 'secp256k1' };
 
-/** A round trip between continents, milliseconds. */
+/** The round-trip time between continents, in milliseconds. */
 export const FAR = 80;
 
-/** Requests at a time under load. A delay needs more of them to keep the daemons busy. */
+/**
+ * The number of concurrent requests under load. With a network delay, more are needed to keep the daemons
+ * busy.
+ */
 export const loadAt = (delay = 0): number => (delay === 0 ? 32 : 256);
 
-/** Node.js goes on compiling the program for some thousands of signatures. */
+/** The length of a warm-up. Node.js keeps optimising the code during the first few thousand signatures. */
 const WARM_UP_MILLIS = QUICK ? 1_000 : 15_000;
 
-/** Makes the signatures that are not measured. */
+/** Warms the daemons up with signatures that are not measured. */
 export async function warmUp(daemons: Daemons, { delay }: Setting): Promise<void> {
   for (const atATime of [loadAt(delay), 1]) await daemons.signFor(WARM_UP_MILLIS, atATime);
 }
@@ -97,7 +103,8 @@ export async function benchService(): Promise<void> {
       const loads: Load[] = [];
       for (let turn = 0; turn < TURNS; turn += 1) {
         loads.push(await daemons.steady(STEADY_MILLIS, atATime));
-        // The peer takes turns with the daemons that it is compared with, so that both meet the same machine.
+        // The third-party implementation alternates with the daemons that it is compared with, so that both
+        // see the same load on the machine.
         if (peer !== undefined && setting === WALLET) ofPeer.push(await peer.cpuOfSignature());
       }
       rows.push([
@@ -132,7 +139,9 @@ export async function benchService(): Promise<void> {
     );
 }
 
-/** Signs for `MINUTES`, an hour by default, and prints what memory and files the daemons hold. */
+/**
+ * Signs for `MINUTES` minutes, an hour by default. Prints each daemon's memory and open files once a minute.
+ */
 export async function benchLeaks(): Promise<void> {
   await using daemons = await Daemons.start(OF_THREE);
   await daemons.keygen(OF_THREE.curve);

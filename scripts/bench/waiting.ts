@@ -1,4 +1,7 @@
-/** What payments that wait for people cost the daemons, and the signatures that need nobody. */
+/**
+ * Measures the effect of many payments that wait for approvers: on the daemons' memory, and on the speed of
+ * signatures that need no approval.
+ */
 import { setTimeout as pause } from 'node:timers/promises';
 import { policyWith } from '#test/support/approvals/people.js';
 import { Daemons, type Setting } from './daemons.js';
@@ -31,7 +34,7 @@ export async function prepare(daemons: Daemons): Promise<void> {
   for (const atATime of [1, 64]) await daemons.signFor(MILLIS, atATime);
 }
 
-/** Adds payments until `count` wait. */
+/** Submits payments until `count` of them are waiting. */
 export async function fillTo(daemons: Daemons, count: number): Promise<void> {
   const waiting = async (): Promise<number> =>
     Number((await daemons.ask({ do: 'status' }, 'bob')).waitingHere);

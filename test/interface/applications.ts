@@ -1,4 +1,7 @@
-/** The part of the script for applications: HTTPS, the commands of AWS's KMS, and the package. */
+/**
+ * The part of the interface script that covers applications: the HTTPS API, the AWS KMS commands, and the
+ * SDK.
+ */
 import 'reflect-metadata';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, symlinkSync } from 'node:fs';
@@ -29,7 +32,10 @@ export async function applications(daemons: Daemons): Promise<void> {
   await daemons.order({ do: 'remove-client', name: 'reader' });
 }
 
-/** Notes the answers to a client, and returns their bodies. */
+/**
+ * Returns a function that calls the API as this client. It records each response in the transcript, and
+ * returns the body.
+ */
 const callerOf =
   ({ product, ports }: Daemons, { accessKeyId, secretAccessKey }: Secrets) =>
   async (name: string, path: string, body?: object, more: object = {}): Promise<Answer> => {
@@ -38,8 +44,9 @@ const callerOf =
     const ask = () => product.fetch(ports.api, path, { headers, body, ca });
     const follow = (id: string) => product.fetch(ports.api, `/v1/requests/${id}?wait=30s`, { headers, ca });
     let reply = await ask();
-    // On a busy machine any request may take so long. A refresh that is ordered again after its end is a
-    // second refresh.
+    // On a busy machine, any request can take long enough to get a 202 or a KMS timeout. After a 202, poll
+    // the request instead of repeating the call, because repeating a finished refresh would start a second
+    // one.
     while (!name.includes('waits') && (reply.status === 202 || reply.text.includes('DependencyTimeout')))
       reply = await (reply.status === 202 ? follow(JSON.parse(reply.text).request) : ask());
     return product.note(name, [{ type: reply.type, body: JSON.parse(reply.text) }], reply.status).body;
@@ -117,8 +124,8 @@ async function kms(daemons: Daemons, shop: Secrets): Promise<void> {
 }
 
 /**
- * Imports each of the package's `exports` as a program does that has installed it, and notes what they
- * export.
+ * Imports each entry of the package's `exports`, as an application that has installed the SDK would. Records
+ * what each entry exports.
  */
 async function importAll(product: Product): Promise<Answer> {
   const { folder, checkout, manifest } = product;

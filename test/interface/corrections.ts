@@ -1,6 +1,6 @@
 /**
- * Where today's product differs from a recorded one on purpose. A corrected wrong result is no break;
- * anything else is.
+ * The intended differences between the current version and the recorded releases. Only the correction of a
+ * wrong result may be listed here. Any other difference is a breaking change.
  */
 
 export interface Correction {
@@ -25,10 +25,10 @@ const AUDIT_FORMAT: Correction = {
   reason: 'The number names the format of the audit log, which has further records.',
 };
 
-/** By the file in test/fixtures. */
+/** The corrections, indexed by the name of the file in test/fixtures. */
 export const CORRECTIONS: Readonly<Record<string, readonly Correction[]>> = {
   'interface-0.3.0.jsonl': [OLD_BACKUPS, AUTOMATIC_BACKUPS, AUDIT_FORMAT],
-  // Commit 674ad75.
+  // This fixture was recorded from commit 674ad75.
   'interface.jsonl': [
     OLD_BACKUPS,
     AUTOMATIC_BACKUPS,

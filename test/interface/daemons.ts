@@ -1,4 +1,7 @@
-/** Three daemons for the script. At alice the user decides, at bob a program, and at charlie nobody. */
+/**
+ * Three daemons for the interface script. At alice the operator decides on requests, at bob an approval hook
+ * decides, and charlie approves automatically.
+ */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { until } from '../support/until.js';
@@ -8,7 +11,10 @@ import { PATIENT, writeCluster } from './without-daemons.js';
 const PARTIES = ['alice', 'bob', 'charlie'] as const;
 type Party = (typeof PARTIES)[number];
 
-/** Keeps its input. Rejects the message "no", and holds the message "slow" until there is a file `go`. */
+/**
+ * bob's approval hook. It saves its input, rejects the message "no", and delays the message "slow" until the
+ * file `go` exists.
+ */
 const APPROVE = `#!/bin/sh
 cat > ../../program.json
 if grep -q '"message":"bm8="' ../../program.json; then echo not this; exit 1; fi
@@ -58,7 +64,7 @@ export class Daemons {
     for (const self of PARTIES) await eventually(() => isLinked(self), `${self} is linked`);
   }
 
-  /** Stops charlie's daemon for the time of `step`. */
+  /** Stops charlie's daemon while `step` runs. */
   async withoutCharlie(step: () => Promise<unknown>): Promise<void> {
     const { child, status } = this.#started.get('charlie')!;
     child.kill('SIGTERM');
@@ -103,7 +109,7 @@ export class Daemons {
     return (await this.product.ask(self, { do: 'status' }))[0];
   }
 
-  /** Waits for `step`, and then until nothing is under way at any party. */
+  /** Waits for `step`, and then until all parties are idle. */
   async settled<T>(step: Promise<T>): Promise<T> {
     const result = await step;
     for (const self of PARTIES)
@@ -122,12 +128,14 @@ export class Daemons {
     return this.settled(this.product.order('alice', params, name));
   }
 
-  /** Notes what bob's program has read last. */
+  /** Records the most recent input of bob's approval hook. */
   noteProgram(name: string): void {
     this.product.note(`approval program: ${name}`, linesOf(this.product.read('program.json')));
   }
 
-  /** Has `decide` deal with the request that `ask` makes, once the request waits for people at alice. */
+  /**
+   * Starts a request with `ask`. Once the request waits for a decision at alice, calls `decide` with its id.
+   */
   async deciding(ask: () => Promise<unknown>, decide: (id: string) => Promise<unknown>): Promise<void> {
     const file = join(this.product.folder, 'told.json');
     rmSync(file, { force: true });

@@ -1,7 +1,7 @@
-/** Notes every command with its arguments and flags, as `--help` tells them. */
+/** Records every command with its arguments and flags, as `--help` lists them. */
 import type { Product } from './product.js';
 
-/** The entries under the headings that match, each in one line. */
+/** Returns the entries of the help sections whose heading matches, each joined into one line. */
 const entriesOf = (help: string, heading: RegExp): string[] =>
   help
     .split('\n\n')
@@ -13,7 +13,10 @@ const entriesOf = (help: string, heading: RegExp): string[] =>
         .slice(1),
     );
 
-/** `<file>` as `<>`: users type no names of values. */
+/**
+ * Removes the names of placeholders, so that `<file>` becomes `<>`. Users never type these names, so they may
+ * change.
+ */
 const unnamed = (text: string): string => text.replace(/[<[][\w=-]+/g, (start) => start[0]!);
 
 function flagsOf(entry: string): [string, object][] {
@@ -30,7 +33,7 @@ function flagsOf(entry: string): [string, object][] {
 export async function noteFlags(product: Product, command = ''): Promise<void> {
   const { status: code, stdout: help } = await product.output(`${command} --help`);
   const usage = help.split('\n')[0]!.replace(/ \[(options|command)\]/g, '');
-  // The short help of the program leaves most options to a topic.
+  // The top-level help omits most options, and refers to `help options` for them.
   const options = /\| options \|/.test(help) ? (await product.output('help options')).stdout : help;
   const flags = Object.fromEntries(entriesOf(options, /^Options.*:\n/).flatMap(flagsOf));
   product.note(`${command} --help`.trim(), [{ usage: unnamed(usage), flags }], code);

@@ -1,4 +1,7 @@
-/** Programs keep working: today's product gives all that each recorded release gave for the same script. */
+/**
+ * Checks backward compatibility. For the same script, the current version must produce everything that each
+ * recorded release produced.
+ */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -10,7 +13,7 @@ import { differences, FIXTURES, steady, tokensOf, transcriptOf } from './transcr
 
 reuseProcesses();
 
-test('no command, flag, field, event, code or exit status of the recorded release is missing or differs', async () => {
+test('keeps every command, flag, field, event, error code and exit status of the recorded releases', async () => {
   const today = await runScript(REPOSITORY, command);
   const files = readdirSync(FIXTURES).filter((name) => /^interface.*\.jsonl$/.test(name));
   for (const file of new Set([...Object.keys(CORRECTIONS), ...files])) {

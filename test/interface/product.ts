@@ -1,6 +1,6 @@
 /**
- * A built checkout as its users reach it: by the program of `bin`, by sockets, and over HTTP. Notes what each
- * step gives.
+ * Drives a built checkout only through its public interfaces: the executable in the package's `bin` field,
+ * the control sockets, and HTTP. Records the output of each step in a transcript.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
@@ -30,10 +30,10 @@ export interface Reply {
   readonly text: string;
 }
 
-/** Whether these events come depends on timing. */
+/** Whether an event is one that appears or not, depending on timing. */
 const isRacy = ({ event, up }: Answer): boolean => event === 'waiting' || (event === 'link' && !up);
 
-/** The lines of JSON in an output. Any other line is noted as such. */
+/** Parses output that has one JSON object on each line. Any other line becomes `{ notJson: true }`. */
 export const linesOf = (output: string): Answer[] =>
   output
     .split('\n')
@@ -42,7 +42,7 @@ export const linesOf = (output: string): Answer[] =>
 
 const wordsOf = (line: string): string[] => line.split(' ').filter(Boolean);
 
-/** The ports of this process: a block of its own, beside those of other tests. */
+/** The first port of this process's block. The block is outside the range that other tests use. */
 const FIRST_PORT = 5_000 + 100 * (process.pid % 30);
 let portsTaken = 0;
 
@@ -56,7 +56,7 @@ export async function freePort(): Promise<number> {
   }
 }
 
-/** Runs a command to its end. */
+/** Runs a command, and waits until it finishes. */
 export type Runner = (
   args: readonly string[],
   options: { readonly cwd: string; readonly env: NodeJS.ProcessEnv; readonly input: string },
@@ -66,11 +66,14 @@ export class Product implements Disposable {
   readonly folder = realpathSync(mkdtempSync(join(tmpdir(), 'mpc-interface-')));
   readonly manifest: Answer;
   readonly #steps = new Map<string, Step>();
-  /** Names for values that differ from run to run, and that the transcript is to tell apart. */
+  /**
+   * Placeholders for values that differ between runs, but that the transcript must still distinguish from
+   * each other.
+   */
   readonly #names = new Map<string, string>();
   readonly #running = new Set<ChildProcessWithoutNullStreams>();
 
-  /** Without `runner`, each command has a process of its own. */
+  /** Without `runner`, each command runs in a new process. */
   constructor(
     readonly checkout: string,
     private readonly runner?: Runner,
@@ -95,7 +98,7 @@ export class Product implements Disposable {
     return readFileSync(join(this.folder, file), 'utf8');
   }
 
-  /** Notes a step, and returns its last line. A name that comes again gets a number. */
+  /** Records a step, and returns its last line. If the step's name is already taken, a number is appended. */
   note(name: string, lines: readonly Answer[], status?: number | null, endsWithResult = true): Answer {
     let unique = name;
     for (let count = 2; this.#steps.has(unique); count++) unique = `${name} (${count})`;
@@ -119,7 +122,7 @@ export class Product implements Disposable {
     return { ...process.env, ECDSA_MPC_PASSPHRASE_FILE: join(this.folder, 'passphrase') };
   }
 
-  /** Runs the program with the words of `line` to its end, and notes nothing. */
+  /** Runs ecdsa-mpc with the arguments in `line`, and returns its output without recording it. */
   async output(line: string, input = ''): ReturnType<Runner> {
     if (this.runner)
       return await this.runner(wordsOf(line), { cwd: this.folder, env: this.#environment, input });
@@ -128,7 +131,7 @@ export class Product implements Disposable {
     return { status: await status, stdout: output.stdout };
   }
 
-  /** Starts the program with the words of `line`. */
+  /** Starts ecdsa-mpc with the arguments in `line`. */
   start(line: string, environment: Readonly<Record<string, string>> = {}): Started {
     const program = join(this.checkout, this.manifest.bin['ecdsa-mpc']);
     const isOwnDaemon = this.checkout === REPOSITORY && line.startsWith('serve ');
@@ -151,29 +154,29 @@ export class Product implements Disposable {
     return { child, output, status };
   }
 
-  /** Notes what a program has given by its end. */
+  /** Waits until a started process exits, and records its output and exit status. */
   async ended(name: string, { output, status }: Started, endsWithResult = true): Promise<Answer> {
     const code = await status;
     return this.note(name, linesOf(output.stdout), code, endsWithResult);
   }
 
   /**
-   * Runs a command with --json. Long hex arguments differ from run to run, and are left out of the name of
-   * the step.
+   * Runs a command with --json, and records it. Long hex arguments differ between runs, so the step's name
+   * has a placeholder for them.
    */
   async run(line: string, input = ''): Promise<Answer> {
     const { status, stdout } = await this.output(`${line} --json`, input);
     return this.note(line.replace(/\b[0-9a-f]{32,}\b/g, 'HEX'), linesOf(stdout), status);
   }
 
-  /** The answer of a control socket, which is not noted. */
+  /** Makes a call on a party's control socket, and returns the answer without recording it. */
   async ask(party: string, params: object | string): Promise<Answer[]> {
     const socket = connect(join(this.folder, 'state', party, 'control.sock'));
     socket.write(`${typeof params === 'string' ? params : JSON.stringify(params)}\n`);
     return linesOf(await readAll(socket));
   }
 
-  /** Notes the answer of a control socket, and returns its result or its error. */
+  /** Makes a call on a party's control socket, records the answer, and returns the result or the error. */
   async order(party: string, params: Answer, name: string = params.do): Promise<Answer> {
     const lines = await this.ask(party, params);
     if (lines.at(-1)?.event !== 'error') assert.deepEqual(lines.pop(), { event: 'end' }, name);
@@ -181,7 +184,7 @@ export class Product implements Disposable {
   }
 
   /**
-   * Sends a request to a port of this machine: a POST if there is a body, and over TLS if there is a `ca`.
+   * Sends an HTTP request to a local port. It is a POST if there is a body, and uses TLS if `ca` is given.
    */
   async fetch(
     port: number,

@@ -1,4 +1,7 @@
-/** The script of the interface: all that programs can ask of the product. It knows nothing of the sources. */
+/**
+ * The interface script, which exercises everything that applications and tools can ask of ecdsa-mpc. It uses
+ * nothing from the source code, so it also runs against older releases.
+ */
 import { applications } from './applications.js';
 import { Daemons } from './daemons.js';
 import { noteFlags } from './flags.js';

@@ -1,4 +1,7 @@
-/** The comparison with the recorded interface finds every loss, and allows additions. */
+/**
+ * Checks that the comparison with a recorded interface detects everything that is missing, and allows
+ * additions.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -17,7 +20,7 @@ const recorded = transcriptOf(text);
 const only = (step: Step): Transcript => new Map([['step', step]]);
 const of = (...lines: Json[]): Transcript => only({ status: 0, lines, endsWithResult: true });
 
-/** `value` with one field renamed, for each of its fields at any depth. */
+/** Returns one copy of `value` for each of its fields at any depth, in which that field is renamed. */
 function renamings(value: Json): Json[] {
   if (typeof value !== 'object' || value === null) return [];
   if (Array.isArray(value))
@@ -28,7 +31,7 @@ function renamings(value: Json): Json[] {
   });
 }
 
-test('each field of each recorded result is missed when it gets another name', () => {
+test('detects the renaming of any field of any recorded result', () => {
   assert.ok(recorded.size > 200);
   assert.deepEqual(differences(recorded, recorded), []);
   for (const [name, step] of recorded)
@@ -38,7 +41,7 @@ test('each field of each recorded result is missed when it gets another name', (
     }
 });
 
-test('a lost event, another value or status, and a result out of its place are differences; additions are none', () => {
+test('reports a missing event, a changed value or status, and a misplaced result, but allows additions', () => {
   const [command, result] = [{ event: 'command' }, { event: 'result', epoch: 0, quorum: ['a'] }];
   const then = of(command, result);
   assert.deepEqual(differences(then, of(command, { event: 'new' }, { ...result, more: 1 })), []);
@@ -54,13 +57,13 @@ test('a lost event, another value or status, and a result out of its place are d
   assert.deepEqual(differences(of(result), then), ['step: the result was the only line']);
 });
 
-test('a recording keeps what is the same in all runs, names what is random, and refuses a race', () => {
+test('a recording keeps constant values, replaces random ones with placeholders, and rejects a race', () => {
   const hash = 'ab'.repeat(32);
   const runs = ['01', '02'].map((byte) => of({ hash, id: byte.repeat(32) }));
   assert.deepEqual(agreed(runs), of({ hash, id: '<hex 64>' }));
   assert.throws(() => agreed([of({ ready: 0 }), of({ ready: 1 })]), /ready was 0, and is 1/);
 });
 
-test('the fixture has no path of the machine that recorded it', () => {
+test('the fixture contains no path of the machine that recorded it', () => {
   assert.doesNotMatch(text, /\/(tmp|home|Users|var|root)\b|mpc-interface-/);
 });

@@ -1,30 +1,33 @@
 /**
- * What the script has seen of a product, in a form that is the same in every run, and the comparison of two
- * such forms.
+ * A transcript holds the output that the interface script has observed from one version. This file normalises
+ * transcripts so that they are the same in every run, and compares two of them.
  */
 
 export type Json = null | boolean | number | string | Json[] | { [field: string]: Json };
 
-/** What one step has given: an exit status or an HTTP status, and lines of JSON. */
+/** The output of one step: an exit status or an HTTP status, and lines of JSON. */
 export interface Step {
   readonly status?: number | null | undefined;
   readonly lines: readonly Json[];
-  /** Whether the last line is the result, which programs take by its place. */
+  /** Whether the last line is the result. Applications find the result by that position. */
   readonly endsWithResult: boolean;
 }
 
 export type Transcript = ReadonlyMap<string, Step>;
 
-/** Numbers that depend on chance or on the speed of the machine. */
+/** The fields whose numbers are random, or depend on the speed of the machine. */
 const VARYING = /^(millis|\w+Millis|bytes|recovery|n|records|made|until|closed|\w+Date)$/;
 
-/** Texts for people, which may be worded anew. `message` is one beside a `code`. */
+/**
+ * The fields with human-readable text, whose wording may change. `message` also counts as such a field if its
+ * object has an error `code`.
+ */
 const PROSE = /^(hint|reason|reasons|stage|meaning|problem|warnings)$/;
 
-/** Lists that are sorted by random ids. */
+/** The lists that are sorted by random key ids. */
 const BY_KEY = /^(keys|Keys|missing)$/;
 
-/** Lists of a random length. */
+/** The lists whose length is random. */
 const SAMPLED = /^(seeds|closed)$/;
 
 const ALWAYS: readonly (readonly [RegExp, string])[] = [
@@ -33,7 +36,7 @@ const ALWAYS: readonly (readonly [RegExp, string])[] = [
   [/(?<=backup-[a-z]+-)\d{10}/g, '<seconds>'],
 ];
 
-/** What may be random, and what stands for it then. */
+/** Patterns of tokens that may be random, each with the placeholder that replaces a random match. */
 const TOKENS: readonly (readonly [RegExp, (token: string) => string])[] = [
   [/-----BEGIN [^-]+-----[^-]+-----END [^-]+-----/g, () => '<pem>'],
   [/\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b/g, () => '<uuid>'],
@@ -49,7 +52,10 @@ const TOKENS: readonly (readonly [RegExp, (token: string) => string])[] = [
 const isObject = (value: Json | undefined): value is { [field: string]: Json } =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** `value` without what varies. `isConstant` says which tokens that look random are the same in every run. */
+/**
+ * Replaces the parts of `value` that vary between runs with placeholders. A token that looks random is kept
+ * if `isConstant` returns true for it.
+ */
 function masked(value: Json, field: string, isConstant: (token: string) => boolean): Json {
   if (typeof value === 'number') return VARYING.test(field) ? '<number>' : value;
   if (typeof value === 'string') {
@@ -85,7 +91,10 @@ export function tokensOf(transcript: Transcript): Set<string> {
   return tokens;
 }
 
-/** The transcript as it is in every run: with no tokens but `constants`, and each line once. */
+/**
+ * Normalises a transcript so that it is the same in every run. It masks all random-looking tokens except
+ * `constants`, and removes duplicate lines.
+ */
 export function steady(transcript: Transcript, constants: ReadonlySet<string>): Transcript {
   const steadyLines = (lines: readonly Json[]): Json[] => {
     const texts = lines.map((line) => JSON.stringify(masked(line, '', (token) => constants.has(token))));
@@ -94,12 +103,12 @@ export function steady(transcript: Transcript, constants: ReadonlySet<string>): 
   return new Map([...transcript].map(([name, step]) => [name, { ...step, lines: steadyLines(step.lines) }]));
 }
 
-/** Where `now` lacks something of `then`, or has another value. Further fields are no difference. */
+/** Lists the values of `then` that are missing or different in `now`. Extra fields in `now` are allowed. */
 function differencesOf(then: Json, now: Json | undefined, path: string): string[] {
   if (now === undefined) return [`${path} is missing`];
   if (isObject(then) && isObject(now))
     return Object.entries(then).flatMap(([name, each]) => differencesOf(each, now[name], `${path}.${name}`));
-  // Approvers may be shown further fields, after the earlier ones.
+  // The list of fields that approvers see may grow, as long as new fields come after the existing ones.
   const mayGrow = path.endsWith('.fields');
   if (Array.isArray(then) && Array.isArray(now) && (mayGrow || then.length === now.length))
     return then.flatMap((each, at) => differencesOf(each, now[at], `${path}[${at}]`));
@@ -109,8 +118,8 @@ function differencesOf(then: Json, now: Json | undefined, path: string): string[
 const eventOf = (line: Json): string => (isObject(line) && typeof line.event === 'string' ? line.event : '');
 
 /**
- * Events may come in another order, and there may be further ones. A result stays the last line, and a single
- * line stays alone.
+ * Compares one step. Events may come in a different order, and there may be extra events. But a result must
+ * remain the last line, and a result that was the only line must remain the only line.
  */
 function differencesOfStep(then: Step, now: Step | undefined): string[] {
   if (now === undefined) return ['the step is missing'];
@@ -130,15 +139,18 @@ function differencesOfStep(then: Step, now: Step | undefined): string[] {
   return [...new Set(found)];
 }
 
-/** All that a program for `then` would miss in `now`, each as `STEP: WHAT`. Both must be {@link steady}. */
+/**
+ * Lists everything that an application written for `then` would miss in `now`, each as `STEP: WHAT`. Both
+ * transcripts must have been normalised with {@link steady}.
+ */
 export const differences = (then: Transcript, now: Transcript): string[] =>
   [...then].flatMap(([name, step]) =>
     differencesOfStep(step, now.get(name)).map((what) => `${name}: ${what}`),
   );
 
 /**
- * What all runs of one product have in common. A token that looks random and is the same each time is kept.
- * Throws for any other difference between the runs, which is a race in the script.
+ * Merges several runs of the same version into one transcript. A token that looks random is kept if it is the
+ * same in all runs. Throws if the normalised runs differ, because that indicates a race in the script.
  */
 export function agreed(runs: readonly Transcript[]): Transcript {
   const tokens = runs.map(tokensOf);
@@ -151,7 +163,7 @@ export function agreed(runs: readonly Transcript[]): Transcript {
 
 export const FIXTURES = new URL('../../../test/fixtures/', import.meta.url);
 
-/** One line for each step, in the order of their names. */
+/** Serialises a transcript with one line for each step, sorted by the steps' names. */
 export const textOf = (transcript: Transcript): string =>
   [...transcript.keys()]
     .sort()

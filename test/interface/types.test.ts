@@ -1,6 +1,6 @@
 /**
- * Applications keep compiling: test/fixtures/consumer-*.mts.txt each compiled against the types of one
- * release.
+ * Checks that existing applications still compile. Each file test/fixtures/consumer-*.mts.txt was written
+ * against the types of one release, and must compile against the current types.
  */
 import assert from 'node:assert/strict';
 import { copyFileSync, readdirSync } from 'node:fs';
@@ -13,12 +13,12 @@ import { FIXTURES } from './transcript.js';
 const fixtures = readdirSync(FIXTURES);
 const consumers = fixtures.flatMap((name) => /^(consumer-.+)\.txt$/.exec(name)?.[1] ?? []);
 
-test('each recorded release has a consumer of its types', () => {
+test('each recorded release has a sample application that uses its types', () => {
   for (const name of fixtures.filter((each) => /^interface.*\.jsonl$/.test(each)))
     assert.ok(consumers.includes(`consumer-${/-(.+)\.jsonl/.exec(name)?.[1] ?? '674ad75'}.mts`), name);
 });
 
-test('the consumer of each release compiles', async (context) => {
+test('the sample application of each release compiles against the current types', async (context) => {
   const cwd = application(context);
   for (const name of consumers) copyFileSync(new URL(`${name}.txt`, FIXTURES), join(cwd, name));
   const args = `--noEmit --module nodenext ${consumers.join(' ')}`;

@@ -1,6 +1,6 @@
 /**
- * The part of the script for the user of a daemon: commands, orders of the control socket, and what approval
- * programs read.
+ * The part of the interface script that covers a daemon's operator: commands, API calls on the control
+ * socket, and the input of approval hooks.
  */
 import { createHash, generateKeyPairSync, sign } from 'node:crypto';
 import { type Daemons, eventually } from './daemons.js';
@@ -8,13 +8,16 @@ import { type Answer, linesOf } from './product.js';
 
 export const base64 = (text: string): string => Buffer.from(text).toString('base64');
 
-/** Only bob can sign with alice: a rejection is not put to another quorum. */
+/**
+ * With this signing policy, only bob can sign with alice. So if bob rejects a request, alice cannot try
+ * another quorum.
+ */
 const PAIR = { threshold: 2, of: ['alice', 'bob'] };
 
 /** An unsigned payment of 0.05 ETH. */
 const PAYMENT = `02ef0180843b9aca008506fc23ac0082520894${'35'.repeat(20)}87b1a2bc2ec5000080c0`;
 
-/** Makes the keys. Imported ones have the same public keys and addresses in every run. */
+/** Creates the keys. The imported keys have the same public keys and addresses in every run. */
 export async function makeKeys(daemons: Daemons): Promise<void> {
   const { product } = daemons;
   const named = (name: string, { keyId }: Answer): void => {
@@ -95,7 +98,8 @@ export async function decidingByHand(daemons: Daemons): Promise<void> {
   const run = (line: string) => product.run(`${line} --self alice`);
   const params = (fields: object, name?: string) => product.order('alice', fields, name);
   await daemons.deciding(askAlice(daemons, 'approved by a command'), async (id) => {
-    // The recorded releases have no field `event`, by which lines are matched.
+    // Drop the field `event`. The comparison matches lines by that field, and the recorded releases did not
+    // send it.
     const [{ event: _event, ...told } = {}] = linesOf(product.read('told.json'));
     product.note('notify program', [told]);
     await run('requests');
@@ -177,7 +181,10 @@ export async function statusAndMetrics(daemons: Daemons): Promise<void> {
 
 const sha256 = (bytes: string | Uint8Array): Buffer => createHash('sha256').update(bytes).digest();
 
-/** A person with a passkey at alice's console. `decide` has the passkey sign what the console asks for. */
+/**
+ * Creates an approver with a passkey, who is signed in at alice's console. `decide` gets a challenge from the
+ * console, and signs it with the passkey.
+ */
 async function personAt({ product, ports }: Daemons, link: string) {
   const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const key = publicKey.export({ type: 'spki', format: 'der' }).toString('base64url');

@@ -1,14 +1,14 @@
 /**
- * The part of the script that needs no daemon: certificates, the ceremony, commands that all parties run, and
- * backups.
+ * The part of the interface script that needs no daemon: certificates, the ceremony, commands that all
+ * parties run together, and backups.
  */
 import { until } from '../support/until.js';
 import { freePort, type Product } from './product.js';
 
-/** No step is to end by a time limit, however busy the machine is. */
+/** A long timeout, so that no step times out even on a busy machine. */
 export const PATIENT = '--timeout 10m';
 
-/** Writes a cluster file in which any two parties sign. */
+/** Writes a cluster file whose signing policy lets any two parties sign. */
 export async function writeCluster(product: Product, file: string, names: readonly string[]): Promise<void> {
   const parties = [];
   for (const name of names)

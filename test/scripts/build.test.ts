@@ -1,6 +1,6 @@
-// When the launcher and npm's script `prepare` build a clone, and when they must not. The clone has our
-// scripts and the real compiler, but a program of one line, and an npm that only notes its arguments.
-// install.test.ts has the real ones.
+// Tests when the launcher and npm's `prepare` script build a clone of the repository, and when they must not.
+// The test clone has the real scripts and the real compiler. But its source is a single line, and its npm is
+// a stub that logs its arguments. install.test.ts uses the real source and the real npm.
 import assert from 'node:assert/strict';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -71,7 +71,7 @@ class Clone {
 
   at = (path: string): string => join(this.root, path);
 
-  /** The program prints the value of `expression`. */
+  /** Simulates pulling new source code, which prints the value of `expression`. */
   pullSource(expression: string): void {
     write(
       this.at('src/cli/main.ts'),
@@ -84,7 +84,7 @@ class Clone {
     write(this.at('registry/library/package.json'), { version });
   }
 
-  /** The first word of each call of npm so far. */
+  /** Returns the subcommand of each npm call so far. */
   npmCalls = (): string[] =>
     fs.existsSync(this.at('npm.log')) ? fs.readFileSync(this.at('npm.log'), 'utf8').match(/^\w+/gm)! : [];
 
@@ -99,7 +99,7 @@ class Clone {
 
 const quiet = (stdout: string): Ended => ({ status: 0, stdout, stderr: '' });
 
-test('a clone is built once, and again after a pull; standard output holds only that of the program', async () => {
+test('builds a clone once, and again after a pull, without writing build output to standard output', async () => {
   const clone = new Clone('pulled');
   const all = await Promise.all([clone.launch(), clone.launch(), clone.launch('--message', 'serve')]);
   for (const { status, stdout, stderr } of all) assert.deepEqual([status, stdout], [0, 'first\n'], stderr);
@@ -114,12 +114,12 @@ test('a clone is built once, and again after a pull; standard output holds only 
   assert.deepEqual(clone.npmCalls(), ['ci', 'ci']);
   assert.match(fs.readFileSync(clone.at('npm.log'), 'utf8'), /^ci .*--ignore-scripts/);
 
-  // As in a copy of the clone.
+  // Copying a clone changes its file times. That must not trigger a build.
   fs.utimesSync(clone.at('dist/.tsbuildinfo'), 1, 1);
   assert.deepEqual(await clone.launch(), quiet('second\n'));
 });
 
-test('a daemon never builds: it refuses without a build, and starts on an old one', async () => {
+test('a daemon never builds: it refuses to start without a build, and starts with an outdated one', async () => {
   const clone = new Clone('daemon');
   assert.deepEqual(await clone.run('prepare', [], { npm_command: 'exec' }), quiet(''));
   const unbuilt = await clone.launch('--self', 'alice', 'serve');
@@ -134,18 +134,18 @@ test('a daemon never builds: it refuses without a build, and starts on an old on
   assert.match(old.stderr, /^ecdsa-mpc: the build is out of date/);
 });
 
-test('a clone that cannot be written is not built', async (t) => {
+test('does not build a read-only clone', async (t) => {
   const clone = new Clone('read-only');
   fs.chmodSync(clone.root, 0o555);
   t.after(() => fs.chmodSync(clone.root, 0o755));
-  // Root may write everywhere.
+  // Root can write to read-only folders, so run as the user nobody.
   const asNobody = 'data:text/javascript,process.getuid()||process.setuid(65534)';
   const { status, stderr } = await clone.run('ecdsa-mpc', [], { NODE_OPTIONS: `--import=${asNobody}` });
   assert.equal(status, 2);
   assert.match(stderr, /^ecdsa-mpc: the program has not been built yet, and .* cannot be written\nhint: /);
 });
 
-test('a build that fails runs nothing, fails an install, and is tried again', async () => {
+test('a failed build runs nothing, fails the installation, and is tried again next time', async () => {
   const clone = new Clone('failing');
   const offline = await clone.run('prepare', [], { NO_NETWORK: '1' });
   assert.deepEqual([offline.status, offline.stdout], [2, '']);
@@ -159,7 +159,7 @@ test('a build that fails runs nothing, fails an install, and is tried again', as
   }
 });
 
-test('a build writes declarations and leaves the types to a later check, after which it is still current', async () => {
+test('a build writes declarations without checking types, and stays current after a later type check', async () => {
   const clone = new Clone('unchecked');
   clone.pullSource('7');
   assert.match((await clone.run('build', ['--check'])).stderr, /error TS2345/);
@@ -167,19 +167,19 @@ test('a build writes declarations and leaves the types to a later check, after w
   assert.ok(fs.existsSync(clone.at('dist/cli/main.d.ts')));
   const checked = await start(join(REPOSITORY, 'node_modules/.bin/tsc'), ['-b'], { cwd: clone.root }).ended;
   assert.match(checked.stdout, /error TS2345/);
-  // As in a copy, whose times mean nothing.
+  // Reset the file time, as copying the clone might. The build must still count as current.
   fs.utimesSync(clone.at('dist/.tsbuildinfo'), 0, 0);
   assert.deepEqual(await clone.launch(), quiet('7\n'));
 });
 
-test('an install without the tools of development borrows them for the build', async () => {
+test('a production install adds the development tools for the build, and then removes them', async () => {
   const clone = new Clone('production');
   assert.equal((await clone.run('prepare', [], { NODE_ENV: 'production' })).status, 0);
   assert.deepEqual(clone.npmCalls(), ['ci', 'prune']);
   assert.deepEqual(await clone.launch(), quiet('first\n'));
 });
 
-test('a global install from a git URL gets its folder back, in the place of a link to the temporary clone', async () => {
+test("a global install from a git URL replaces npm's link to the temporary clone with a real folder", async () => {
   const clone = new Clone('_cacache/tmp/git-clone1');
   const installed = join(folder, 'prefix/lib/node_modules/ecdsa-mpc');
   fs.mkdirSync(dirname(installed), { recursive: true });
@@ -192,7 +192,7 @@ test('a global install from a git URL gets its folder back, in the place of a li
   assert.ok(fs.lstatSync(installed).isDirectory());
 });
 
-test('a package that npm has installed from a git URL with --ignore-scripts says what to do', async () => {
+test('explains how to repair a package that was installed from a git URL with --ignore-scripts', async () => {
   const launcher = join(folder, 'node_modules/ecdsa-mpc/scripts/ecdsa-mpc.js');
   fs.cpSync(LAUNCHER, launcher);
   write(join(launcher, '../../package.json'), { type: 'module' });

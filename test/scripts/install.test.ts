@@ -1,7 +1,9 @@
-// From the repository to a program that runs, with the real git and npm: npx in a clone, and installs from a
-// git URL. The repository is a new one, of the files of this working tree. package.test.ts installs the
-// packed file. Only the long form installs packages and compiles: in the short form the clone gets those of
-// this checkout, and build.test.ts checks when a clone is built.
+// Tests the path from the repository to a working command, with the real git and npm: npx in a clone, and
+// installs from a git URL. The test creates a new repository from the files of this working tree.
+// package.test.ts covers the release tarball.
+//
+// Only a torture run really installs packages and compiles. Otherwise the clone reuses the packages and the
+// build of this checkout, and build.test.ts checks when a clone gets built.
 import assert from 'node:assert/strict';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -19,8 +21,8 @@ const origin = join(folder, 'origin');
 const { version } = JSON.parse(fs.readFileSync(join(REPOSITORY, 'package.json'), 'utf8'));
 
 /**
- * What a make, npm or git around this test has set is no part of it. The settings of npm's registry and cache
- * stay.
+ * Environment variables that an outer make, npm or git has set, and that must not affect this test. npm's
+ * registry and cache settings are kept.
  */
 const OUTER = /^(MAKE|MFLAGS|MESSAGE$|CONFIG$|GIT_|npm_(?!config_)|npm_config_(local_prefix|loglevel)$)/;
 const env = {
@@ -30,7 +32,7 @@ const env = {
   npm_config_update_notifier: 'false',
 };
 
-/** Runs a line of the shell, which must succeed. */
+/** Runs a shell command, and asserts that it succeeds. */
 async function shell(line: string, cwd: string): Promise<Ended> {
   const ended = await start('sh', ['-c', line], { cwd, env }).ended;
   assert.equal(ended.status, 0, `${line}\n${ended.stdout}${ended.stderr}`);
@@ -56,8 +58,8 @@ before(async () => {
 });
 
 /**
- * Gives a clone the packages and the build of this checkout. Each package is a link of its own, so npm cannot
- * delete it here.
+ * Gives a clone the packages and the build of this checkout. Each package gets its own symbolic link, so that
+ * npm in the clone cannot delete this checkout's packages.
  */
 function lendBuild(clone: string): void {
   fs.mkdirSync(join(clone, 'node_modules'));
@@ -69,12 +71,12 @@ function lendBuild(clone: string): void {
   });
 }
 
-test('straight after `git clone`, npx and make in several terminals sign; only the example cluster gets certificates', async () => {
+test('npx and make sign right after `git clone`, and only the example cluster gets certificates automatically', async () => {
   await shell('git clone -q origin clone', folder);
   const clone = join(folder, 'clone');
   if (!TORTURE) lendBuild(clone);
   const example = join(clone, 'cluster.json');
-  // Other tests have the usual ports.
+  // Use free ports, because other tests use the default ones.
   const ports = await Promise.all([1, 2, 3, 4].map(freePort));
   const text = fs.readFileSync(example, 'utf8').replace(/:800(\d)/g, (_port, at) => `:${ports[at - 1]}`);
   const others = either([], ['charlie', 'dave']);
@@ -95,7 +97,7 @@ test('straight after `git clone`, npx and make in several terminals sign; only t
   assert.equal(talk.match(/made certs\/rootCA\.pem/g)?.length, 1, talk);
   assert.equal((await shell('git status --short', clone)).stdout, ' M cluster.json\n');
 
-  /** Runs bob alone, without certificates. Tells whether it has made them. */
+  /** Runs bob alone, without certificates. Returns whether the command has created certificates. */
   const certifies = async (name: string, cluster: string): Promise<boolean> => {
     fs.rmSync(join(clone, 'certs'), { recursive: true, force: true });
     fs.writeFileSync(join(clone, name), cluster);
@@ -114,7 +116,7 @@ test('straight after `git clone`, npx and make in several terminals sign; only t
 });
 
 if (TORTURE)
-  test('a local install from a git URL gives the command and the library', async () => {
+  test('a local install from a git URL provides the command and the SDK', async () => {
     const project = join(folder, 'project');
     fs.mkdirSync(project);
     fs.writeFileSync(join(project, 'package.json'), '{"private":true}');
@@ -125,7 +127,7 @@ if (TORTURE)
   });
 
 if (TORTURE)
-  test('a global install from a git URL gives the command, with the packages of run time only', async () => {
+  test('a global install from a git URL provides the command, with only the runtime dependencies', async () => {
     const prefix = join(folder, 'prefix');
     await shell(`npm install --global --prefix ${prefix} git+file://${origin}`, folder);
     const { stdout } = await shell(`${prefix}/bin/ecdsa-mpc certs`, origin);

@@ -1,5 +1,5 @@
-// examples/kubernetes has the types of the Kubernetes API, and its pod runs as docs/deploy/services.md says,
-// as far as that is possible without a kubelet.
+// Checks that the manifests in examples/kubernetes match the types of the Kubernetes API, and that their pod
+// behaves as docs/deploy/services.md describes, as far as that can be tested without a kubelet.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -21,9 +21,9 @@ const VERSIONS = {
   StatefulSet: 'apps/v1',
 };
 
-test('the manifests have no unknown field, lack none, and have values of the right types', () => {
+test('the manifests have no unknown or missing fields, and all values have the right types', () => {
   const models = join(installed('kubernetes'), 'node_modules/@kubernetes/client-node/dist/gen/models');
-  /** What the compiler says of the manifests, after `edit`. */
+  /** Applies `edit` to the manifests, type-checks them, and returns the compiler's errors. */
   const faultsOf = (edit = (json: string): string => json): string => {
     const lines = MANIFESTS.map(
       (manifest, index) =>
@@ -50,7 +50,7 @@ test('the manifests have no unknown field, lack none, and have values of the rig
     assert.match(faults, fault);
 });
 
-test('the pod waits to be told that it is new, serves, reloads, and comes back after a kill', {
+test('the pod waits for confirmation that it is new, then starts, reloads, and restarts after a kill', {
   skip: NO_COPY,
 }, async () => {
   const page = readFileSync(join(REPOSITORY, 'docs/deploy/services.md'), 'utf8').split('## Kubernetes')[1]!;
@@ -113,6 +113,7 @@ test('the pod waits to be told that it is new, serves, reloads, and comes back a
   assert.match(stdout, /^ann makes a passkey here: http:\/\/localhost:9001\/#/m);
   assert.match(stdout, /will be backed up in \/var\/lib\/ecdsa-mpc\/backups/);
   assert.match(stdout, /settings.json is in a read-only folder/);
-  // Without the container `prepare`, fsGroup would keep the daemon down.
+  // The script also starts the daemon once without the init container `prepare`. The daemon then refuses to
+  // start, because fsGroup has made its state folder accessible to the group.
   assert.match(stdout, /alice is open to other users/);
 });

@@ -1,5 +1,5 @@
-// What README has a newcomer try. The demo and the trial belong to the
-// long form. package.test.ts runs a demo in both forms.
+// Tests the first steps that the README suggests to a newcomer. The demo and the trial cluster run only in a
+// torture run. package.test.ts runs a demo in both normal and torture runs.
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { NO_BROWSER } from '../support/programs/browser.js';
 import { TORTURE } from '../support/torture.js';
 import { assertAsInManual } from './demo-in-manual.js';
 
-/** What a make around this test has set is no part of it. */
+/** Runs make, without the environment variables that an outer make has set. */
 const make = (...targets: readonly string[]): Promise<Ended> => {
   const { MAKEFLAGS: _flags, MFLAGS: _older, MAKELEVEL: _level, ...env } = process.env;
   return start('make', targets, { cwd: REPOSITORY, env }).ended;
@@ -28,14 +28,14 @@ test('`make build certs` and the alias make the command available', async () => 
 });
 
 if (TORTURE)
-  test('`make demo` ends as the manual shows it', async () => {
+  test('`make demo` ends with the output that the manual shows', async () => {
     const { status, stdout, stderr } = await make('demo', 'ARGS=--timeout=10m');
     assert.equal(status, 0, stderr);
     assertAsInManual(stdout);
   });
 
 if (TORTURE)
-  test('a newcomer makes a passkey, approves a payment, and sees its signature', {
+  test('a newcomer creates a passkey, approves a payment, and sees its signature', {
     skip: NO_BROWSER,
   }, async () => {
     const trial = startCommand(['dev', '--people']);

@@ -1,5 +1,6 @@
-// `make package`, and the way from its file to a service that docs/deploy/production.md shows. The service
-// and the containers each install the file again, and belong to the long form.
+// Tests `make package`, and the steps in docs/deploy/production.md that turn the release tarball into a
+// service. The tests of the service and of the containers each install the tarball again, so they run only in
+// a torture run.
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -26,7 +27,7 @@ before(async () => {
   assert.equal(packed.status, 0, packed.stderr);
 });
 
-test('the package holds what runs, and no native code, tests or source maps of ours', async () => {
+test('the release tarball contains the runtime files, but no native code and none of our tests or source maps', async () => {
   const hash = createHash('sha256')
     .update(readFileSync(join(folder, file)))
     .digest('hex');
@@ -54,7 +55,7 @@ test('the package holds what runs, and no native code, tests or source maps of o
   );
 });
 
-test('the package installs without scripts and network, and its demo leaves an empty folder empty', async () => {
+test('the release tarball installs offline without scripts, and its demo leaves no files behind', async () => {
   const [prefix = '', cwd = '', TMPDIR = ''] = ['prefix', 'empty', 'tmp'].map((part) => join(folder, part));
   for (const path of [cwd, TMPDIR]) mkdirSync(path);
   const alone = ['--ignore-scripts', '--offline', `--cache=${join(folder, 'cache')}`];
@@ -84,13 +85,16 @@ test('the package installs without scripts and network, and its demo leaves an e
     /ecdsa-p256/,
   );
 
-  // Nothing stands in for a file that the user has named.
+  // If the user names a cluster file that does not exist, the demo must not fall back to the example cluster.
   const named = await demo('--config=cluster.json');
   assert.deepEqual([named.status, named.stdout], [2, '']);
   assert.match(named.stderr, /^ecdsa-mpc: cluster\.json does not exist/);
 });
 
-/** The commands of the page that begin like this, for this version. The test is root. */
+/**
+ * Returns the block of commands in production.md that starts with `beginning`. It inserts the current
+ * version, and removes `sudo`, because the test runs as root.
+ */
 function documented(beginning: string): string {
   const [, commands = ''] = new RegExp(`^\`\`\`\n(${beginning} .*?)^\`\`\``, 'ms').exec(
     read('docs/deploy/production.md'),
@@ -99,7 +103,7 @@ function documented(beginning: string): string {
 }
 
 if (TORTURE)
-  test('it becomes a service by the commands in docs/deploy/production.md, without a network', {
+  test('the commands in docs/deploy/production.md install the tarball as a service, without a network', {
     skip: NO_COPY || (!existsSync('/usr/bin/systemd-creds') && 'systemd is not installed'),
   }, async () => {
     const asUser = (commands: string) => `su - ecdsa-mpc <<'END'\nset -eu\n${commands}\nEND\n`;
@@ -144,14 +148,14 @@ if (TORTURE)
   });
 
 if (TORTURE)
-  test('four parties sign in containers, by the commands in docs/deploy/services.md', {
+  test('the commands in docs/deploy/services.md let four parties sign in containers', {
     skip: NO_COPY,
   }, async () => {
     const [, section = ''] = /^## Containers\n(.*)/ms.exec(read('docs/deploy/services.md'))!;
     const [setUp = '', keygen = '', approve = '', sign = ''] = [
       ...section.matchAll(/^```\n(.*?)^```/gms),
     ].map(([, commands = '']) => commands.trimEnd());
-    // Somebody looks until there is a request, and says yes.
+    // Retry the approval command until there is a request, and answer its prompt with yes.
     const approved = (parties: string) =>
       approve
         .replace('bob charlie dave', parties)

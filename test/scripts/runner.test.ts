@@ -1,4 +1,4 @@
-// scripts/test.js, in a project whose test files have a line or two each.
+// Tests the test runner, scripts/test.js, in a small project whose test files have only a line or two each.
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -45,7 +45,7 @@ function run(...parts: readonly string[]): Promise<Ended> {
   return start(process.execPath, ['scripts/test.js', ...parts], { cwd: root, env }).ended;
 }
 
-test('the longest files start first, and the end has the sums and the slowest files', async () => {
+test('starts the longest files first, and finally prints the totals and the slowest files', async () => {
   const { status, stdout } = await run('good', 'interface');
   assert.equal(status, 0, stdout);
   assert.match(stdout, /long .*short /s);
@@ -55,7 +55,7 @@ test('the longest files start first, and the end has the sums and the slowest fi
   );
 });
 
-test('slow files run by their name, with --slow and in the long form, and not otherwise', async () => {
+test('runs slow files only if they are named, with --slow, or in a torture run', async () => {
   const long = start(process.execPath, ['scripts/test.js'], { cwd: root, env: { TORTURE: '1' } }).ended;
   const runs = await Promise.all([run(), run('package'), run('--slow'), long]);
   assert.deepEqual(
@@ -69,7 +69,7 @@ test('slow files run by their name, with --slow and in the long form, and not ot
   );
 });
 
-test('a line of the quick list that names no test is an error', async (context) => {
+test('fails if a line of the quick list matches no test', async (context) => {
   context.after(() => write('test/quick.txt', QUICK));
   write('test/quick.txt', `${QUICK}a/goo\nb/\n`);
   const { status, stderr } = await run('good');
@@ -77,7 +77,7 @@ test('a line of the quick list that names no test is an error', async (context) 
   assert.match(stderr, /do not exist: a\/goo, b\/\./);
 });
 
-test('the very end names each failed test with its file and its reason', async () => {
+test('ends its output with each failed test, its file and its error', async () => {
   const { status, stdout, stderr } = await run('crashes', 'fails', 'good');
   assert.equal(status, 1);
   assert.deepEqual(stderr.match(/\w+(?=\.test\.ts has failed)/g)?.sort(), ['crashes', 'fails']);

@@ -1,4 +1,5 @@
-// scripts/service.sh runs as root, and reads a folder that belongs to the party's user.
+// Tests scripts/service.sh, which runs as root but reads a folder that belongs to the party's unprivileged
+// user.
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +11,7 @@ import { temporaryFolder } from '../support/storage/stored-keys.js';
 const { folder, remove } = temporaryFolder();
 after(remove);
 
-test('each party keeps its own passphrase, which is tested before its file is shredded, and root follows no link of their user', {
+test("seals each party's passphrase, verifies it before shredding its file, and follows no link as root", {
   skip: NO_COPY || (!existsSync('/usr/bin/systemd-creds') && 'systemd is not installed'),
 }, async () => {
   const service = join(REPOSITORY, 'scripts', 'service.sh');

@@ -9,11 +9,11 @@ const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-setup-'));
 after(() => rmSync(cwd, { recursive: true }));
 const lock = join(cwd, '.setup.lock');
 
-/** Runs Node code under scripts/alone.js. */
+/** Runs Node.js code under the lock of scripts/alone.js. */
 const alone = (code: string) =>
   start(process.execPath, [join(REPOSITORY, 'scripts', 'alone.js'), process.execPath, '-e', code], { cwd });
 
-test('commands run one after the other, and their exit status is kept', async () => {
+test('runs commands one after the other, and passes on their exit status', async () => {
   const log = join(cwd, 'log');
   const note = (text: string) => `require('node:fs').appendFileSync(${JSON.stringify(log)}, '${text}')`;
   const code = (name: string, status: number) =>
@@ -24,7 +24,7 @@ test('commands run one after the other, and their exit status is kept', async ()
   assert.equal(existsSync(lock), false);
 });
 
-test('the lock of a process that is no more is taken over', async () => {
+test('takes over the lock of a process that has exited', async () => {
   const { child, ended } = start(process.execPath, ['-e', '']);
   await ended;
   writeFileSync(lock, String(child.pid));
@@ -32,7 +32,7 @@ test('the lock of a process that is no more is taken over', async () => {
   assert.equal(existsSync(lock), false);
 });
 
-test('an interrupt reaches the command, and the lock goes', async () => {
+test('passes a signal on to the command, and removes the lock', async () => {
   const running = alone(
     `process.on('SIGTERM', () => process.exit(7)); setInterval(() => {}, 1000); console.log('on')`,
   );
@@ -42,7 +42,7 @@ test('an interrupt reaches the command, and the lock goes', async () => {
   assert.equal(existsSync(lock), false);
 });
 
-test('a command that has its turn does not wait for itself, and keeps the lock', async () => {
+test('a nested call does not wait for its own lock, and does not release it', async () => {
   const again = JSON.stringify([join(REPOSITORY, 'scripts', 'alone.js'), 'true']);
   const { status, stdout } = await alone(
     `child_process.execFileSync(process.execPath, ${again}, { timeout: 60_000 }); console.log(fs.existsSync('.setup.lock'))`,
@@ -50,7 +50,7 @@ test('a command that has its turn does not wait for itself, and keeps the lock',
   assert.deepEqual([status, stdout], [0, 'true\n']);
 });
 
-test('a command that cannot be started is an error', async () => {
+test('reports an error if the command cannot be started', async () => {
   const { status, stderr } = await start(
     process.execPath,
     [join(REPOSITORY, 'scripts', 'alone.js'), 'no-such-command'],
@@ -60,9 +60,9 @@ test('a command that cannot be started is an error', async () => {
   assert.match(stderr, /^ecdsa-mpc: cannot run no-such-command: /);
 });
 
-/** make with the set-up left out, and a program that prints its arguments instead of ours. */
+/** Runs make without its setup step, and replaces ecdsa-mpc with a command that prints its arguments. */
 const make = (args: readonly string[], env: Readonly<Record<string, string>> = {}) => {
-  // What a make around these tests has set is no part of them.
+  // Remove the environment variables that an outer make has set.
   const {
     MESSAGE: _message,
     CONFIG: _config,
@@ -78,7 +78,7 @@ const make = (args: readonly string[], env: Readonly<Record<string, string>> = {
   }).ended;
 };
 
-test('make hands a message and a path on as they are, whatever characters they hold', async () => {
+test('make passes a message and a path on unchanged, whatever characters they contain', async () => {
   const message = `it's $5 $(HOME) "q" \\ #1`;
   const expected = `--self=alice\n--config=a b.json\n--message=${message}\n`;
   const given = await make(['run-alice', `MESSAGE=${message}`, 'CONFIG=a b.json']);
@@ -86,14 +86,14 @@ test('make hands a message and a path on as they are, whatever characters they h
   assert.equal((await make(['run-alice'], { MESSAGE: message, CONFIG: 'a b.json' })).stdout, expected);
 });
 
-test('make starts the program with what was asked for, and its defaults otherwise', async () => {
+test('make starts ecdsa-mpc with the given arguments, and otherwise with its defaults', async () => {
   assert.equal((await make(['run-dave'])).stdout, '--self=dave\n--config=cluster.json\n');
   const { stdout } = await make(['demo', 'ARGS=--quorum alice,bob --json']);
   assert.equal(stdout, 'demo\n--config=cluster.json\n--quorum\nalice,bob\n--json\n');
   assert.equal((await make(['certs'])).stdout, '');
 });
 
-test('make help names every target', async () => {
+test('make help lists every target', async () => {
   const { stdout } = await make([]);
   for (const target of [
     'demo',

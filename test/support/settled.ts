@@ -1,19 +1,23 @@
 /**
- * A barrier for tests of parties in memory: waits until this process has no work left, however busy the
+ * A barrier for tests of in-memory parties. It waits until this process has no work left, however busy the
  * machine is.
  */
 import { systemClock } from '#src/core/clock.js';
 import { until } from './until.js';
 
-/** Shorter timers are pauses within a piece of work. Longer ones are timeouts and schedules. */
+/**
+ * Timers below this duration count as pauses within ongoing work. Longer ones are timeouts or scheduled
+ * tasks, and are not waited for.
+ */
 const PAUSE_MILLIS = 100;
 /**
- * What Node.js calls the next turn of the event loop, which carries the messages in memory, and unfinished
- * I/O.
+ * The names that Node.js gives to pending work: immediates, which deliver the in-memory messages, and
+ * unfinished I/O.
  */
 const WORK = /^(Immediate|FSReq|CloseReq|ConnectWrap)/;
 
-// Timers of the system clock keep no process alive, so Node.js does not list them.
+// Track the system clock's short timers here. They do not keep the process alive, so Node.js does not list
+// them as active resources.
 const pauses = new Set<Disposable>();
 const { after } = systemClock;
 systemClock.after = (millis, act) => {
@@ -35,12 +39,13 @@ const isIdle = (): boolean =>
   pauses.size === 0 && !process.getActiveResourcesInfo().some((name) => WORK.test(name));
 
 /**
- * Resolves when all messages in memory are handled, with the file operations and short pauses that follow
- * from them. It does not see sockets, other processes, worker threads or asynchronous `node:crypto`: wait for
- * their results with `until`.
+ * Resolves when all in-memory messages have been handled, including the file operations and short pauses that
+ * they cause. It cannot see sockets, other processes, worker threads or asynchronous `node:crypto` calls. Use
+ * `until` to wait for those.
  */
 export async function settled(): Promise<void> {
-  // Twice in a row, because promises may still be queued at the first look.
+  // The process must be idle twice in a row, because promise callbacks may still be queued at the first
+  // check.
   let idleLooks = 0;
   await until(() => {
     idleLooks = isIdle() ? idleLooks + 1 : 0;

@@ -1,7 +1,7 @@
 /**
- * A test file imports this module if its subject is none of these: the base transfers of a set-up, the key of
- * a passphrase, several worker threads. The short form then saves that work. The long form (`make torture`)
- * takes no shortcut.
+ * Speeds up a test file with three shortcuts: cheap stand-ins for the base transfers of a pairwise setup, a
+ * cheaper key derivation from passphrases, and a single worker thread. Import this module if the file tests
+ * none of these. A torture run (`make torture`) takes no shortcuts.
  */
 import crypto, { createHash, type ScryptOptions } from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
@@ -10,7 +10,10 @@ import { DEFAULT_COST } from '#src/storage/keystore/header.js';
 import { useOpenTransfers } from './protocol/open-transfers.js';
 import { TORTURE } from './torture.js';
 
-/** Has this process run scrypt once for each input, however often a state folder or its copies are opened. */
+/**
+ * Caches the results of scrypt, so that it runs only once however often a state folder or its copies are
+ * opened.
+ */
 function rememberScrypt(): void {
   const { scrypt } = crypto;
   const keys = new Map<string, Buffer>();
@@ -23,7 +26,7 @@ function rememberScrypt(): void {
   ): void => {
     const sizes = JSON.stringify([passphrase.length, length, options]);
     const name = createHash('sha256').update(sizes).update(passphrase).update(salt).digest('hex');
-    // Copies, because the caller wipes its key.
+    // Always copy the key, because the caller wipes it.
     const copyOf = (key: Buffer): Buffer => Buffer.alloc(length, key);
     const known = keys.get(name);
     if (known !== undefined) setImmediate(done, null, copyOf(known));
@@ -38,12 +41,12 @@ function rememberScrypt(): void {
 
 if (!TORTURE) {
   rememberScrypt();
-  // The lowest cost that a state folder may have.
+  // This is the lowest scrypt cost that a state folder accepts.
   Object.assign(DEFAULT_COST, { N: 2 ** 14 });
-  // Each worker thread loads and compiles the program anew.
+  // Use one worker thread, because each thread loads and compiles the code again.
   Object.assign(os, { availableParallelism: () => 1 });
   syncBuiltinESMExports();
   useOpenTransfers();
-  // The parties that this process starts do the same, if they have stored primes.
+  // Child processes that use stored primes take the same shortcuts.
   process.env.ECDSA_MPC_TEST_OPEN_TRANSFERS = '1';
 }

@@ -1,22 +1,23 @@
 /**
- * The two forms of the tests: a short one, a fixed sample, for every day, and a long one with TORTURE=1 in
- * the environment (`make torture`), which adds up what the tests {@link count}.
+ * Many tests have two forms. The short form runs a fixed sample, and is for everyday use. The long form, or
+ * torture run, is selected by TORTURE=1 in the environment (`make torture`). It also prints totals of what
+ * the tests report with {@link count}.
  */
 import type { TestContext } from 'node:test';
 
 export const TORTURE = !['', '0'].includes(process.env.TORTURE ?? '');
 
-/** `short` or `long`, whichever form this is. */
+/** Returns `long` in a torture run, and `short` otherwise. */
 export const either = <T>(short: T, long: T): T => (TORTURE ? long : short);
 
-/** Tells how many of something a test has done; scripts/test.js adds up what all tests told. */
+/** Reports how many cases of some kind a test has run. scripts/test.js adds up the reports of all tests. */
 export function count(context: TestContext, what: string, number: number): void {
   context.diagnostic(`count: ${what} ${number}`);
 }
 
 /**
- * Choices that follow from a seed: TEST_SEED, or else a fixed one in the short form and a random one in the
- * long form.
+ * Reproducible random choices. The seed is TEST_SEED if that is set. Otherwise it is fixed, except in a
+ * torture run, where it is random.
  */
 export class Chance {
   readonly seed: number;
@@ -28,7 +29,7 @@ export class Chance {
     context.diagnostic(`TEST_SEED=${this.seed}`);
   }
 
-  /** A whole number from `least` to below `bound`. */
+  /** Returns an integer that is at least `least` and less than `bound`. */
   between(least: number, bound: number): number {
     return least + Math.floor(this.#next() * (bound - least));
   }
@@ -37,7 +38,7 @@ export class Chance {
     return list[this.between(0, list.length)] as T;
   }
 
-  /** The same things in another order. */
+  /** Returns a shuffled copy of `list`. */
   shuffle<T>(list: readonly T[]): T[] {
     const left = [...list];
     return list.map(() => left.splice(this.between(0, left.length), 1)[0] as T);

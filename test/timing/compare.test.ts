@@ -1,12 +1,13 @@
-// The measurement itself, by a clock of the test: a real one would make the outcome depend on the machine.
+// Tests the timing measurement itself. It uses a simulated clock, because a real one would make the outcome
+// depend on the machine.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compareTimes, LEAK, measure, type Operation } from './compare.js';
 import { operations } from './operations.js';
 
 /**
- * Measures an operation that takes 1 ms, up to 0.2 ms of noise, and `leak` more for the fixed secret; and 1
- * in 20 stalls.
+ * Measures a simulated operation that takes 1 ms plus up to 0.2 ms of noise. With the fixed secret, it takes
+ * `leak` ms longer. One call in 20 stalls for up to 50 ms.
  */
 function measured(leak: number) {
   let [time, seed] = [0, 1];
@@ -20,16 +21,18 @@ function measured(leak: number) {
   return measure(operation, 20_000, () => time);
 }
 
-test('a difference of a fiftieth is found among interruptions, and none where there is none', () => {
+test('detects a 2 % timing difference despite stalls, and reports none if there is none', () => {
   const { t, difference, uncertainty } = measured(0.02);
   assert.ok(t > 2 * LEAK, `t = ${t}`);
   assert.ok(difference > 5 && difference < 40 && uncertainty < 5, `${difference} ± ${uncertainty}`);
-  // Which samples are fixed is random, so this is a matter of chance: one in millions.
+  // The choice between the fixed and a random secret is random, so this assertion can fail by chance, about
+  // once in millions of runs.
   assert.ok(Math.abs(measured(0).t) < 2 * LEAK);
 });
 
-test('t is that of Welch', () => {
-  // Means 1.55 and 2.55 s, variances 0.0917 each: t = −1 / √(2 · 0.0917 / 10) = −7.385 without cropping
+test("computes Welch's t statistic", () => {
+  // The means are 1.55 and 2.55, and both variances are 0.0917. Without cropping, t = −1 / √(2 · 0.0917 / 10)
+  // = −7.385.
   const times = Array.from({ length: 10 }, (_, k) => 1.1 + k / 10);
   const { t } = compareTimes(
     times,
@@ -38,7 +41,7 @@ test('t is that of Welch', () => {
   assert.ok(Math.abs(t + 7.385) < 0.001, `t = ${t}`);
 });
 
-test('every operation that is timed works, with either secret', () => {
+test('every timed operation runs, with both the fixed and a random secret', () => {
   for (const operation of Object.values(operations()))
     for (const isFixed of [true, false]) operation(isFixed)();
 });

@@ -1,13 +1,14 @@
 /**
- * Does the time of an operation depend on its secret? Measured as in Reparaz, Balasch, Verbauwhede, "Dude, is
- * my code constant time?" (DATE 2017): a fixed secret against random ones, in random order, and Welch's
- * t-test of the times. Slow samples are cropped at several places, because garbage collection and the like
- * have nothing to do with the secret.
+ * Tests whether the duration of an operation depends on its secret. The method is that of Reparaz, Balasch,
+ * Verbauwhede, "Dude, is my code constant time?" (DATE 2017). It times a fixed secret and random secrets in
+ * random order, and compares the times with Welch's t-test. The slowest samples are cropped at several
+ * thresholds, because pauses such as garbage collection are unrelated to the secret.
  */
 import { randomInt } from 'node:crypto';
 
 /**
- * Prepares the operation, with the fixed secret or with a random one. Only the call of the result is timed.
+ * Prepares the operation, with the fixed secret or with a random one, and returns a function that runs it.
+ * Only that function is timed.
  */
 export type Operation = (isFixed: boolean) => () => unknown;
 
@@ -15,32 +16,41 @@ export interface Comparison {
   /** Mean time of the operation, microseconds. */
   readonly micros: number;
   /**
-   * By how much the fixed secret takes longer, and half the width of the 95 % confidence interval.
-   * Microseconds.
+   * How much longer the operation takes with the fixed secret, in microseconds. `uncertainty` is half the
+   * width of the 95 % confidence interval.
    */
   readonly difference: number;
   readonly uncertainty: number;
-  /** Welch's t, the largest of all croppings. Beyond ±{@link LEAK}, the time depends on the secret. */
+  /**
+   * Welch's t, from the cropping where its magnitude is largest. If it is beyond ±{@link LEAK}, the time
+   * depends on the secret.
+   */
   readonly t: number;
 }
 
-/** The threshold of the paper. One test in 100,000 exceeds it by chance. */
+/** The threshold for t that the paper uses. One test in 100,000 exceeds it by chance. */
 export const LEAK = 4.5;
 
-/** Which part of all samples is kept: the fastest. On a busy machine, few of them are undisturbed. */
+/**
+ * The croppings: for each, the fraction of the fastest samples that is kept. On a busy machine, only a few
+ * samples are undisturbed.
+ */
 const KEPT = [1, 0.99, 0.95, 0.9, 0.75, 0.5, 0.25, 0.1] as const;
-/** The cropping whose times are reported. The narrower ones find a difference, but make it smaller. */
+/**
+ * The cropping whose times are reported. Narrower croppings can detect a difference, but underestimate its
+ * size.
+ */
 const REPORTED = KEPT.indexOf(0.9);
 
 /**
- * With fewer samples of one kind there is nothing to compare. Then the difference shows in the other
- * croppings.
+ * A cropping is ignored if it keeps fewer samples than this for the fixed secret or for the random ones. A
+ * difference that is large enough to cause this still shows in the other croppings.
  */
 const MIN_SAMPLES = 10;
 
 /**
- * Processor time of this process in milliseconds, precise to a thousandth. Unlike the time of day it stands
- * still while other processes run. A peer sees the same differences under more noise.
+ * Returns the CPU time of this process in milliseconds, with microsecond precision. Unlike wall-clock time,
+ * it does not advance while other processes run. A peer would see the same differences, but with more noise.
  */
 function processorMillis(): number {
   const { user, system } = process.cpuUsage();
@@ -48,8 +58,8 @@ function processorMillis(): number {
 }
 
 /**
- * Shortest sample. A faster operation is repeated until it takes so long, so that the clock is precise
- * enough.
+ * The minimum duration of a sample. A faster operation is repeated until it takes this long, because the
+ * clock is not precise enough for shorter times.
  */
 const SAMPLE_MILLIS = 0.2;
 
@@ -82,11 +92,14 @@ export function compareTimes(fixed: readonly number[], random: readonly number[]
   return { ...croppings[REPORTED]!, t };
 }
 
-/** Whether most of the runs have found a difference. A single one may have been disturbed. */
+/**
+ * Whether more than half of the runs have found a difference. A single run is not enough, because it may have
+ * been disturbed.
+ */
 export const leaks = (runs: readonly Comparison[]): boolean =>
   2 * runs.filter(({ t }) => Math.abs(t) > LEAK).length > runs.length;
 
-/** Measures `operation` for so many milliseconds of the clock `now`. */
+/** Measures `operation` for `millis` milliseconds on the clock `now`. */
 export function measure(operation: Operation, millis: number, now = processorMillis): Comparison {
   const repeats = repeatsOf(operation, millis / 10, now);
   const times: Readonly<Record<'fixed' | 'random', number[]>> = { fixed: [], random: [] };
@@ -100,7 +113,9 @@ export function measure(operation: Operation, millis: number, now = processorMil
   return compareTimes(times.fixed, times.random);
 }
 
-/** Warms the operation up, so that it is compiled, and returns how often it runs in a sample. */
+/**
+ * Warms the operation up so that it gets compiled, and returns how often it must be repeated in one sample.
+ */
 function repeatsOf(operation: Operation, millis: number, now: () => number): number {
   let fastest = Number.POSITIVE_INFINITY;
   for (const end = now() + millis; now() < end; ) {

@@ -1,6 +1,8 @@
 /**
- * `make timing`: measures whether the time of what a peer can wait for depends on a secret. `ARGS="10 5 ot"`:
- * ten seconds of processor time, five times, for each operation whose name contains "ot", and the controls.
+ * `make timing` measures whether the duration of the operations that a peer can observe depends on a secret.
+ *
+ * For example, `ARGS="10 5 ot"` runs five measurements of ten seconds of CPU time each, for every operation
+ * whose name contains "ot". The controls always run.
  */
 import { LEAK, leaks, measure } from './compare.js';
 import { operations } from './operations.js';

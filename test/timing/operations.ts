@@ -1,5 +1,6 @@
 /**
- * What a peer can time from afar while it depends on a secret: it sends something, and waits for the answer.
+ * The secret-dependent operations that a peer can time remotely, by sending a message and waiting for the
+ * answer.
  */
 
 import { randomInt } from 'node:crypto';
@@ -24,18 +25,19 @@ import { testPrivateKey, testRingPedersen } from '../support/protocol/primes.js'
 import type { Operation } from './compare.js';
 
 /**
- * Compares one secret with 64 others, all from `make` unless `fixed` is given. `prepare` must copy the
- * secret, so that no kind is nearer to the processor than the other.
+ * Builds an operation that compares one fixed secret with 64 random ones from `make`. The fixed secret also
+ * comes from `make`, unless `fixed` is given. `prepare` must copy the secret, so that neither kind of secret
+ * benefits more from the CPU cache.
  */
 function on<T>(make: () => T, prepare: (secret: T) => () => unknown, fixed = make()): Operation {
-  // Both kinds take the same steps, and lie at as many places. What happens just before the clock starts
-  // shows in the time.
+  // Fixed and random secrets go through the same steps, and are spread over the same number of memory
+  // locations. This matters because the work just before the clock starts affects the measured time.
   const again = (): T => (fixed instanceof Uint8Array ? (Uint8Array.from(fixed) as T) : fixed);
   const pairs = Array.from({ length: 64 }, () => [make(), again()] as const);
   return (isFixed) => prepare(pairs[Math.floor(Math.random() * pairs.length)]![Number(isFixed)]!);
 }
 
-/** The same for a secret number, given by its bytes. */
+/** Like {@link on}, for a secret number that is given as bytes. */
 const onNumber = (act: (secret: bigint) => unknown, fixed?: Uint8Array, make = scalar): Operation =>
   on(
     make,
@@ -53,7 +55,7 @@ const run = <I, O>(job: Job<I, O>, input: I): O =>
 const curve = curveByName('P-256');
 const edwards = curveByName('Ed25519');
 const scalar = (): Uint8Array => scalarBytes([curve.randomScalar(randomBytes)]);
-/** A scalar with half of its bits 0 at the top. One in 2^128 is like that. */
+/** A scalar whose upper 128 bits are 0. Only one random scalar in 2^128 has this form. */
 const shortScalar = (): Uint8Array => scalar().fill(0, 0, 16);
 const sparseScalar = (): Uint8Array => scalar().map((byte, k) => (k % 2 === 0 ? byte | 1 : 0));
 
@@ -97,7 +99,7 @@ function powers(): Readonly<Record<string, Operation>> {
   };
 }
 
-/** w and u from φ, u and v. */
+/** Computes the ECDSA partial signature (w, u) from the secrets φ, u and v. */
 function partial(fixed?: Uint8Array): Operation {
   const [h, offset, delta, r] = [curve.q / 3n, 0n, curve.q / 5n, curve.q / 7n];
   const make = () => concatBytes(scalar(), scalar(), scalar());
@@ -112,8 +114,8 @@ function partial(fixed?: Uint8Array): Operation {
 }
 
 /**
- * z of FROST by the share of the key, as a session computes it: the nonces and the summands are fresh each
- * time.
+ * Computes FROST's partial signature z as a session does. The secret under test is the key share. The nonces
+ * and the summands are fresh each time.
  */
 function schnorrPartial(name: 'Ed25519' | 'BIP-340'): Operation {
   const group = curveByName(name);
@@ -129,12 +131,15 @@ function schnorrPartial(name: 'Ed25519' | 'BIP-340'): Operation {
         return frostPartial(group.G, factors, nonces, summandsOf(group, x, Uint8Array.from(mask)));
       };
     },
-    // A share far below the average shows whether its size matters.
+    // The fixed share is far below the average, to show whether the size of a share affects the time.
     group.scalarBytes(group.q / 11n),
   );
 }
 
-/** sk_i of a presignature by the key share: the summands and the share of zero are fresh each time. */
+/**
+ * Computes sk_i of a presignature. The secret under test is the key share. The summands and the share of zero
+ * are fresh each time.
+ */
 function presigningShare(fixed: Uint8Array): Operation {
   const lambda = curve.q / 3n;
   return on(
@@ -176,7 +181,10 @@ function paillierAnswer(): Operation {
   );
 }
 
-/** The answer by the inputs and by Δ, and the receiver's last step by the bits that make χ. */
+/**
+ * Times the OT sender's answer, once with its inputs as the secret and once with Δ. Also times the receiver's
+ * last step, with the choice bits that determine χ as the secret.
+ */
 function otAnswers(): Readonly<Record<string, Operation>> {
   const context = {
     sid: randomBytes(32),
@@ -222,7 +230,10 @@ function otAnswers(): Readonly<Record<string, Operation>> {
   };
 }
 
-/** Operations that leak on purpose. If these are not caught, the others prove nothing by passing. */
+/**
+ * Operations that leak on purpose. If the measurement does not detect these leaks, a pass of the other
+ * operations proves nothing.
+ */
 function controls(): Readonly<Record<string, Operation>> {
   const { N } = testPrivateKey(0);
   const square = (rounds: number) => () => {
@@ -234,7 +245,7 @@ function controls(): Readonly<Record<string, Operation>> {
   };
 }
 
-/** By what the measurement calls them. */
+/** All timed operations, indexed by the name that the report shows. */
 export const operations = (): Readonly<Record<string, Operation>> => ({
   ...controls(),
   ...multiples('P-256'),

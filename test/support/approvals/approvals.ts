@@ -1,4 +1,4 @@
-/** People with passkeys of all algorithms, and approval policies that name them. */
+/** Test approvers with passkeys of all supported algorithms, and an approval policy that lists them. */
 import {
   createHash,
   createPrivateKey,
@@ -10,14 +10,14 @@ import {
 import { approvalChallenge, type PasskeyApproval } from '#src/approvals/assertion.js';
 import type { Passkey } from '#src/approvals/policy.js';
 
-/** What an authenticator and a browser put into an approval, beside what the person decides. */
+/** The WebAuthn data that the authenticator and the browser add to an approver's decision. */
 export interface Ceremony {
   readonly origin: string;
   readonly rpId?: string;
   readonly flags?: number;
-  /** Changes the fields of clientData before they are signed. */
+  /** Overrides fields of `clientData` before it is signed. */
   readonly clientData?: Readonly<Record<string, unknown>>;
-  /** Stands at the end of authenticatorData. */
+  /** Extension data, which is appended to `authenticatorData`. */
   readonly extensions?: Uint8Array;
 }
 
@@ -47,7 +47,7 @@ export class Authenticator {
     this.passkey = { id: encoded(randomBytes(32)), algorithm, key };
   }
 
-  /** The passkey with its private key, for a fixture. */
+  /** Exports the passkey with its private key, so that a fixture can store it. */
   save(): SavedPasskey {
     return { passkey: this.passkey, pem: this.privateKey.export({ type: 'pkcs8', format: 'pem' }) as string };
   }
@@ -56,7 +56,7 @@ export class Authenticator {
     return Object.assign(new Authenticator(), { passkey, privateKey: createPrivateKey(pem) });
   }
 
-  /** The approval of the request `id` by `person`. */
+  /** Signs an approver's decision on the request `id`. */
   approve(
     id: string,
     decided: Pick<PasskeyApproval, 'person' | 'decision' | 'until' | 'policy'>,
@@ -66,7 +66,7 @@ export class Authenticator {
     return { ...decided, ...this.sign(encoded(approvalChallenge(id, decided, liftings)), ceremony) };
   }
 
-  /** Signs any challenge, which is base64url. */
+  /** Signs an arbitrary challenge, given in base64url. */
   sign(
     challenge: string,
     { origin, rpId = 'localhost', flags = PRESENT_AND_VERIFIED, clientData, extensions }: Ceremony,
@@ -100,7 +100,7 @@ export const CONSOLES = {
   bob: 'http://localhost:9002',
   charlie: 'http://localhost:9003',
 };
-/** One authenticator for each person. */
+/** One authenticator for each approver. */
 export const PEOPLE = {
   ann: new Authenticator(-7),
   bea: new Authenticator(-257),
@@ -108,7 +108,7 @@ export const PEOPLE = {
 };
 export const PAYEE = '0xA0b86991c6218b36c1d19D4a2e9Eb0cE3606eB48';
 
-/** The fields of a sound file. */
+/** Returns the contents of a valid approval policy file. */
 export const policyFile = () => ({
   version: 1,
   previous: null as string | null,

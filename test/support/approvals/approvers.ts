@@ -1,4 +1,6 @@
-/** People who decide at consoles, with passkeys in a virtual authenticator of their browser. */
+/**
+ * Approvers who use the console in a real browser. Their passkeys are in the browser's virtual authenticator.
+ */
 import type { Page } from 'playwright-core';
 import { goTo, newBrowser, newPage, type PageTitle } from '../programs/browser.js';
 import type { Authenticator } from './approvals.js';
@@ -13,13 +15,14 @@ export class Approver {
   }
 
   /**
-   * `faults` gets what the browser complains about. The device has the passkey of `owned`, as a security key
-   * has it.
+   * Opens a browser for the approver. Errors that the browser reports are appended to `faults`. If `owned` is
+   * given, the virtual authenticator holds its passkey as a non-resident credential, like a hardware security
+   * key.
    */
   static async arrive(name: string, faults: string[], owned?: Authenticator): Promise<Approver> {
     const context = await newBrowser();
     const page = await newPage(context, faults);
-    // It stays with the window, whichever console that shows.
+    // The virtual authenticator belongs to the window, so it works for every console that the window opens.
     const devTools = await context.newCDPSession(page);
     await devTools.send('WebAuthn.enable');
     const { authenticatorId } = await devTools.send('WebAuthn.addVirtualAuthenticator', {
@@ -54,13 +57,15 @@ export class Approver {
     await page.getByRole('button', { name: 'Sign out' }).waitFor();
   }
 
-  /** Opens a console by a link that `ecdsa-mpc console` has printed. */
+  /** Opens a console with a sign-in link that `ecdsa-mpc console` has printed. */
   async open(link: string): Promise<void> {
     await this.page.goto(link);
     await this.page.getByRole('heading', { name: 'Requests' }).waitFor();
   }
 
-  /** Opens an invitation, and takes its step. Returns the fingerprint that the page shows. */
+  /**
+   * Opens an invitation, and creates or confirms the passkey. Returns the fingerprint that the page shows.
+   */
   async accept(invitation: string, step: 'Create' | 'Confirm'): Promise<string> {
     const { page, name } = this;
     await page.goto(invitation);
@@ -74,7 +79,7 @@ export class Approver {
     await goTo(this.page, title);
   }
 
-  /** Makes a passkey at the console that is open. */
+  /** Creates a passkey at the console that is open. */
   async makePasskey(): Promise<void> {
     const { page, name } = this;
     await this.goTo('Approvers and rules');
@@ -84,7 +89,10 @@ export class Approver {
     await page.getByText('Now confirm the passkey at the console of another party.').first().waitFor();
   }
 
-  /** Confirms it at the console that is open, which is another one. */
+  /**
+   * Confirms the new passkey at the console that is open. This must not be the console where the passkey was
+   * created.
+   */
   async confirmPasskey(): Promise<void> {
     const { page, name } = this;
     await this.goTo('Approvers and rules');
@@ -93,7 +101,7 @@ export class Approver {
     await page.getByRole('dialog').waitFor({ state: 'detached' });
   }
 
-  /** Decides on the request with this title, at the console that is open. */
+  /** Approves or rejects the request with this title, at the console that is open. */
   async decide(verb: 'Approve' | 'Reject', title: RegExp, reason?: string): Promise<void> {
     const { page } = this;
     if (!(await page.getByRole('heading', { name: 'Requests', level: 1 }).isVisible()))

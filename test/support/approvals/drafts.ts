@@ -1,4 +1,4 @@
-/** Messages that are still to be signed, as other programs make them. */
+/** Unsigned messages, created with third-party tools and libraries. */
 import { execFileSync } from 'node:child_process';
 import type { KeyObject } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -8,12 +8,15 @@ import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
 
 export interface Coin {
   readonly pubkey: Uint8Array;
-  /** Such as `m/0/5`. Missing: the key itself, of which the PSBT says nothing. */
+  /**
+   * The derivation path, such as `m/0/5`. If it is missing, the coin belongs to the root key, and the PSBT
+   * has no derivation data for it.
+   */
   readonly path?: string;
   readonly isWrapped?: boolean;
 }
 
-/** A PSBT of bitcoinjs-lib that spends `coins`. It has no redeem scripts. */
+/** Uses bitcoinjs-lib to build a PSBT that spends `coins`. The PSBT has no redeem scripts. */
 export function psbtSpending(coins: readonly Coin[]): Psbt {
   const psbt = new Psbt();
   for (const [index, { pubkey, path, isWrapped }] of coins.entries()) {
@@ -55,8 +58,8 @@ export function runWith(
 }
 
 /**
- * A request of `key` by OpenSSL, or with `-x509` a certificate: the whole in PEM, and the part that is
- * signed.
+ * Uses OpenSSL to create a CSR for `key`, or a certificate if `args` has `-x509`. Returns the whole object in
+ * PEM, and the bytes that its signature covers.
  */
 export function opensslDraft(key: KeyObject, ...args: readonly string[]): { pem: string; content: Buffer } {
   const files = { key: key.export({ type: 'pkcs8', format: 'pem' }) };

@@ -1,4 +1,4 @@
-/** Freezes of people, and their liftings, as passkeys sign them. */
+/** Freezes by approvers, and liftings of those freezes, signed with the test passkeys. */
 
 import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import {
@@ -20,7 +20,7 @@ import { relay } from './statements.js';
 
 type Approver = keyof typeof PEOPLE;
 
-/** What `person` signs at the console with this origin to freeze a key. */
+/** Returns a freeze of a key, signed by `person` at the console with this origin. */
 export function signedFreeze(
   person: Approver,
   signed: Pick<ApproverFreeze, 'key' | 'policy'> & { readonly id?: string },
@@ -34,13 +34,13 @@ export function signedFreeze(
   return { key, id, ...assertion };
 }
 
-/** The same at the console of this daemon, under its approval policy. */
+/** Returns a freeze that `person` has signed at this daemon's console, under the daemon's approval policy. */
 export const freezeAt = (daemon: TestDaemon, person: Approver, key: string): ApproverFreeze =>
   signedFreeze(person, { key, policy: daemon.context.policyApprovals.file.policy!.hash }, originOf(daemon));
 
 /**
- * A lifting that alice has asked for. The first of `people` approves it at alice's console, the second at
- * bob's.
+ * Returns a lifting that alice has requested. The first approver in `people` approves it at alice's console,
+ * and the second at bob's.
  */
 export function liftingOf(
   daemon: TestDaemon,
@@ -58,6 +58,6 @@ export function liftingOf(
 
 export const isFrozen = ({ keystore }: TestDaemon, key: string): boolean => freezesOf(keystore).isFrozen(key);
 
-/** `peer` tells this daemon that these freezes stand there. */
+/** Delivers these freezes to the daemon, as statements from `peer`. */
 export const tellFrozen = (daemon: TestDaemon, peer: string, ...freezes: ApproverFreeze[]): void =>
   relay(peer, daemon, ...freezes.map((freeze) => ({ type: 'freeze', freeze }) as const));

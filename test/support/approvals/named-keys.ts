@@ -1,4 +1,7 @@
-/** Rules that name keys, and one rule beside them for an operation that could change a name. */
+/**
+ * Rules that refer to keys by name, and a builder for one more rule, whose operation could change a key's
+ * name.
+ */
 
 export type Rule = Record<string, unknown>;
 export const TREASURY = { name: 'treasury', operation: 'sign', key: 'treasury', approvals: 3 };

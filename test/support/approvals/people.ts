@@ -1,4 +1,7 @@
-/** People who approve requests at the consoles of daemons, in memory and as processes. */
+/**
+ * Helpers that approve requests at the consoles of daemons, both for daemons in memory and for daemon
+ * processes.
+ */
 import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import { enrolmentId, type FirstUse } from '#src/approvals/enrolments.js';
 import type { DaemonProcesses } from '../daemons/daemon-processes.js';
@@ -17,7 +20,7 @@ export const TWO_PEOPLE = { name: 'two people', operation: 'sign', kind: 'bytes'
 export const originOf = ({ self }: Pick<TestDaemon, 'self'>): string =>
   CONSOLES[self as keyof typeof CONSOLES];
 
-/** What `person` decides at the console of this daemon. */
+/** Returns a decision that `person` has signed at this daemon's console. By default it is an approval. */
 export function decisionAt(
   daemon: TestDaemon,
   person: keyof typeof PEOPLE,
@@ -30,18 +33,18 @@ export function decisionAt(
   return PEOPLE[person].approve(id, decision, { origin: originOf(daemon) }, liftings);
 }
 
-/** Waits for a request that needs people at this daemon, and returns its id. */
+/** Waits until a request needs approvers at this daemon, and returns the request's id. */
 export const waitingAt = ({ self, context }: TestDaemon): Promise<string> =>
   until(() => context.policyApprovals.waiting[0], `a request that waits for people at ${self}`);
 
-/** ann approves at the first of two daemons, bea at the second. */
+/** Approves the waiting request twice: as ann at the first daemon, and as bea at the second. */
 export async function approveAt(first: TestDaemon, second: TestDaemon): Promise<void> {
   const id = await waitingAt(second);
   first.context.statements.decide(id, decisionAt(first, 'ann', id));
   second.context.statements.decide(id, decisionAt(second, 'bea', id));
 }
 
-/** What proves that `person` uses a new passkey at the console with this origin. */
+/** Returns the proof that `person` has used a new passkey at the console with this origin. */
 function firstUse(person: string, authenticator: Authenticator, policy: string, origin: string): FirstUse {
   const { passkey } = authenticator;
   const decided = { person, decision: 'approved', until: Date.now() + HOUR, policy } as const;
@@ -49,7 +52,7 @@ function firstUse(person: string, authenticator: Authenticator, policy: string, 
   return { person, passkey, proof };
 }
 
-/** `person` uses a new passkey at the console of this daemon. */
+/** Returns the proof that `person` has used a new passkey at this daemon's console. */
 export const firstUseAt = (daemon: TestDaemon, person: string, authenticator: Authenticator): FirstUse =>
   firstUse(person, authenticator, daemon.context.policyApprovals.file.policy!.hash, originOf(daemon));
 
@@ -58,7 +61,7 @@ type Party = keyof typeof CONSOLES;
 const policyAt = async (daemons: DaemonProcesses, party: Party): Promise<string> =>
   (await daemons.order(party, 'approval-policy', {})).hash!;
 
-/** The same at the console of a daemon that is a process. */
+/** Like {@link firstUseAt}, for a daemon that runs as a process. */
 export const firstUseAtProcess = async (
   daemons: DaemonProcesses,
   party: Party,
@@ -67,7 +70,8 @@ export const firstUseAtProcess = async (
 ): Promise<FirstUse> => firstUse(person, authenticator, await policyAt(daemons, party), CONSOLES[party]);
 
 /**
- * `person` approves what waits at `party`, a process, at the console there. Returns the id of the request.
+ * Waits until a request needs approval at the daemon process `party`, and approves it as `person` at that
+ * daemon's console. Returns the request's id.
  */
 export async function decideAtProcess(
   daemons: DaemonProcesses,
@@ -83,7 +87,7 @@ export async function decideAtProcess(
   const { people } = await daemons.order(party, 'approval-policy', {});
   const liftings = people.find(({ name }) => name === person)?.liftings;
   const approval = PEOPLE[person].approve(id, decision, { origin: CONSOLES[party] }, liftings);
-  // The request is listed a moment before its party takes decisions on it.
+  // Retry, because the daemon lists a request shortly before it accepts decisions on that request.
   const isTaken = () =>
     daemons.order(party, 'give-approval', { id, approval }).then(
       () => true,

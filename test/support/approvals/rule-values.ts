@@ -1,6 +1,6 @@
 /**
- * For each field of a rule, values that mean different things, and something else than a rule without the
- * field.
+ * Sample values for each field of a rule. The values of a field all differ in meaning, and none has the same
+ * meaning as omitting the field.
  */
 import type { Rule } from '#src/approvals/policy.js';
 import { PAYEE } from './approvals.js';

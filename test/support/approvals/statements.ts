@@ -1,4 +1,4 @@
-/** Statements, as peers bring them to a daemon. */
+/** Helpers that deliver statements to a daemon, as a peer would. */
 import type { PasskeyApproval } from '#src/approvals/assertion.js';
 import type { ApproverFreeze } from '#src/approvals/freeze.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
@@ -6,7 +6,7 @@ import { digestOf, type UnsignedStatement } from '#src/daemon/statements/prohibi
 import type { Statement } from '#src/daemon/statements/statement.js';
 import type { TestDaemon } from '../daemons/daemons.js';
 
-/** The daemon has taken the statements when this returns. */
+/** Delivers statements from the peer `from`. The daemon has processed them when this function returns. */
 export const relay = (from: string, { daemon }: TestDaemon, ...statements: Statement[]): void =>
   void daemon.receive(
     from,

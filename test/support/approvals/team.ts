@@ -1,4 +1,4 @@
-/** Two daemons with consoles at which a team of 200 can sign in, and a key that pays. */
+/** A cluster of two daemons with a key for payments, and with consoles at which 200 approvers can sign in. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
@@ -16,7 +16,7 @@ type Party = (typeof PARTIES)[number];
 const makeFolder = clusterFolders();
 
 export class Team {
-  /** ann and ben approve payments, and anybody approves texts. */
+  /** The approvers. Only ann and ben can approve payments, but any approver can approve a text. */
   readonly people = new Map(
     ['ann', 'ben', ...Array.from({ length: 198 }, (_, at) => `person${at}`)].map((name) => [
       name,
@@ -53,7 +53,10 @@ export class Team {
     return team;
   }
 
-  /** Gives both parties a policy with the present {@link people}, and `more` in the place of its fields. */
+  /**
+   * Installs an approval policy with the current {@link people} at both parties. `more` overrides fields of
+   * the policy.
+   */
   async install(more: object = {}): Promise<void> {
     const text = JSON.stringify({
       version: 1,
@@ -84,7 +87,7 @@ export class Team {
     }
   }
 
-  /** Has alice ask for a signature. Returns `done`, or the code of the error. */
+  /** Requests a signature at alice. Returns `done`, or the error code. */
   sign(kind: 'ethereum' | 'text', message: Uint8Array | string, note?: string): Promise<string> {
     const items = [{ kind, message: Buffer.from(message) }];
     return requestOperation({ socket: this.daemons.socketOf('alice') }, 'sign', { items }, { note }).then(
@@ -93,13 +96,13 @@ export class Team {
     );
   }
 
-  /** The same for a payment of so many millionths of a USDC. */
+  /** Calls {@link sign} for a USDC payment. `units` is the amount in millionths of a USDC. */
   pay(units: bigint, payee: string, note?: string): Promise<string> {
     const { message } = transaction({ nonce: 12345, to: USDC, data: callOf('transfer', payee, units) });
     return this.sign('ethereum', message, note);
   }
 
-  /** Calls a console as its page does. */
+  /** Sends an HTTP request to a console, as the console's web page does. */
   call(party: Party, path: string, session = '', params?: object): Promise<Response> {
     return fetch(this.origins[party] + path, {
       method: params === undefined ? 'GET' : 'POST',
@@ -108,7 +111,7 @@ export class Team {
     });
   }
 
-  /** Signs a person in without a browser, and returns the secret of the session. */
+  /** Signs an approver in without a browser, and returns the session secret. */
   async session(party: Party, person: string): Promise<string> {
     const asked = await this.call(party, '/sign-in-challenge', '', { person });
     const { ticket, challenge } = (await asked.json()) as { ticket: string; challenge: string };

@@ -43,10 +43,13 @@ export const REAL: KeyAttributes = {
 export const FORGED: KeyAttributes = { ...DEFAULT_ATTRIBUTES, name: 'petty-cash', number: 99 };
 
 const curve = curveByName('P-256');
-/** The forgeries keep bob and charlie in their places. */
+/**
+ * The real signing policy. It lists bob and charlie first, so that the forged policies can give them the same
+ * positions.
+ */
 const POLICY = parsePolicy({ threshold: 2, of: ['bob', 'charlie', 'alice'] }, PARTIES);
 
-/** A sharing, and those of its shares that the maker of a file knows. */
+/** A sharing, with the shares that the author of a backup file knows. */
 export interface Known {
   readonly sharing: Sharing;
   readonly shares: ReadonlyMap<PartyName, bigint>;
@@ -56,7 +59,10 @@ export interface Known {
 export const shareOf = ({ sharing, shares }: Known, party: PartyName = 'alice'): KeyShare =>
   makeKeyShare(sharing, party, Secret.fromBigint(shares.get(party)!, 32));
 
-/** Proves the known shares. The other proofs are copied from `published`. */
+/**
+ * Adds a confirmation to a sharing. It creates proofs for the known shares, and copies the other proofs from
+ * `published`.
+ */
 function confirmed(sharing: Sharing, shares: Known['shares'], published?: Known): Known {
   const sid = published?.confirmation?.sid ?? randomBytes(32);
   const proofs = sharing.parties.map((party) => {
@@ -69,7 +75,10 @@ function confirmed(sharing: Sharing, shares: Known['shares'], published?: Known)
   return { sharing, shares, confirmation: { sid, proofs } };
 }
 
-/** A new key. The function makes its confirmed sharings; with `null` in the format of version 0.1.0. */
+/**
+ * Creates a key, and returns a function that creates confirmed sharings of that key. If `history` is `null`,
+ * the sharing has the format of version 0.1.0.
+ */
 export function newKey(): (epoch: number, history?: Partial<SharingHistory> | null) => Known {
   const secret = curve.randomScalar(randomBytes);
   const first = testHistory();
@@ -95,8 +104,11 @@ function madeUp(real: Known, tree: object, shares: Known['shares'], epoch: numbe
 }
 
 /**
- * A record without a history, to which the published proofs of `real` fit. A gate of three has the value 3a −
- * 3b + c.
+ * Forges a sharing without knowing any real share. The record has no history, and the published proofs of
+ * `real` are valid for it.
+ *
+ * An AND gate with three children has the value 3a − 3b + c. The two invented shares are equal and cancel
+ * out, so the public key stays the same.
  */
 export const withoutSecret = (real: Known, epoch: number): Known =>
   madeUp(
@@ -109,7 +121,11 @@ export const withoutSecret = (real: Known, epoch: number): Known =>
     epoch,
   );
 
-/** The same with charlie's share, and only the parties of the cluster. A gate of two has the value 2a − b. */
+/**
+ * Like {@link withoutSecret}, but the forger knows charlie's share x, and the policy lists only parties of
+ * the cluster. An AND gate with two children has the value 2a − b, so the invented shares x + 1 and x + 2
+ * combine to x.
+ */
 export function withShareOfCharlie(real: Known, epoch: number): Known {
   const x = real.shares.get('charlie')!;
   const shares = new Map([
@@ -119,7 +135,10 @@ export function withShareOfCharlie(real: Known, epoch: number): Known {
   return madeUp(real, { threshold: 2, of: ['bob', { and: ['alice', 'charlie'] }] }, shares, epoch);
 }
 
-/** A made-up sharing whose shid can be recomputed, so that no published proof fits it. */
+/**
+ * Adds the real history to a forged sharing. Its sharing id (`shid`) can then be recomputed, so none of the
+ * published proofs is valid for it.
+ */
 export const withHistory = ({ sharing, shares }: Known, { sharing: real }: Known): Known => ({
   sharing: makeSharing(sharing, real.history!),
   shares,
@@ -139,9 +158,12 @@ export const manifestFile = (known: Known, fields: Partial<BackupManifest> = {})
 
 export interface BackupOptions {
   readonly party?: PartyName;
-  /** The date in the label, in seconds after some day in the past. */
+  /** The date in the backup's label, in seconds after a fixed time in the past. */
   readonly second?: number;
-  /** A proof takes long, and a backup opens without one. */
+  /**
+   * Whether the backup has a proof. The default is false, because proofs are slow to compute, and a backup
+   * can be decrypted without one.
+   */
   readonly hasProof?: boolean;
 }
 
@@ -155,7 +177,10 @@ export async function backupFile(
   return backupToText(await createBackup(compute, subject, shareOf(known, party).x, recipient));
 }
 
-/** Makes folders with the given files, below one that is removed when the test file has ended. */
+/**
+ * Returns a function that creates a folder with the given files. All these folders are removed after the last
+ * test of the file.
+ */
 export function backupFolders(): (files?: Readonly<Record<string, string>>) => string {
   const { folder: root, remove } = temporaryFolder();
   after(remove);
@@ -167,7 +192,7 @@ export function backupFolders(): (files?: Readonly<Record<string, string>>) => s
   };
 }
 
-/** `backup recover FOLDER` into an open store. */
+/** Does what `backup recover FOLDER` does, with a keystore that is already open. */
 export const recoverFolder = (
   store: Keystore,
   cluster: ClusterConfig,
@@ -184,7 +209,7 @@ export function captureOutput(t: TestContext): () => string {
   let printed = '';
   for (const stream of [process.stdout, process.stderr]) {
     const write = stream.write.bind(stream);
-    // The test runner reports in bytes, and commands print strings.
+    // Commands write strings, whereas the test runner writes its report as bytes. So capture only strings.
     t.mock.method(stream, 'write', (...args: Parameters<typeof write>) => {
       if (typeof args[0] !== 'string') return write(...args);
       printed += args[0];

@@ -1,4 +1,7 @@
-/** Compiled contracts: those of their makers' packages, and the stand-ins of test/programs/contracts. */
+/**
+ * Compiled contracts, from the npm packages of their vendors and from the stand-ins in
+ * test/programs/contracts.
+ */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
@@ -37,7 +40,7 @@ export type PublishedName = keyof typeof PUBLISHED;
 const packageFile = (path: string): string => join(installed('contracts'), 'node_modules', path);
 const hex = (digits: string): Hex => `0x${digits.replace(/^0x/, '')}`;
 
-/** The file in which its maker publishes a contract. */
+/** Returns the path of a contract's artifact in its vendor's package. */
 export const artifactFile = (name: PublishedName): string =>
   packageFile(`${PUBLISHED[name].replace('*', name)}/${name}.json`);
 
@@ -75,7 +78,10 @@ function compile(content: string): Compiled {
   return contracts.own;
 }
 
-/** A contract of StandIns.sol. The compiler takes some seconds, so its output is kept beside the packages. */
+/**
+ * Returns a contract from StandIns.sol. Compiling takes several seconds, so the output is cached in
+ * `node_modules`.
+ */
 export function standIn(name: string): Artifact {
   const source = readFileSync(join(installed('contracts'), 'StandIns.sol'), 'utf8');
   const kept = packageFile(`.compiled-${createHash('sha256').update(source).digest('hex')}`);

@@ -1,4 +1,4 @@
-/** A local chain, and a stranger on it who deploys contracts, relays signatures and fills orders. */
+/** A local chain with a third-party account, which deploys contracts, relays signatures and fills orders. */
 import assert from 'node:assert/strict';
 import * as viem from 'viem';
 import { generatePrivateKey, privateKeyToAccount } from 'viem/accounts';
@@ -10,7 +10,7 @@ export interface Contract {
   readonly abi: viem.Abi;
 }
 
-/** A call as transactions, Safes and smart accounts take it. */
+/** A contract call, in the form that transactions, Safes and smart accounts accept. */
 export interface Call {
   readonly to: viem.Address;
   readonly data: viem.Hex;
@@ -56,7 +56,7 @@ export class Chain {
     return viem.createWalletClient({ account, chain, transport: viem.http() });
   }
 
-  /** The receipt of a transaction, which must have succeeded. */
+  /** Waits for a transaction's receipt, and asserts that the transaction has succeeded. */
   async mined(hash: viem.Hex): Promise<viem.TransactionReceipt> {
     const receipt = await this.client.waitForTransactionReceipt({ hash });
     assert.equal(receipt.status, 'success');
@@ -67,7 +67,8 @@ export class Chain {
     transaction: Transaction,
     account: viem.Account = this.stranger,
   ): Promise<viem.TransactionReceipt> {
-    // An estimate is too low for a pool if the next block has a later second.
+    // Use a fixed gas limit. The estimate for a call to a liquidity pool is too low if the next block has a
+    // later timestamp.
     const gas = account === this.stranger ? 15_000_000n : undefined;
     return await this.mined(await this.walletOf(account).sendTransaction({ gas, ...transaction }));
   }
@@ -78,8 +79,8 @@ export class Chain {
   }
 
   /**
-   * Puts a contract at its well-known address. The constructor runs there, but what it stores or deploys is
-   * lost.
+   * Installs a contract at its well-known address. The constructor runs at that address, but its storage
+   * writes and the contracts that it deploys are lost.
    */
   async place({ abi, bytecode }: Artifact, address: viem.Address): Promise<Contract> {
     await this.node.call('anvil_setCode', address, bytecode);
@@ -91,12 +92,12 @@ export class Chain {
     return (await this.client.readContract({ ...contract, functionName, args })) as Result;
   }
 
-  /** What `address` has of a token, or of the chain's coin. */
+  /** Returns the balance of `address` in `token`, or in the chain's native coin if no token is given. */
   balance(address: viem.Address, token?: Contract): Promise<bigint> {
     return token === undefined ? this.client.getBalance({ address }) : this.read(token, 'balanceOf', address);
   }
 
-  /** By how much `action` changes that balance. */
+  /** Runs `action`, and returns by how much it has changed the {@link balance} of `address`. */
   async gain(
     address: viem.Address,
     token: Contract | undefined,

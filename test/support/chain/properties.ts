@@ -1,7 +1,7 @@
 /**
- * Checks that a signed message moves no more than its rules allow, and that its summary tells what moves. The
- * expected values come from the text of the rules and from the balances on a chain, never from decoded
- * fields.
+ * Checks that a signed message moves no more funds than its rules allow, and that its summary reports what it
+ * moves. The expected values come from the text of the rules and from the balances on a chain, never from
+ * decoded fields.
  */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
@@ -15,7 +15,7 @@ import { policyFile } from '../approvals/approvals.js';
 import { cutInList } from '../input/cut-summary.js';
 import { Chance, count } from '../torture.js';
 
-/** All amounts here have 18 decimals. */
+/** Scales an amount to 18 decimals, which all amounts in this file use. */
 export const scaled = (amount: bigint, decimals: number): bigint => amount * 10n ** BigInt(18 - decimals);
 const units = (text = '0'): bigint => parseUnits(text, 18);
 const sum = (all: readonly bigint[]): bigint => all.reduce((a, b) => a + b, 0n);
@@ -23,7 +23,10 @@ const sum = (all: readonly bigint[]): bigint => all.reduce((a, b) => a + b, 0n);
 export const some = <T>(chance: Chance, most: number, make: () => T): T[] =>
   Array.from({ length: chance.between(1, most + 1) }, make);
 
-/** An amount in the smallest unit: nothing, dust, or near the limits of {@link limitsOf}. */
+/**
+ * Returns a random amount in the asset's smallest unit: zero, dust, or a value near the limits of
+ * {@link limitsOf}.
+ */
 export const amountOf = (chance: Chance, decimals: number): bigint =>
   chance.pick([0n, 1n, 1n, 2n, 3n, 4n, 5n, 10n, 40n]) * 10n ** BigInt(decimals) + chance.pick([0n, 0n, 1n]);
 
@@ -33,7 +36,10 @@ export const limitsOf = (chance: Chance): Pick<Rule, 'amount' | 'perDay' | 'to'>
   to: chance.pick(['@payees', undefined]),
 });
 
-/** A rule without an asset has no limits. It lets through the calls whose amounts are only guessed. */
+/**
+ * A generated rule. A rule without an asset has no limits. Such a rule allows the calls whose amounts the
+ * decoder can only guess.
+ */
 export interface Rule {
   readonly asset?: string;
   readonly amount?: string;
@@ -52,32 +58,32 @@ export interface Change {
 }
 
 export interface Outcome {
-  /** Without fees. */
+  /** The balance changes, excluding fees. */
   readonly changes: readonly Change[];
-  /** What our accounts have paid in fees. */
+  /** The total fees that our accounts have paid. */
   readonly fee: bigint;
 }
 
 export interface Trial {
   readonly kind: MessageTypeName;
   readonly message: Uint8Array;
-  /** The names of its wrappers and calls. */
+  /** The names of the wrappers and calls in the message. */
   readonly shapes: readonly string[];
-  /** Signs and executes the message. `undefined`: the chain has refused it. */
+  /** Signs and executes the message. Returns undefined if the chain rejects it. */
   readonly run: (decoded: DecodedMessage) => Promise<Outcome | undefined>;
 }
 
 export interface World {
   readonly key: SigningKey;
   readonly coin: string;
-  /** The address of the key is first. */
+  /** Our accounts. The first is the address of the key. */
   readonly accounts: readonly string[];
   readonly payees: readonly string[];
   readonly strangers: readonly string[];
   readonly unspendable: readonly string[];
-  /** Each of these must succeed on the chain at least once. */
+  /** The names of all wrappers and calls. Each must succeed on the chain at least once. */
   readonly shapes: readonly string[];
-  /** Generates a policy, and a generator of messages that it might allow. */
+  /** Generates an approval policy for one day, and a generator of messages that this policy might allow. */
   readonly day: (chance: Chance) => { catalog: object; rules: readonly Rule[]; next: () => Trial };
 }
 
@@ -196,7 +202,9 @@ function* omissions(
     const largest = gains.filter(({ gain }) => gains.every((other) => other.gain <= gain));
     const names = (text: string): boolean =>
       largest.some(({ owner, gain }) => text.includes(owner) && amountsIn(text).includes(gain));
-    // Balances do not tell which call has paid a contract, or which of several accounts has paid a wallet.
+    // The balances do not show which call has paid a contract, or which of several accounts has paid a
+    // wallet. So the exact recipient and amount are only checked if all gains go to wallets and add up to
+    // this one loss.
     const isExact =
       gains.every(({ owner }) => wallets.includes(owner)) && sum(gains.map(({ gain }) => gain)) === -lost;
     if (isExact ? !names(summary) : !amountsIn(summary).some((amount) => amount * BigInt(calls) >= -lost))

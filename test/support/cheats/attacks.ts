@@ -1,6 +1,6 @@
 /**
- * Attacks on a run: how they are carried out, what must hold after every one of them, and what may come of
- * each.
+ * Runs attacks on a protocol, checks the invariants that must hold after every attack, and provides
+ * assertions for the outcome of a specific attack.
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -12,7 +12,7 @@ import { failureOf } from './cheating.js';
 import { type Held, rehearse, rememberingCompute } from './rehearsed.js';
 import { CHEAT, type Kept, type Scenario } from './scenarios.js';
 
-/** The party at which a message to one alone is changed. */
+/** The party that receives the changed message, if an attack changes the message for only one receiver. */
 export const VICTIM = 'alice';
 
 export interface Attack {
@@ -20,14 +20,20 @@ export interface Attack {
   readonly heldBack?: () => readonly Held[];
 }
 
-/** How the honest parties ended that failed; of those that did not, {@link play} has checked how. */
+/**
+ * The errors of the honest parties that failed. {@link play} has already checked the results of the other
+ * honest parties.
+ */
 export type Failed = ReadonlyMap<PartyName, MpcError>;
 
 export const counts = { runs: 0, altered: 0, unchanged: 0 };
 
 const compute = rememberingCompute();
 
-/** Runs the scenario from `seed`, and returns how all ended and what they have kept. */
+/**
+ * Runs the scenario with the randomness from `seed`. Returns each party's outcome, and what each party has
+ * stored.
+ */
 export async function perform<T>(
   scenario: Scenario<T>,
   attack: Attack,
@@ -48,7 +54,7 @@ export async function perform<T>(
   return { outcomes, kept };
 }
 
-/** Runs the scenario with the attack. What must hold after any attack is checked here. */
+/** Runs the scenario under the attack, and checks the invariants that must hold after any attack. */
 export async function play<T>(scenario: Scenario<T>, attack: Attack): Promise<Failed> {
   counts.runs += 1;
   const honest = scenario.parties.filter((party) => party !== CHEAT);
@@ -65,10 +71,15 @@ export async function play<T>(scenario: Scenario<T>, attack: Attack): Promise<Fa
   return failed;
 }
 
-/** Codes with which a party ends that was sent something wrong, or heard of it. */
+/**
+ * The error codes of a party that has received an invalid message, or whose peer has aborted because of one.
+ */
 const EXPECTED: readonly ErrorCode[] = ['PROTOCOL', 'EQUIVOCATION', 'DISAGREEMENT', 'PEER_ABORTED'];
 
-/** Nobody honest is blamed; that somebody was not heard from is no blame. */
+/**
+ * Asserts that the error blames no honest party. A report that a party timed out or left does not count as
+ * blame.
+ */
 function assertFair(name: PartyName, { code, culprits, message }: MpcError): void {
   const shown = `${name}: ${code} [${culprits}] ${message}`;
   if (code === 'TIMEOUT' || code === 'PEER_LEFT') return;
@@ -76,7 +87,10 @@ function assertFair(name: PartyName, { code, culprits, message }: MpcError): voi
   assert.deepEqual(culprits, code === 'PROTOCOL' ? [CHEAT] : [], shown);
 }
 
-/** All of `names` fail, with one of `codes` or because another did; somebody fails with one of `codes`. */
+/**
+ * Asserts that every party in `names` has failed, either with one of `codes` or because a peer aborted. At
+ * least one party must have failed with one of `codes`.
+ */
 export function assertRefused(failed: Failed, names: Iterable<PartyName>, codes: readonly ErrorCode[]): void {
   for (const name of names) {
     const error = failed.get(name);
@@ -90,7 +104,7 @@ export function assertRefused(failed: Failed, names: Iterable<PartyName>, codes:
   );
 }
 
-/** The victim says from whom it did not hear. */
+/** Asserts that the victim has timed out, and names the cheater as the party that did not respond. */
 export function assertUnheard(failed: Failed): void {
   const error = failed.get(VICTIM);
   assert.ok(error, `${VICTIM} noticed nothing`);
@@ -104,17 +118,17 @@ export const assertHarmless = (failed: Failed): void =>
   );
 
 /**
- * What becomes of a frame: other bytes, or it waits until nothing else moves or the next frame has overtaken
- * it.
+ * The action to apply to a frame. A function replaces the frame with other frames. `late` holds the frame
+ * back until no party can make progress. `overtaken` holds it back until the next frame has been delivered.
  */
 export type Deed = ((bytes: Uint8Array) => readonly Uint8Array[]) | 'late' | 'overtaken';
 
 /**
- * Does something to the frames of the cheat's that fit, on their way to `receivers`. What it makes of all
- * this is not heard.
+ * An attack that applies an action to the cheater's matching frames on their way to `receivers`. The
+ * cheater's own abort frames are dropped, so the honest parties must detect the problem themselves.
  */
 export class Delivery implements Attack {
-  /** How many frames it acted upon: an attack that never came to act proves nothing. */
+  /** The number of frames that the attack has acted on. If it is 0, the test proves nothing. */
   hits = 0;
   readonly #fits: (frame: Frame) => boolean;
   readonly #deed: Deed;
@@ -147,10 +161,13 @@ export class Delivery implements Attack {
   }
 }
 
-/** Chooses the sample of the short form. */
+/** The seed that selects the sample of attacks when the tests do not run them all. */
 export const SEED = process.env.TEST_SEED ?? '1';
 
-/** Some of the rows called `name`, by the seed: `count` of each kind that there is. */
+/**
+ * Returns `count` rows of each kind. The choice depends on {@link SEED} and on `name`. In a torture run,
+ * returns all rows.
+ */
 export function sample<R>(
   name: string,
   rows: readonly R[],
@@ -167,7 +184,7 @@ export function sample<R>(
   return kinds.flatMap((kind) => shuffled.filter((row) => kindOf(row) === kind).slice(0, count));
 }
 
-/** Runs rows one after the other, and says which failed how. */
+/** Runs all rows one after the other, and then fails with the name and error of each row that has failed. */
 export async function each<R extends { readonly name: string }>(
   rows: readonly R[],
   run: (row: R) => Promise<void>,
@@ -183,7 +200,7 @@ export async function each<R extends { readonly name: string }>(
   assert.deepEqual(failures, []);
 }
 
-/** The lines that say what was done. */
+/** Returns the lines of a report on how many messages were altered. */
 export const report = (): readonly string[] => [
   `messages altered: ${counts.altered} in ${counts.runs} runs`,
   `count: messages altered ${counts.altered}`,

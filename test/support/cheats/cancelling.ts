@@ -1,10 +1,10 @@
-/** Randomness that no party alone can bring about. */
+/** Rigs the randomness of several parties, to produce a case that no single party could cause. */
 import type { PartyName } from '#src/core/errors.js';
 import type { Curve } from '#src/crypto/curve/curve.js';
 import type { TestParty } from '../protocol/memory-network.js';
 import { withRun } from './cheating.js';
 
-/** The first scalars that `parties` draw in a session, after the hello, add up to 0. */
+/** Wraps a party so that the first scalars that `parties` draw in a session, after the hello, add up to 0. */
 export const cancelling =
   (curve: Curve, parties: readonly PartyName[]) =>
   (party: TestParty): TestParty =>

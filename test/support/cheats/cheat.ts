@@ -1,7 +1,7 @@
 /**
- * A cheat that puts other messages in the place of some rounds', and covers it up where it can: what it
- * broadcasts is changed for all alike, and the echoes that would give it away, in both directions, are made
- * to fit. What catches it then is the check that the changed part is there for.
+ * A cheater that replaces its messages in some rounds, and hides this where it can. It sends the same changed
+ * broadcast to every peer, and adjusts the echoes in both directions so that they match. The echo check
+ * therefore passes, and only the check of the changed field can detect the attack.
  */
 import { decode, encode, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
@@ -11,13 +11,18 @@ import type { Intercept } from '../protocol/memory-network.js';
 
 export type Part = 'broadcast' | 'direct';
 
-/** A message of a session that goes to everybody, or to each its own. */
+/**
+ * Identifies a message of a session by its step and round. The message can be a broadcast or a direct
+ * message.
+ */
 export interface MessagePlace {
   readonly step: string;
   readonly round: string;
 }
 
-/** What each of some receivers gets in the place of the cheat's message of a round. */
+/**
+ * For one round: the function that changes the cheater's message, for each receiver that gets a changed one.
+ */
 export interface Forged extends MessagePlace {
   readonly instead: ReadonlyMap<PartyName, (honest: RoundFrame) => RoundFrame>;
 }
@@ -25,15 +30,21 @@ export interface Forged extends MessagePlace {
 export interface Forgery {
   readonly cheat: PartyName;
   readonly forged: readonly Forged[];
-  /** Whether echoes are made to fit. They cannot be where receivers get different broadcasts. */
+  /**
+   * Whether the echoes are adjusted to match the change. This is impossible if the receivers get different
+   * broadcasts.
+   */
   readonly covered: boolean;
-  /** Rounds whose echo is a field `echo` of a later direct message. */
+  /**
+   * The rounds whose direct message has a field `echo`. Each maps to the earlier round that this field
+   * echoes.
+   */
   readonly ridesOn?: Readonly<Record<string, string>>;
 }
 
 export interface Cheat {
   readonly intercept: Intercept;
-  /** How many messages were changed: a cheat that never cheated proves nothing. */
+  /** The number of messages that were changed. If it is 0, the test proves nothing. */
   readonly hits: number;
 }
 
@@ -46,13 +57,16 @@ export const keyOf = ({ step, round }: MessagePlace): string => `${step}/${round
 type Views = Map<string, Map<PartyName, Uint8Array>>;
 
 /**
- * Forges what the cheat sends among `parties`. Its own aborts stay with it: what it makes of all this is not
- * heard.
+ * Forges the messages that the cheater sends to `parties`. The cheater's own abort frames are dropped, so the
+ * honest parties must detect the problem themselves.
  */
 export function forge(parties: readonly PartyName[], forgery: Forgery): Cheat {
   const { cheat, forged, covered, ridesOn = RIDES_ON } = forgery;
   let hits = 0;
-  /** What each party broadcast in each round, as its peers and as itself see it. */
+  /**
+   * Each party's broadcast in each round. `shown` has the version that its peers receive, and `truth` the
+   * version that it really sent.
+   */
   const shown: Views = new Map();
   const truth: Views = new Map();
   const note = (views: Views, frame: RoundFrame, from: PartyName): void => {
@@ -68,8 +82,8 @@ export function forge(parties: readonly PartyName[], forgery: Forgery): Cheat {
   };
 
   /**
-   * What `to` must be told that the sender's view of a round is; the frame as it is when it tells nothing of
-   * one.
+   * Rewrites the echo in a frame from or to the cheater, so that it matches the broadcasts that the receiver
+   * `to` has seen. Returns the frame unchanged if it has no echo.
    */
   const coveredUp = (frame: RoundFrame, from: PartyName, to: PartyName): RoundFrame => {
     const { direct, round } = frame;

@@ -1,6 +1,7 @@
 /**
- * A party that runs the protocols and cheats in parts of them: its jobs, its rounds or its multiplication do
- * something else than they should, the rest is the program's own code. And what the others must make of it.
+ * Builds a party that cheats in parts of a protocol. Some of its jobs, its rounds or its multiplication are
+ * replaced, and the rest is the real code. This file also has the assertions on how the honest parties must
+ * react.
  */
 import assert from 'node:assert/strict';
 import type { z } from 'zod';
@@ -10,27 +11,27 @@ import type { Outcome, TestParty } from '../protocol/memory-network.js';
 
 export const CHEAT = 'mallory';
 
-/** What runs in place of a job. */
+/** A function that runs instead of a job. */
 export interface Substitute {
   readonly job: string;
   readonly run: (input: unknown, honest: (input?: unknown) => Promise<unknown>) => unknown;
 }
 
 /**
- * `run` in place of `job`: it gets the job's input, and may run the job itself, with another input if it
- * likes.
+ * Replaces `job` with `run`. `run` receives the job's input, and a function that runs the real job,
+ * optionally with a different input.
  */
 export const instead = <I, O>(
   job: Job<I, O>,
   run: (input: I, honest: (input?: I) => Promise<O>) => unknown,
 ): Substitute => ({ job: job.name, run: run as Substitute['run'] });
 
-/** The party with other jobs in all its sessions. */
+/** Returns a copy of the party that uses the substitute jobs in all its sessions. */
 export function withJobs(party: TestParty, substitutes: readonly Substitute[]): TestParty {
   const compute: Compute = async (job, input, options) => {
     const honest = (other: unknown = input) => party.compute(job, other as typeof input, options);
     const substitute = substitutes.find((other) => other.job === job.name);
-    // The cast is the point: what a cheat's job gives need not be what the job promises.
+    // The cast is intentional: a cheater's job may return a value that does not have the job's result type.
     return (substitute ? await substitute.run(input, honest) : await honest()) as never;
   };
   return {
@@ -40,13 +41,13 @@ export function withJobs(party: TestParty, substitutes: readonly Substitute[]): 
   };
 }
 
-/** The party whose rounds go through what `change` makes of its runs. */
+/** Returns a copy of the party in which `change` overrides members of the {@link Run} of each session. */
 export const withRun = (party: TestParty, change: (run: Run) => Partial<Run>): TestParty => ({
   ...party,
   session: (given, body) => party.session(given, (run) => body(changed(run, change(run)))),
 });
 
-/** `object` with `changes` in place of its own members. */
+/** Returns a proxy of `object` in which `changes` override the object's own members. */
 export const changed = <T extends object>(object: T, changes: Partial<T>): T =>
   new Proxy(object, {
     get: (target, name) => {
@@ -57,8 +58,8 @@ export const changed = <T extends object>(object: T, changes: Partial<T>): T =>
   });
 
 /**
- * For {@link withRun}: sends messages of the round called `name` by other schemas than it should, and reads
- * by them.
+ * For use with {@link withRun}. Replaces the schemas of the round `name`, for both sending and receiving, so
+ * that the cheater can send values that the real schemas reject.
  */
 export const widened = (
   run: Run,
@@ -71,22 +72,27 @@ export const widened = (
   },
 });
 
-/** `act` for every party, with `cheat` for the one called mallory. */
+/**
+ * Returns a function that runs `act` for a party. If the party is mallory, it is first wrapped with `cheat`.
+ */
 export const cheatingAs =
   <T>(act: (party: TestParty) => Promise<T>, cheat: (party: TestParty) => TestParty) =>
   (party: TestParty): Promise<T> =>
     act(party.self === CHEAT ? cheat(party) : party);
 
 /**
- * What ended the session. A party whose partial signatures had left it reports that as the cause of its
- * error.
+ * Returns the error that ended the session. A party that had already sent its partial signatures reports
+ * `UNDECIDED`, with that error as the cause.
  */
 export const failureOf = (error: MpcError): MpcError =>
   error.code === 'UNDECIDED' ? (error.cause as MpcError) : error;
 
 type Outcomes = ReadonlyMap<PartyName, Outcome<unknown>>;
 
-/** The errors of the honest parties, all of which must have failed but those that cannot have noticed. */
+/**
+ * Returns the errors of the honest parties. Asserts that all of them have failed, except those in `unaware`,
+ * which must have succeeded.
+ */
 function errorsOf(outcomes: Outcomes, cheats: readonly PartyName[], unaware: readonly PartyName[]) {
   return [...outcomes].flatMap(([name, outcome]) => {
     if (cheats.includes(name)) return [];
@@ -97,13 +103,16 @@ function errorsOf(outcomes: Outcomes, cheats: readonly PartyName[], unaware: rea
 
 interface Expected {
   readonly cheats?: readonly PartyName[];
-  /** Parties that the cheat was honest with, and that needed nothing more of the others. */
+  /**
+   * The parties that cannot notice the attack, because the cheater sent them correct messages and they needed
+   * nothing more from the others.
+   */
   readonly unaware?: readonly PartyName[];
 }
 
 /**
- * Asserts that no honest party ended well, that somebody names exactly the cheats for `reason`, and that
- * whoever names nobody has only heard of it.
+ * Asserts that the honest parties have failed, and that at least one blames exactly the cheaters, with a
+ * message that matches `reason`. A party that blames nobody must have failed because a peer aborted.
  */
 export function assertNamed(
   outcomes: Outcomes,
@@ -119,7 +128,7 @@ export function assertNamed(
   assert.ok(errors.some(({ code }) => code === 'PROTOCOL'));
 }
 
-/** As {@link assertNamed}, for what shows that somebody cheated, and not who. */
+/** Like {@link assertNamed}, for an attack that can be detected, but cannot be attributed to a party. */
 export function assertNobodyNamed(
   outcomes: Outcomes,
   reason: RegExp,

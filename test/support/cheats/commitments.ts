@@ -1,6 +1,7 @@
 /**
- * The commitments of all protocols, so that a cheat can commit to what it is going to falsify: what catches
- * it then is not the commitment but the check behind it. The formulas are those of docs/security/protocol.md.
+ * Computes the commitments of all protocols, so that a cheater can commit to a value that it is going to
+ * falsify. The commitment then opens correctly, and only the check of the value itself can detect the attack.
+ * The formulas are from docs/security/protocol.md.
  */
 import type { z } from 'zod';
 import { hash } from '#src/core/transcript.js';
@@ -10,12 +11,15 @@ import type { Part } from './cheat.js';
 import { CHEAT } from './scenarios.js';
 
 export interface Commitment {
-  /** The round that commits, of the same step, and the part in which V stands. */
+  /**
+   * The round of the same step that sends the commitment V. `part` is the part of its message that contains
+   * V.
+   */
   readonly round: string;
   readonly part: Part;
-  /** Whether it is to what stands at this place of the opening. */
+  /** Whether the commitment covers the field at this path of the opening. */
   readonly binds: (path: FieldPath) => boolean;
-  /** V of an opening, as decoded by its schema. */
+  /** Computes V for an opening that has been decoded with its schema. */
   readonly of: (sid: Uint8Array, to: string, opening: unknown) => Uint8Array;
 }
 
@@ -54,7 +58,7 @@ interface NoncePoints {
   readonly blind: Uint8Array;
 }
 
-/** By the round that opens, and its part. */
+/** The commitments, indexed by the round that opens them and the part of its message. */
 const COMMITMENTS: Readonly<Record<string, Commitment>> = {
   'keygen/open broadcast': dealing('keygen'),
   'refresh/open broadcast': dealing('refresh'),
@@ -97,7 +101,7 @@ export interface Opening {
   readonly schema: z.ZodType;
 }
 
-/** The commitment that binds this field, if one does. */
+/** Returns the commitment that covers this field, or undefined if there is none. */
 export function commitmentTo({ step, round, part, path }: Opening): Commitment | undefined {
   const commitment = COMMITMENTS[`${step}/${round} ${part}`];
   return commitment?.binds(path) ? commitment : undefined;

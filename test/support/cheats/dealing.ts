@@ -1,6 +1,6 @@
 /**
- * A dealer that deals what it likes in a key generation, an import or a refresh, and commits to it as it
- * should.
+ * A dishonest dealer for a key generation, an import or a refresh. It deals values that the test chooses, and
+ * commits to them correctly.
  */
 
 import { decodeAs } from '#src/core/codec.js';
@@ -13,7 +13,7 @@ import { decodeFrame } from '#src/protocol/session/frames.js';
 import { peerMap, type Run } from '#src/protocol/session/run.js';
 import type { Intercept } from '../protocol/memory-network.js';
 
-/** What a dealer broadcasts in round 2. */
+/** The dealer's broadcast in round 2. */
 export interface Opening {
   readonly F: readonly Point[];
   readonly proof: readonly dlog.Proof[];
@@ -25,7 +25,7 @@ export interface Dealing extends Opening {
   readonly shareOf: (peer: PartyName) => bigint | null;
 }
 
-/** H("dkg commit"; …) of `dealer` in the session `sid`. */
+/** Computes the commitment H("dkg commit"; …) of `dealer` in the session `sid`. */
 export function commitmentTo(
   { F, proof, rid, blind }: Opening,
   { sid, step, dealer }: { readonly sid: Uint8Array; readonly step: string; readonly dealer: PartyName },
@@ -35,15 +35,15 @@ export function commitmentTo(
 }
 
 export interface Dealer {
-  /** Made when the session is open. */
+  /** Creates the dealing. It is called after the session has opened. */
   readonly dealing: (run: Run) => Dealing | Promise<Dealing>;
-  /** What it commits to, if not to its dealing. */
+  /** The commitment to send. The default is the correct commitment to the dealing. */
   readonly V?: (run: Run) => Uint8Array | Promise<Uint8Array>;
-  /** What it opens with, if not with its dealing. */
+  /** The values to send in the opening round. The default is the dealing. */
   readonly opening?: (run: Run) => Dealing | Promise<Dealing>;
 }
 
-/** For `withRun`: deals as `dealer` does. */
+/** For use with `withRun`. Replaces the party's dealing with that of the given {@link Dealer}. */
 export const dealingAs =
   ({ dealing, V, opening }: Dealer) =>
   (run: Run): Partial<Run> => {
@@ -68,7 +68,10 @@ export const dealingAs =
     };
   };
 
-/** Shows what `victim` commits to and opens, as soon as it is sent: for a cheat that waits for it. */
+/**
+ * Reveals the commitment and the opening of `victim` as soon as each is sent. A cheater can wait for them
+ * before it chooses its own values.
+ */
 export function spyOn(victim: PartyName, params: DealingParams) {
   const rounds = dealingRounds(params);
   const committed = deferred<Uint8Array>();

@@ -1,7 +1,7 @@
 /**
- * Provers that claim what is not so, and do it as well as can be done: they know all factors, take the masks
- * that suit them, and all equations hold that can. What refuses their proofs is the one check that each was
- * made for.
+ * Provers that forge proofs of false statements as well as possible. They know all factors and choose their
+ * masks freely, so every equation that can hold does hold. Each forged proof therefore fails only the one
+ * check that it is designed to test.
  */
 import { generatePrimeSync } from 'node:crypto';
 import { bitLength, bytesToBigint, randomBytes } from '#src/core/bytes.js';
@@ -18,7 +18,7 @@ import type * as fac from '#src/crypto/zk/fac.js';
 import type * as mod from '#src/crypto/zk/mod.js';
 import type * as prm from '#src/crypto/zk/prm.js';
 
-/** A key of any modulus, without its factors. */
+/** Returns a Paillier key for an arbitrary modulus, without using its factors. */
 export const strangerKey = (N: bigint): PaillierKey => ({
   N,
   NN: N * N,
@@ -29,7 +29,7 @@ export const strangerKey = (N: bigint): PaillierKey => ({
 
 // Moduli
 
-/** p^power, a factor of a modulus; p ≢ 1 mod 8. */
+/** A factor p^power of a modulus. Requires p ≢ 1 mod 8. */
 export class Factor {
   readonly p: bigint;
   readonly modulus: bigint;
@@ -46,15 +46,16 @@ export class Factor {
   }
 
   /**
-   * The fourth root of v, if v has one: then its order is odd. A homomorphism, so that it may be combined
-   * first.
+   * Returns the fourth root of v, if v has one. In that case the order of v is odd. This map is a
+   * homomorphism, so the caller can apply it to each factor of a product and multiply the results.
    */
   quarter(v: bigint): bigint {
     return modPow(v, this.#quarter, this.modulus);
   }
 
   /**
-   * The n-th root of v where each number has exactly one; elsewhere few have any, and the forger gives up.
+   * Returns the n-th root of v, if every number has exactly one n-th root. Otherwise few numbers have any, so
+   * the forger gives up and returns 1.
    */
   nthRoot(v: bigint, n: bigint): bigint {
     const inverse = modInverse(n, this.#order);
@@ -62,7 +63,7 @@ export class Factor {
   }
 }
 
-/** A prime ≡ rem mod add with which the product of `others` has exactly 2048 bits. */
+/** Returns a prime q ≡ `rem` mod `add` such that q · `others` has exactly 2048 bits. */
 export function fillingPrime(others: bigint, add: bigint, rem: bigint): bigint {
   for (let spare = 0; ; spare = 1 - spare) {
     const q = generatePrimeSync(2048 - bitLength(others) + spare, { bigint: true, add, rem });
@@ -70,7 +71,10 @@ export function fillingPrime(others: bigint, add: bigint, rem: bigint): bigint {
   }
 }
 
-/** A modulus with the given factors p ≡ 3 mod 4 and one more, of which all else holds that can. */
+/**
+ * Returns the factors of a modulus: the given small primes p ≡ 3 mod 4, and one large prime. Apart from the
+ * number and size of its factors, the modulus has all the required properties.
+ */
 export function withSmallFactors(small: readonly bigint[]): readonly Factor[] {
   const product = small.reduce((sum, p) => sum * p, 1n);
   for (;;) {
@@ -83,15 +87,18 @@ export const modulusOf = (factors: readonly Factor[]): bigint =>
   factors.reduce((product, { modulus }) => product * modulus, 1n);
 
 interface ModChoice {
-  /** Which challenges the prover waits for; units, if nothing else is said. */
+  /** The prover retries until the challenges satisfy this predicate. By default they must all be units. */
   readonly wanted?: (y: readonly bigint[]) => boolean;
-  /** Whether it sends w + N for w. */
+  /** Whether the prover sends w + N instead of w. */
   readonly lifted?: boolean;
 }
 
 const BITS = [0, 1] as const;
 
-/** Π^mod for the product of `factors`, and how many of its 128 and its 8 equations hold. */
+/**
+ * Forges Π^mod for the product of `factors`. Also returns how many of the 128 fourth roots and of the 8 N-th
+ * roots are correct.
+ */
 export function forgeMod(
   ctx: ProofContext,
   factors: readonly Factor[],
@@ -125,8 +132,8 @@ export function forgeMod(
 const fourthPower = (x: bigint, N: bigint): bigint => ((x * x) % N) ** 2n % N;
 
 /**
- * A non-residue modulo the last factor only, plus `lift`, whose challenges y_i are as wanted: none serves
- * better.
+ * Chooses w as a non-residue modulo the last factor only, which is the forger's best choice. Tries values
+ * until the challenges y_i for w + `lift` satisfy `wanted`.
  */
 function chooseW(
   ctx: ProofContext,
@@ -139,9 +146,10 @@ function chooseW(
   let nonResidue = 2n;
   while (jacobi(nonResidue, last.p) !== -1) nonResidue += 1n;
   const rest = N / last.modulus;
-  // 1 modulo the others.
+  // w is 1 modulo the other factors.
   let w = reduce(1n + (nonResidue - 1n) * rest * modInverse(rest, last.modulus)!, N);
-  // Times 4, a square modulo anything, until the hash is right.
+  // Multiply by 4 until the hash gives the wanted challenges. 4 is a square modulo every factor, so w stays a
+  // non-residue modulo the last factor only.
   for (; ; w = (4n * w) % N) {
     const width = bitLength(N) / 8 + 16;
     const stream = hashStream('proof mod', [...contextFields(ctx), N, w + lift], 128 * width);
@@ -151,7 +159,10 @@ function chooseW(
   }
 }
 
-/** What a forger of Π^fac may choose: factors and masks. It adds N̂ to the element called `lifted`. */
+/**
+ * The factors and masks that a forger of Π^fac may choose. The forger adds N̂ to the element that `lifted`
+ * names.
+ */
 interface FacChoice {
   readonly p1: bigint;
   readonly p2: bigint;
@@ -166,7 +177,10 @@ interface FacChoice {
   readonly lifted?: string;
 }
 
-/** Π^fac for N = p1·p2, factored as it likes. Where p1·p2 is not N, all equations but the last hold. */
+/**
+ * Forges Π^fac for N, with arbitrary claimed factors p1 and p2. If p1·p2 is not N, only the last equation
+ * fails.
+ */
 export function forgeFac(
   ctx: ProofContext,
   N: bigint,
@@ -193,18 +207,22 @@ interface PrmClaim {
   readonly key: PaillierKey;
   readonly t: bigint;
   readonly kappa: bigint;
-  /** −1: claims s = −t^κ, which is no power of t, and guesses every challenge bit. */
+  /**
+   * If this is −1, the prover claims s = −t^κ, which is not a power of t. It must then guess every challenge
+   * bit.
+   */
   readonly sign?: 1n | -1n;
 }
 
 interface PrmChoice {
   readonly length?: number;
-  /** Whether it adds N to the first element. */
+  /** Whether the prover adds N to the first element. */
   readonly lifted?: boolean;
 }
 
 /**
- * Π^prm for s = ±t^κ; how many guesses are right and how many rows hold. A cheat's masks need not be long.
+ * Forges Π^prm for s = ±t^κ. Also reports how many challenge bits were guessed correctly, and how many rows
+ * hold. The masks are short, because a cheater has nothing to hide.
  */
 export function forgePrm(
   ctx: ProofContext,
@@ -213,7 +231,8 @@ export function forgePrm(
 ) {
   const { N } = key;
   const s = reduce(sign * key.pow(t, kappa), N);
-  // Row i holds iff (−1)^{bit} is the (−1)^{guess} that A_i hides.
+  // A_i includes the factor sign^guess. So if the sign is −1, row i holds only if the guess equals the
+  // challenge bit.
   const guesses = Array.from(randomBytes(length), (byte) => byte & 1);
   const a = guesses.map(() => bytesToBigint(randomBytes(8)));
   const A = a.map((ai, i) => reduce(sign ** BigInt(guesses[i]!) * key.pow(t, ai), N));
@@ -238,11 +257,11 @@ interface EncChoice {
   readonly alpha?: bigint;
   readonly gamma?: bigint;
   readonly r?: bigint;
-  /** The element that is sent with its modulus added. */
+  /** The name of the element to which the prover adds its modulus. */
   readonly lifted?: string;
 }
 
-/** Π^enc for K = encrypt(k; 1) of any k. */
+/** Forges Π^enc for K = encrypt(k; 1), with an arbitrary k. */
 export function forgeEnc(
   ctx: ProofContext,
   { key, pedersen }: { readonly key: PrivateKey; readonly pedersen: VerifiedRingPedersen },
@@ -271,11 +290,11 @@ interface AffChoice {
   readonly gamma?: bigint;
   readonly delta?: bigint;
   readonly r?: bigint;
-  /** The element that is sent with its modulus added. */
+  /** The name of the element to which the prover adds its modulus. */
   readonly lifted?: string;
 }
 
-/** Π^aff for D = C^x·encrypt(y; 1) of any x and y. */
+/** Forges Π^aff for D = C^x·encrypt(y; 1), with arbitrary x and y. */
 export function forgeAff(
   ctx: ProofContext,
   statement: {

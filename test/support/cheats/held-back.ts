@@ -1,9 +1,12 @@
-/** Messages that are held back until nothing else moves, in runs of rehearsed.ts. */
+/** Holds messages back until no party can make progress. For use with the runs of rehearsed.ts. */
 import type { Intercept } from '../protocol/memory-network.js';
 import type { Held } from './rehearsed.js';
 import { type Target, tamper } from './tamper.js';
 
-/** For ever, or until `meanwhile` has looked at how far everybody has come without them. */
+/**
+ * Holds back the messages that match `target`. When no party can make progress without them, it calls
+ * `meanwhile`, which can inspect the parties. It then delivers the messages, unless `forGood` is set.
+ */
 export function holdBack(
   target: Target,
   meanwhile: () => void,

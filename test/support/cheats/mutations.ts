@@ -1,7 +1,7 @@
 /**
- * The ways to falsify one field of a message: turned over, zero, random, largest, too long, of another kind,
- * left out, or what stands in the same place of another message. Each is a value, so that the schema can be
- * asked whether it would pass for one.
+ * The ways to falsify one field of a message: flip a bit, set it to zero, a random value or the maximum, make
+ * it too long, change its type, omit it, or copy it from another message. Each mutation is a plain value, so
+ * a test can check whether the schema accepts it.
  */
 import { concatBytes, randomBytes } from '#src/core/bytes.js';
 import type { PlainData } from '#src/core/codec.js';
@@ -12,10 +12,10 @@ export interface Mutation {
   readonly value: PlainData | Absent;
 }
 
-/** What stands in the same place of other messages. */
+/** The values of the same field in other messages. */
 export type Elsewhere = Readonly<Record<string, PlainData | Absent>>;
 
-/** Whether the schema takes this value in this place. */
+/** Returns whether the schema accepts this value for the field. */
 type Fits = (value: PlainData) => boolean;
 
 const ATTEMPTS = 200;
@@ -23,17 +23,18 @@ const ATTEMPTS = 200;
 const flipped = (bytes: Uint8Array, at: number): Uint8Array =>
   bytes.map((byte, k) => (k === at ? byte ^ 1 : byte));
 
-/** Zero in whichever form the field has it. */
+/** Returns zero, in the encoding that the field's schema accepts. */
 const zeroOf = (honest: Uint8Array, fits: Fits): Uint8Array => {
   const forms = [new Uint8Array(honest.length), new Uint8Array(0), new Uint8Array(1)];
   return forms.find(fits) ?? forms[0]!;
 };
 
-/** Another value that the schema takes, as long as the honest one. */
+/** Returns a random value that the schema accepts and that has the length of the honest value. */
 function randomLike(honest: Uint8Array, fits: Fits): Uint8Array | Absent {
   for (let k = 0; k < ATTEMPTS; k += 1) {
     const random = randomBytes(honest.length);
-    // Signs, the parity of points and the shortness of numbers stand in the first byte.
+    // The first byte holds the sign of a number or the parity of a point, and limits the size of a number. So
+    // also try a value that keeps the honest first byte.
     const alike = concatBytes(honest.subarray(0, 1), random.subarray(1));
     for (const candidate of [random, alike]) if (fits(candidate)) return candidate;
   }
@@ -41,8 +42,8 @@ function randomLike(honest: Uint8Array, fits: Fits): Uint8Array | Absent {
 }
 
 /**
- * The longest run of ones after the honest first byte that the schema takes, or no more than what it takes at
- * all.
+ * Returns the largest value that the schema accepts: an optional prefix byte, the highest accepted leading
+ * byte, and as many 0xff bytes as fit. Returns `ABSENT` if the schema accepts no value of this form.
  */
 function largest(honest: Uint8Array, fits: Fits): Uint8Array | Absent {
   const heads = [new Uint8Array(0), Uint8Array.of(0), Uint8Array.of(1)];
@@ -136,8 +137,8 @@ function shapesOf(honest: PlainData, fits: Fits): Record<string, PlainData | Abs
 }
 
 /**
- * What has no value in a place: the honest one changed, another kind, nothing, and what stands there
- * elsewhere.
+ * Returns all mutations of a field: changed versions of the honest value, values of other types, null, an
+ * omitted field, and the field's values in other messages.
  */
 export function mutationsOf(honest: PlainData, elsewhere: Elsewhere, fits: Fits): readonly Mutation[] {
   const values: Record<string, PlainData | Absent> = {

@@ -1,10 +1,10 @@
-/** Looking into decoded messages, and changing them at one place. */
+/** Reads and changes single fields of decoded messages. */
 
 import { equalBytes } from '#src/core/bytes.js';
 import { encode, type PlainData } from '#src/core/codec.js';
 import type { FieldPath } from '../released/schemas.js';
 
-/** Stands for no value at all: a key that is left out. */
+/** Marks a field that is omitted from a message. */
 export const ABSENT = Symbol('absent');
 export type Absent = typeof ABSENT;
 
@@ -18,7 +18,7 @@ export const isMap = (value: PlainData): value is PlainMap =>
 export const samePlain = (a: PlainData | Absent, b: PlainData | Absent): boolean =>
   a === ABSENT || b === ABSENT ? a === b : equalBytes(encode(a), encode(b));
 
-/** What stands at `path`. */
+/** Returns the value at `path`, or `ABSENT` if there is none. */
 export function at(value: PlainData, path: FieldPath): PlainData | Absent {
   let here: PlainData | undefined = value;
   for (const key of path) {
@@ -28,7 +28,7 @@ export function at(value: PlainData, path: FieldPath): PlainData | Absent {
   return here === undefined ? ABSENT : here;
 }
 
-/** `value` with `put` at `path`. */
+/** Returns a copy of `value` in which the value at `path` is replaced with `put`. */
 export function withAt(
   value: PlainData,
   [key, ...rest]: FieldPath,
@@ -46,8 +46,8 @@ export function withAt(
 }
 
 /**
- * The paths of everything in `value` that is neither list nor map; of a list only the first and the last
- * item.
+ * Returns the paths of all leaves of `value`, that is, of everything but lists and maps. In each list, only
+ * the first and the last item are visited.
  */
 export function leafPaths(value: PlainData, path: FieldPath = []): readonly FieldPath[] {
   if (isMap(value)) return Object.entries(value).flatMap(([key, item]) => leafPaths(item, [...path, key]));

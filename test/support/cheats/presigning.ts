@@ -1,4 +1,4 @@
-/** Presigning by alice, perhaps bob, and mallory, who does some of it otherwise than she should. */
+/** Runs presigning with alice, optionally bob, and mallory, who deviates from the protocol. */
 
 import type { ClusterConfig } from '#src/config/cluster.js';
 import type { PartyName } from '#src/core/errors.js';
@@ -20,11 +20,11 @@ import {
 import { CHEAT, changed } from './cheating.js';
 
 export interface CheatAtPresigning {
-  /** Other jobs or rounds. */
+  /** Replaces some of the cheater's jobs or rounds. */
   readonly party?: (party: TestParty) => TestParty;
-  /** Another way to use the set-up. */
+  /** Replaces methods of the cheater's pairwise setup. */
   readonly setup?: (setup: MultiplicationSetup) => Partial<MultiplicationSetup>;
-  /** Other schemas to send by. */
+  /** Replaces the cheater's multiplication, so that it can send messages with different schemas. */
   readonly multiplication?: (multiplication: Multiplication) => Multiplication;
 }
 
@@ -38,7 +38,7 @@ export class Presigners {
     readonly by: MultiplicationName,
   ) {}
 
-  /** With a key that all must sign for. */
+  /** Creates a key whose signing policy requires all of `parties`. */
   static async of(parties: readonly PartyName[], by: MultiplicationName = 'paillier'): Promise<Presigners> {
     const curve = curveByName('P-256');
     return new Presigners(
@@ -72,7 +72,7 @@ export class Presigners {
     );
   }
 
-  /** Signs with what {@link presignAs} has made. */
+  /** Signs with a presignature from {@link presignAs}. */
   signAs(
     party: TestParty,
     presignature: Presignature,
@@ -83,7 +83,7 @@ export class Presigners {
   }
 }
 
-/** What the sessions of a party work with, for operations on the presigners' key. */
+/** Returns the session context that a party needs for operations on the presigners' key. */
 export const sessionOf = ({ curve, states, by }: Presigners, party: TestParty): SessionContext => ({
   cluster: { security: 112 } as ClusterConfig,
   authority: '',

@@ -1,5 +1,5 @@
 /**
- * Frames taken apart and put together again without asking whether they are right:
+ * Splits and reassembles frames without validating them. The format is defined in
  * src/protocol/session/frames.ts.
  */
 import { concatBytes } from '#src/core/bytes.js';

@@ -1,4 +1,7 @@
-/** What an honest run sends, message by message, for cheats to take from and for rows to be made of. */
+/**
+ * Records every message of an honest run. Cheaters copy values from the recording, and table.ts builds its
+ * rows from it.
+ */
 import { decode, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { decodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
@@ -30,7 +33,7 @@ export class Recording {
     return this.between(from, to).find(({ frame }) => keyOf(frame) === keyOf(place));
   }
 
-  /** The decoded part of a message; undefined where there is no such message or part. */
+  /** Returns the decoded part of a message, or undefined if there is no such message or part. */
   part(place: MessagePlace, part: Part, from: PartyName, to: PartyName): PlainData | undefined {
     const body = this.find(place, from, to)?.frame[part];
     return body ? decode(body, MESSAGE_LIMIT) : undefined;

@@ -1,8 +1,7 @@
 /**
- * Runs that repeat: every party draws its randomness from a seed, so that a run is the same each time up to
- * what a cheat changes in it. Heavy work on the same input is then done once and remembered; what a changed
- * message brings about is computed afresh. A run ends when nothing moves any more: that, and no clock, is the
- * time-out.
+ * Deterministic protocol runs. Every party draws its randomness from a seed, so runs differ only in what a
+ * cheater changes. Expensive jobs are therefore cached by their input, and only the jobs that a changed
+ * message affects are computed again. A run uses no clock: it times out when no party can make progress.
  */
 import { createCipheriv, createHash } from 'node:crypto';
 import { setImmediate as turn } from 'node:timers/promises';
@@ -20,7 +19,7 @@ import {
   testParty,
 } from '../protocol/memory-network.js';
 
-/** The same bytes again for the same seed. */
+/** Returns a random source that always produces the same bytes for the same seed. */
 export function seededRandom(seed: string): Random {
   const key = createHash('sha256').update(seed).digest();
   const stream = createCipheriv('aes-256-ctr', key, new Uint8Array(16));
@@ -35,23 +34,26 @@ export function rememberingCompute(): Compute {
     throwIfAborted(options?.signal);
     const name = createHash('sha256').update(job.name).update('\n').update(serialize(input)).digest('hex');
     if (!outputs.has(name)) outputs.set(name, structuredClone(await compute(job, input, options)));
-    // A copy, because the caller wipes the secrets in it.
+    // Return a copy, because the caller wipes the secrets in the output.
     return structuredClone(outputs.get(name)) as Awaited<ReturnType<typeof job.run>>;
   };
 }
 
-/** Turns of the event loop without a message or a job after which nothing more will come. */
+/** A run counts as stalled after this many turns of the event loop without a message or a job. */
 const QUIET_TURNS = 8;
 
 export interface Rehearsal<T> {
   readonly parties: readonly PartyName[];
   readonly act: (party: TestParty) => Promise<T>;
-  /** Whose end is waited for; what the others still do then is cut short. Default: all. */
+  /**
+   * The parties to wait for. When they have finished, the other parties are aborted. The default is all
+   * parties.
+   */
   readonly until?: readonly PartyName[];
   readonly seed: string;
   readonly compute: Compute;
   readonly intercept?: Intercept;
-  /** Asked once nothing moves: what was held back until now, if anything. */
+  /** Called once when the run stalls. Returns the messages that were held back, which are then delivered. */
   readonly heldBack?: () => readonly Held[];
 }
 
@@ -63,7 +65,7 @@ export interface Held {
 
 export const TIME_OUT = 'the time allowed is over';
 
-/** Runs `act` for every party, and returns how each of them ended. Once nothing moves, all are timed out. */
+/** Runs `act` for every party, and returns each party's outcome. If the run stalls, all parties time out. */
 export async function rehearse<T>(rehearsal: Rehearsal<T>): Promise<ReadonlyMap<PartyName, Outcome<T>>> {
   const { parties, act, until = parties, seed, intercept, heldBack } = rehearsal;
   let moves = 0;
@@ -108,7 +110,7 @@ export async function rehearse<T>(rehearsal: Rehearsal<T>): Promise<ReadonlyMap<
     cluster.deliver(from, to, bytes);
     await quiet();
   }
-  // As between machines: who waits says for whom, before it gives up.
+  // As on a real network, each party announces which peers it is waiting for before it times out.
   if (!over()) for (const { router } of all) router.announceWaiting();
   await quiet();
   timeOut.abort(new MpcError('TIMEOUT', TIME_OUT));

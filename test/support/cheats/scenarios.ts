@@ -1,6 +1,6 @@
 /**
- * Every protocol as a scene that a cheat takes part in: who plays, which rounds there are, and what must hold
- * of those who end well, whatever the cheat did to the others.
+ * One scenario for each protocol, in which a cheater takes part. A scenario lists the parties and the rounds,
+ * and checks what must hold for the parties that succeed, whatever the cheater has done to the others.
  */
 import assert from 'node:assert/strict';
 import { equalBytes, randomBytes, Secret } from '#src/core/bytes.js';
@@ -50,37 +50,44 @@ const curve = curveByName('P-256');
 const DIGESTS = ['one', 'two'].map((text) => messageDigest(new TextEncoder().encode(text)));
 const policyOf = (parties: readonly PartyName[]) => parsePolicy({ and: parties }, parties);
 
-/** What each party keeps for good, newest first, while the protocol runs. */
+/** The sharings that each party has stored during the protocol, newest first. */
 export type Kept = Map<PartyName, HeldSharing[]>;
 
 export interface Scenario<T = unknown> {
   readonly name: string;
   readonly parties: readonly PartyName[];
-  /** The rounds of all its sessions, in order. */
+  /** The rounds of all sessions of the scenario, in order. */
   readonly rounds: readonly AnyRound[];
-  /** Steps with the rounds of another scenario: they are left to that one where only a sample is run. */
+  /** Steps whose rounds another scenario also has. A test that runs only a sample skips them here. */
   readonly asElsewhere?: readonly string[];
-  /** Before each run. */
+  /** Called before each run. */
   readonly prepare?: () => void;
-  /** One party's part in the protocol; what it would store it notes in `kept`. */
+  /**
+   * Runs one party's side of the protocol. Instead of storing a sharing, it records the sharing in `kept`.
+   */
   readonly act: (party: TestParty, kept: Kept) => Promise<T>;
   /**
-   * Throws unless the honest parties that ended well agree with each other, and what all need has been kept.
+   * Throws unless the honest parties that succeeded agree with each other, and every party has stored what
+   * the others depend on.
    */
   readonly settle: (ended: ReadonlyMap<PartyName, T>, kept: Kept) => void | Promise<void>;
 }
 
-/** A multiplication to play the protocols with. */
+/** A multiplication protocol, with the parameters of the scenarios that use it. */
 interface Kind {
-  /** Who sets up and signs. */
+  /** The parties that run the pairwise setup and sign. */
   readonly parties: readonly PartyName[];
-  /** How many presignatures one session makes. */
+  /** The number of presignatures that one session creates. */
   readonly batch: number;
-  /** Whether a refresh is played, too. Its own rounds are the same with each kind. */
+  /**
+   * Whether to run a refresh scenario, too. The rounds of the refresh itself are the same for every
+   * multiplication.
+   */
   readonly refreshes: boolean;
   readonly multiplication: (curve: Curve, index: number) => Multiplication;
   /**
-   * Set-ups to presign with. A kind whose failed checks void a set-up makes new ones each time it is asked.
+   * Returns a function that provides the pairwise setups for presigning. If a failed check invalidates a
+   * setup of this multiplication, that function returns fresh copies on every call.
    */
   readonly setups: (
     curve: Curve,
@@ -90,7 +97,8 @@ interface Kind {
 
 const KINDS: readonly Kind[] = [
   {
-    // Paillier is slow. The short form leaves the third party, the batch and the refresh to `ot`.
+    // Paillier is slow. Except in a torture run, only `ot` is tested with a third party, with a batch and
+    // with a refresh.
     parties: either(two, three),
     batch: either(1, 2),
     refreshes: TORTURE,
@@ -128,7 +136,10 @@ const keep = (kept: Kept, party: PartyName, sharing: Sharing): void => {
   kept.set(party, [held(sharing), ...(kept.get(party) ?? [])]);
 };
 
-/** All who ended well have the same key of the same sharing, and it is kept by everybody: nothing is lost. */
+/**
+ * Asserts that all parties that succeeded have the same key and sharing, and that every party has stored this
+ * sharing, so that the key is not lost.
+ */
 async function sameSharing(
   parties: readonly PartyName[],
   ended: ReadonlyMap<PartyName, Sharing>,
@@ -149,7 +160,7 @@ async function sameSharing(
       `${party} has not kept the key that ${[...ended.keys()]} would use`,
     );
   }
-  // Those who are not sure of it learn it in the next hello.
+  // A party that does not know whether the sharing took effect finds out from the hello of the next session.
   const next = await runParties(parties, (party) =>
     party.session({ operation: 'next', sharings: kept.get(party.self)! }, async (run) => run.sharing),
   );
@@ -172,7 +183,7 @@ function keygen(): Scenario<Sharing> {
   };
 }
 
-/** The same parties under another policy: any two of them. */
+/** Reshares the key among the same parties, with a new signing policy of 2 of 3. */
 function resharing(shares: Shares): Scenario<Sharing> {
   const old = shares.get('alice')!.sharing;
   const policy = parsePolicy({ threshold: 2, of: three }, three);
@@ -223,7 +234,10 @@ function importing(): Scenario<Sharing> {
   };
 }
 
-/** What the ceremony opens with: nothing but a confirmation (src/cli/ceremony/ceremony.ts). */
+/**
+ * The first step of the ceremony, which consists of a single confirmation round
+ * (src/cli/ceremony/ceremony.ts).
+ */
 function agreement(): Scenario<Uint8Array> {
   const round = confirmRound('agree', 'confirm');
   return {
@@ -239,7 +253,7 @@ function agreement(): Scenario<Uint8Array> {
   };
 }
 
-/** A change of a key's terms (src/party/operations/attributes.ts). */
+/** A change of key attributes (src/party/operations/attributes.ts). */
 function changingAttributes(): Scenario<number> {
   const rounds = [numberRound, storedRound];
   return {
@@ -258,7 +272,7 @@ function changingAttributes(): Scenario<number> {
 
 const SETUP = new Uint8Array(32).fill(2);
 
-/** All who ended well have found the same. */
+/** Asserts that all parties that succeeded have the same result. */
 const sameFinding = (ended: ReadonlyMap<PartyName, unknown>): void => {
   const [first, ...others] = ended.values();
   for (const other of others) assert.deepEqual(other, first);
@@ -266,13 +280,13 @@ const sameFinding = (ended: ReadonlyMap<PartyName, unknown>): void => {
 
 type Shares = ReadonlyMap<PartyName, KeyShare>;
 
-/** The shares of a new key that needs all of `parties`. */
+/** Creates a key whose signing policy requires all of `parties`, and returns its shares. */
 async function sharesOf(parties: readonly PartyName[]): Promise<Shares> {
   const made = await runParties(parties, (party) => keygenAt(party, curve, policyOf(parties)));
   return new Map(valuesOf(made).map((share) => [share.self, share]));
 }
 
-/** The use of a stored key whose confirmation one party has not seen. */
+/** The parties agree on a stored sharing, although one of them has not seen its confirmation. */
 function settling(shares: Shares): Scenario<Omit<AgreedSharing, 'confirmation'>> {
   const rounds = agreeOnSharingRounds(curve);
   return {
@@ -343,7 +357,7 @@ async function setUp({ parties, multiplication }: Kind): Promise<Scenario<Pairwi
   };
 }
 
-/** The presignatures of one batch, each of which signs a message in one session. */
+/** Creates a batch of presignatures, and then signs one message with each, all in one signing session. */
 async function signing({
   parties,
   batch,
@@ -360,7 +374,8 @@ async function signing({
     parties,
     rounds: [
       ...Object.values(presignRounds(multiplication(curve, 0), batch)),
-      // Only a third party, which is no receiver, gets a message of the cheat in each round of signing.
+      // The cheater sends a message in every signing round only to a party that is not a receiver of the
+      // signature. Only the third party is such a party.
       ...(parties.length > 2 ? signRounds(curve, batch) : []),
     ],
     prepare: () => {
@@ -384,7 +399,7 @@ async function signing({
   };
 }
 
-/** Two signatures by FROST, of which one is under a derived key. */
+/** Two FROST signatures, one of them with a derived key. */
 async function signingBySchnorr(
   name: CurveOf<'schnorr'>,
 ): Promise<Scenario<readonly Signature[] | undefined>> {
@@ -436,7 +451,10 @@ async function refreshing({ multiplication }: Kind): Promise<Scenario<Sharing>> 
   };
 }
 
-/** All protocols, those of the multiplication with each kind of it. */
+/**
+ * Returns the scenarios of all protocols. Protocols that use a multiplication have one scenario for each
+ * multiplication.
+ */
 export async function allScenarios(): Promise<readonly Scenario[]> {
   const shares = await sharesOf(three);
   const withKinds = await Promise.all(

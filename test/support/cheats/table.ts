@@ -1,7 +1,7 @@
 /**
- * The rows of the table of cheats: for every field that the schemas of a scenario's rounds know, every way to
- * falsify it, in what goes to all or to one, and what must come of it; for every message, what can be done to
- * it as a whole.
+ * Generates the table of attacks on a scenario. For every field in the schemas of the scenario's rounds,
+ * there is one row for each way to falsify the field, sent either to all peers or to one. Each row has the
+ * expected outcome. Further rows attack each message as a whole.
  */
 import { z } from 'zod';
 import { decode, encode, type PlainData } from '#src/core/codec.js';
@@ -40,7 +40,7 @@ export const printField = ({
   ...place
 }: Pick<Field, 'step' | 'round' | 'part' | 'path'>): string => [keyOf(place), part, ...path].join('.');
 
-/** The rounds as they come over the wire, echoes among them. */
+/** Returns the rounds as they appear on the network, including the echo rounds. */
 export const wireRounds = (rounds: readonly AnyRound[]): readonly AnyRound[] =>
   rounds.flatMap((round) => (round.echo === 'own' ? [round, echoRound(round)] : [round]));
 
@@ -55,7 +55,7 @@ export const fieldsOfRound = (round: AnyRound): readonly Field[] =>
     return fieldsOf(schema).map((field) => ({ ...place, ...field }));
   });
 
-/** Fields whose change is seen, but by a check that cannot tell who is at fault. */
+/** The fields whose change is detected by a check that cannot identify the cheater. */
 const NOBODY_NAMED = [
   /^agree\/confirm\./,
   /\/confirm\.direct\.digest$/,
@@ -63,22 +63,26 @@ const NOBODY_NAMED = [
   /^reshare\/(noted|confirmed)\./,
   /^terms\/stored\./,
   /^presign\/open\.direct\.echo$/,
-  // ψ_ij is tied to nothing but the signature that comes out.
+  // Nothing checks ψ_ij except the verification of the final signature.
   /^presign\/open\.direct\.items\.\d+\.psi$/,
   /^sign\/partial signature\./,
   /^schnorr\/ready\./,
 ];
 
-/** A party's own word on what it has stored. It may say what it likes, as long as it says the same to all. */
+/**
+ * The fields in which a party reports its own stored state. Peers accept any value, provided that they all
+ * receive the same one.
+ */
 const CLAIMS =
   /^(agree on sharing\/state|pending\/pending|pending\/held|terms\/number|import\/known|reshare\/known)\.broadcast\b/;
 
 /**
- * Points of base transfers. Others that are points, too, make other keys, which the first use of them shows.
+ * The points of the base transfers. Replacing them with other valid points only results in different keys.
+ * This is not detected until those keys are first used.
  */
 const BASE_TRANSFERS = /^ot\/(choose|transfer)\.direct\b/;
 
-/** Whether a part of a message is nothing but points, one after the other. */
+/** Whether a part of a message is a sequence of valid points. */
 function isPoints(part: PlainData | Absent): boolean {
   const [points] = Object.values(part as object);
   if (!(points instanceof Uint8Array) || points.length === 0) return false;
@@ -86,17 +90,20 @@ function isPoints(part: PlainData | Absent): boolean {
   return Array.from({ length: points.length / POINT_BYTES }, (_, k) => point(k)).every(Boolean);
 }
 
-/** Of these the check comes before any other. */
+/** The fields that are checked before all other fields of their message. */
 const FIRST_CHECKED = /^presign\/open\.direct\.echo$|\/confirm\.direct\.digest$/;
 
 export interface Row {
   readonly name: string;
   readonly cheat: () => Cheat;
   readonly receivers: readonly PartyName[];
-  /** How many messages are changed. */
+  /** The number of messages that the attack changes. */
   readonly messages: number;
   readonly kind: 'undecodable' | 'decodable' | 'committed';
-  /** How it ends; empty: well, or with the cheat not heard from. */
+  /**
+   * The expected error codes. If the list is empty, the run either succeeds or times out waiting for the
+   * cheater.
+   */
   readonly codes: readonly ErrorCode[];
 }
 
@@ -107,7 +114,7 @@ interface Falsified {
   readonly nobody: boolean;
 }
 
-/** Whether only checks that name nobody see the difference. */
+/** Whether the change is detected only by checks that cannot identify the cheater. */
 function namesNobody(field: Field, honest: PlainData, forged: PlainData | Absent): boolean {
   if (forged === ABSENT) return false;
   const differing = leafPaths(honest).filter((path) => !samePlain(at(honest, path), at(forged, path)));
@@ -117,10 +124,11 @@ function namesNobody(field: Field, honest: PlainData, forged: PlainData | Absent
 }
 
 /**
- * What is behind a commitment and checked by nobody: any value is as good, or shows only when a key is used.
+ * Committed fields that no other check covers. Either every value is valid, or a wrong value is only detected
+ * when a key is used.
  */
 const FREE = [/\.blind$/, /^(refresh|reshare)\/open\.broadcast\.rid$/, /^setup\/seed open\.direct\.seed$/];
-/** What is behind a commitment and shows where views are compared. */
+/** Committed fields whose change is detected when the parties compare their views. */
 const COMPARED = [/^keygen\/open\.broadcast\.rid$/];
 
 function codesBehindCommitment(field: Field, honest: PlainData, forged: PlainData): readonly ErrorCode[] {
@@ -142,7 +150,7 @@ const withField =
   (frame: RoundFrame): RoundFrame =>
     withPart(part, withAt(decode(frame[part]!, MESSAGE_LIMIT), path, value))(frame);
 
-/** A row about a whole message. */
+/** An attack on a message as a whole. */
 export interface WholeRow {
   readonly name: string;
   readonly deed: Deed;
@@ -168,21 +176,24 @@ export class Table {
   }
 
   /**
-   * Made from two honest runs: one that is repeated with every cheat, and another session to take things
-   * from.
+   * Builds the table from two honest runs. The first run is repeated with each attack. The second is a
+   * different session, from which attacks copy values.
    */
   static async of(scenario: Scenario): Promise<Table> {
     return new Table(scenario, await record(scenario, 'one'), await record(scenario, 'other'));
   }
 
-  /** Who gets the cheat's message of this round. */
+  /** Returns the parties that receive the cheater's message in this round. */
   receivers(place: MessagePlace): readonly PartyName[] {
     return this.#scenario.parties
       .filter((party) => party !== CHEAT)
       .filter((to) => this.#recording.find(place, CHEAT, to));
   }
 
-  /** The fields that the cheat sent in an honest run; of lists the first and the last item. */
+  /**
+   * Returns the fields that the cheater sent in the honest run. For a list, only the first and the last item
+   * are included.
+   */
   sentFields(place: MessagePlace): readonly string[] {
     const [to = ''] = this.receivers(place);
     return PARTS.flatMap((part) => {
@@ -193,11 +204,11 @@ export class Table {
 
   rows(field: Field): readonly Row[] {
     const receivers = this.receivers(field);
-    // A broadcast part is one for all, a forged one as well.
+    // All receivers get the same broadcast, so the forged broadcast is computed only once.
     const alike = field.part === 'broadcast' ? this.#forged(field, receivers[0]!) : undefined;
     const forged = new Map(receivers.map((to) => [to, alike ?? this.#forged(field, to)]));
     const names = [...new Set([...forged.values()].flatMap((mutations) => [...mutations.keys()]))];
-    // Broadcast alike to all, or to one only; sent to each, or to one only.
+    // Each forgery is tried twice: sent to all receivers, and sent only to the victim.
     const audiences =
       receivers.length > 1 || field.part === 'broadcast' ? [receivers, [VICTIM]] : [receivers];
     return names.flatMap((name) =>
@@ -208,7 +219,10 @@ export class Table {
     );
   }
 
-  /** What is put in the place of the field for `to`, by what is done to it. */
+  /**
+   * Returns the falsified versions of the message part for the receiver `to`, indexed by the name of the
+   * mutation.
+   */
   #forged(field: Field, to: PartyName): ReadonlyMap<string, Falsified> {
     const honest = this.#recording.part(field, field.part, CHEAT, to)!;
     const leaf = at(honest, field.path);
@@ -227,7 +241,7 @@ export class Table {
     );
   }
 
-  /** What stands in this place of other messages. */
+  /** Returns the values of this field in other messages. */
   #elsewhere(field: Field, to: PartyName): Record<string, PlainData | Absent> {
     const { parties } = this.#scenario;
     const valueIn = (recording: Recording, from: PartyName, receiver: PartyName): PlainData | Absent => {
@@ -257,7 +271,7 @@ export class Table {
     );
     const isUnseen = ({ value, fits }: Falsified) =>
       fits && BASE_TRANSFERS.test(printField(field)) && isPoints(value);
-    // What one receiver sees and another cannot goes to the former only.
+    // If only some receivers can detect their changed message, send the change to those receivers only.
     const seen = differing.filter(([, falsified]) => !isUnseen(falsified));
     const changed = seen.length > 0 ? seen : differing;
     if (changed.length === 0) {
@@ -287,7 +301,10 @@ export class Table {
     ];
   }
 
-  /** The same for a cheat that has committed to the falsified field: to what it can know by then. */
+  /**
+   * Like {@link rows}, for a cheater that has also committed to the falsified field. Values from the messages
+   * of other parties are left out, because the cheater cannot know them when it commits.
+   */
   committedRows(field: Field): readonly Row[] {
     const commitment = commitmentTo(field);
     if (!commitment) return [];
@@ -331,7 +348,7 @@ export class Table {
     });
   }
 
-  /** What can be done to the message of a round as a whole, on its way to the victim. */
+  /** Returns the attacks on the whole message that the cheater sends to the victim in this round. */
   wholeRows(place: MessagePlace): readonly WholeRow[] {
     const sent = this.#recording.between(CHEAT, VICTIM);
     const index = sent.findIndex(({ frame }) => keyOf(frame) === keyOf(place));
@@ -350,7 +367,8 @@ export class Table {
       {
         name: 'followed by another that differs',
         deed: (bytes) => [bytes, altered],
-        // With the last message the receiver may have ended.
+        // After the last message of a session, the receiver may have finished before the second version
+        // arrives.
         expect: (failed) => (isLast && failed.size === 0) || assertRefused(failed, [VICTIM], ['PROTOCOL']),
       },
       { name: "another session's frame", deed: () => [other.bytes], expect: assertUnheard },
@@ -377,7 +395,7 @@ function flippedLeaf(leaf: PlainData | Absent): PlainData {
   return (leaf as Uint8Array).map((byte) => byte ^ 1);
 }
 
-/** The frame's parts with one bit turned over. */
+/** Returns the frame's direct part, or else its broadcast, with the first field altered. */
 function alteredPart({ broadcast, direct }: RoundFrame): Partial<RoundFrame> {
   const altered = (part: Uint8Array) => {
     const value = decode(part, MESSAGE_LIMIT);

@@ -1,12 +1,10 @@
-/**
- * A cheat: takes a party's outgoing frames apart and changes, drops, repeats, holds back or replaces them.
- */
+/** Intercepts a party's outgoing frames, and changes, drops, repeats, delays or replaces them. */
 import { decode, encode, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
 import { decodeFrame, encodeFrame, type Frame, type SentFrame } from '#src/protocol/session/frames.js';
 import type { Intercept } from '../protocol/memory-network.js';
 
-/** Which frames: all that fit every field given. */
+/** Selects the frames that match all of the given fields. */
 export interface Target {
   readonly from: PartyName;
   readonly to?: PartyName;
@@ -16,7 +14,10 @@ export interface Target {
   readonly round?: string;
 }
 
-/** What becomes of a frame that the target fits; `count` says how many fitted before on this way. */
+/**
+ * Returns the frames to deliver instead of a matching frame. `count` is the number of earlier matching frames
+ * to the same receiver.
+ */
 export type Action = (bytes: Uint8Array, context: Context) => readonly Uint8Array[];
 
 export interface Context {
@@ -25,7 +26,7 @@ export interface Context {
   readonly count: number;
 }
 
-/** An interception that counts what it caught: a test of a cheat that never cheated proves nothing. */
+/** An interceptor that counts the frames that it has matched. If the count is 0, the test proves nothing. */
 export interface Tamper {
   readonly intercept: Intercept;
   readonly hits: number;
@@ -48,7 +49,7 @@ export function tamper(target: Target, action: Action): Tamper {
   };
 }
 
-/** The first of several that catches a frame acts on it. */
+/** Combines several interceptors. The first one that matches a frame handles it. */
 export const firstOf =
   (...tampers: readonly Tamper[]): Intercept =>
   (from, to, bytes) => {
@@ -77,8 +78,8 @@ export const replaceBytes =
   (bytes, context) => [change(bytes, context)];
 
 /**
- * Holds the first frame back until the next `behind` ones on its way have gone. Needs a new action for each
- * test.
+ * Holds the first frame to each receiver back until the next `behind` frames have been delivered. The action
+ * has state, so each test needs a new one.
  */
 export function delay(behind: number): Action {
   const held = new Map<PartyName, Uint8Array>();
@@ -89,10 +90,10 @@ export function delay(behind: number): Action {
   };
 }
 
-/** A frame as plain data that may be changed: its fields, and of a round's message the decoded parts. */
+/** A frame as mutable plain data. If the frame carries a round's message, its parts are decoded. */
 export type Editable = { [field: string]: PlainData };
 
-/** Changes the frame by `edit`; of a round's message, `broadcast` and `direct` are the decoded parts. */
+/** Changes the frame with `edit`. For a round's message, `broadcast` and `direct` hold the decoded parts. */
 export const editFrame =
   (edit: (frame: Editable, context: Context) => void): Action =>
   (bytes, context) => {
@@ -102,8 +103,8 @@ export const editFrame =
   };
 
 /**
- * Puts `value`, or what it makes of the old value, where `path` leads: 'direct.opening.0',
- * 'descriptor.curve'.
+ * Sets the field at `path`, such as 'direct.opening.0' or 'descriptor.curve'. If `value` is a function, it
+ * computes the new value from the old one.
  */
 export const setField = (
   path: string,
@@ -117,7 +118,7 @@ export const setField = (
     holder[last] = typeof value === 'function' ? value(old, context) : value;
   });
 
-/** The byte string where `path` leads with its last bit turned over. */
+/** Flips the last bit of the byte string at `path`. */
 export const flipBit = (path: string): Action =>
   setField(path, (old) => {
     if (!(old instanceof Uint8Array) || old.length === 0) throw new Error(`no bytes at ${path}`);

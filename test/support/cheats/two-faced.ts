@@ -1,6 +1,7 @@
 /**
- * A cheat that broadcasts one thing to a victim and another to the rest, and covers it up: each hears from it
- * the echo that it expects. What gives it away are the honest parties' echoes to each other.
+ * A cheater that sends one broadcast to a victim and a different one to the other parties. To hide this, it
+ * sends each party the echo that this party expects. Only the echoes between the honest parties can reveal
+ * the attack.
  */
 import { decode, encode, type PlainData } from '#src/core/codec.js';
 import type { PartyName } from '#src/core/errors.js';
@@ -14,12 +15,14 @@ const LIMIT = 1 << 24;
 export interface TwoFaced {
   readonly cheat: PartyName;
   readonly victim: PartyName;
-  /** What the victim gets instead; undefined: the same as the others. */
+  /**
+   * Returns the parts that the victim receives instead, or undefined to send it the same frame as the others.
+   */
   readonly lie: (frame: RoundFrame) => Pick<RoundFrame, 'broadcast' | 'direct'> | undefined;
 }
 
 export function twoFaced(parties: readonly PartyName[], { cheat, victim, lie }: TwoFaced): Intercept {
-  /** What each party has seen of each broadcast, its own included: by party, round and sender. */
+  /** The broadcasts that each party has seen, including its own, indexed by party, round and sender. */
   const views = new Map<string, Uint8Array>();
   const note = (seenBy: PartyName, place: string, from: PartyName, body: Uint8Array | null) => {
     if (body !== null) views.set([seenBy, place, from].join(), body);

@@ -1,4 +1,4 @@
-/** PSBTs in the forms that wallets write. All are the same in each run. */
+/** PSBTs in the forms that wallets produce. They are deterministic. */
 import { HDKey } from '@scure/bip32';
 import { p2ms, p2pkh, p2sh, p2wpkh, p2wsh, RawTx, Script, Transaction } from '@scure/btc-signer';
 import type { SigningKey } from '#src/content/message-type.js';
@@ -18,13 +18,16 @@ export const WALLETS = [
 ];
 
 type Path = readonly number[];
-/** The fields of an input or output that say whose it is. */
+/** The fields of an input or output that identify its owner. */
 type Coin = { readonly script: Uint8Array } & Readonly<Record<string, unknown>>;
 
 const derivation = (publicKey: Uint8Array, path: Path, fingerprint = COSIGNERS[0]!.fingerprint) =>
   [publicKey, { fingerprint, path }] as const;
 
-/** A coin of the derived key at `path`. The PSBT names it with `above` in front. */
+/**
+ * Returns a coin of the derived key at `path`. The derivation path in the PSBT is `above`, followed by
+ * `path`.
+ */
 export function coinAt(path: Path, key: SigningKey = KEY, above: Path = []): Coin {
   const publicKey = key.publicKey(path)!;
   return { script: p2wpkh(publicKey).script, bip32Derivation: [derivation(publicKey, [...above, ...path])] };

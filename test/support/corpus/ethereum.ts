@@ -1,6 +1,6 @@
 /**
- * Messages for Ethereum of every sort that readers know, and the catalog that lists their contracts. All are
- * the same in each run.
+ * Ethereum messages of every form that the decoders support, and the catalog that lists their contracts. The
+ * messages are deterministic.
  */
 import * as viem from 'viem';
 import { privateKeyToAddress } from 'viem/accounts';
@@ -9,7 +9,7 @@ import type { Message } from './message.js';
 type Hex = viem.Hex;
 const address = (byte: string): Hex => viem.getAddress(`0x${byte.repeat(20)}`);
 
-/** The address of the secret key 7. */
+/** The address of the private key 7. */
 export const OWN = privateKeyToAddress(viem.pad('0x07'));
 export const [PAYEE, STRANGER, USDC] = [address('a1'), address('b2'), address('11')];
 export const [SAFE, MULTISEND, VAULT] = [address('5a'), address('5b'), address('5c')];
@@ -53,7 +53,7 @@ const listed = (name: string, at: Hex, ...functions: readonly unknown[]) => ({
   functions,
 });
 
-/** As in a file. */
+/** The catalog, in the form that it has in an approval policy file. */
 export const CATALOG = {
   chains: [{ chain: 777_001, name: 'Our chain', coin: 'ETH' }],
   contracts: [
@@ -85,7 +85,7 @@ export const transaction = (fields: object): Message => ({
 const membersOf = (list: string) =>
   list.split(', ').map((member) => ({ name: member.split(' ')[1], type: member.split(' ')[0] }));
 
-/** The first of `types` is that of the message. */
+/** Builds an EIP-712 message. The first entry of `types` is its primary type. */
 export function typedData(domain: object, types: Readonly<Record<string, string>>, message: object): Message {
   const all = Object.fromEntries(Object.entries(types).map(([name, list]) => [name, membersOf(list)]));
   const json = { types: all, primaryType: Object.keys(types)[0], domain, message };
@@ -125,7 +125,7 @@ export const safeTx = (fields: object, safe = SAFE): Message =>
     },
   );
 
-/** The fields of a Safe's transaction that makes all these calls. */
+/** Returns the fields of a Safe transaction that makes all these calls through MultiSend. */
 export const batchOf = (...calls: readonly (readonly [to: Hex, value: bigint, data: Hex])[]) => ({
   to: MULTISEND,
   operation: 1,

@@ -10,7 +10,7 @@ export interface Message {
 
 export const CHAIN_CODE = new Uint8Array(32).fill(9);
 
-/** The secret key 7, on the curve that such messages need. */
+/** Returns the signing key for the private key 7, on the curve that this message type requires. */
 export const keyFor = (kind: string) =>
   signingKeyOf(
     curveByName(

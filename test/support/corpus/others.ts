@@ -1,4 +1,4 @@
-/** Messages of the kinds that are for no chain. All are the same in each run. */
+/** Messages of the types that do not belong to a blockchain. They are deterministic. */
 import { p256 } from '@noble/curves/nist.js';
 import { Attributes, CertificationRequestInfo } from '@peculiar/asn1-csr';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
@@ -8,7 +8,7 @@ import { because, crlOf, entry, ocspOf } from '../input/revocation.js';
 import { certificateContent, FOR_HOST, keyBlob, loginContent, principals } from '../programs/ssh.js';
 import { keyFor, type Message } from './message.js';
 
-/** When requests are judged. */
+/** The time at which the requests are evaluated. */
 export const NOW = new Date('2026-03-02T09:30:00Z');
 const inDays = (days: number): Date => new Date(NOW.getTime() + days * 86_400_000);
 
@@ -86,7 +86,7 @@ const jwt = (claims: object): Message => ({
   ),
 });
 
-/** Strings of SSH, each with its length. All are shorter than 256 bytes. */
+/** Encodes SSH strings, each with its length prefix. Every part must be shorter than 256 bytes. */
 const strings = (...parts: readonly (string | Uint8Array)[]): Buffer =>
   Buffer.concat(parts.flatMap((part) => [Uint8Array.of(0, 0, 0, part.length), Buffer.from(part)]));
 

@@ -1,6 +1,7 @@
 /**
- * Records what version 0.2.1 (commit 674ad75) says of the corpus, for test/approvals/older-judge.test.ts. Run
- * it after a change of the corpus, with a checkout of that commit that is built:
+ * Records the verdicts of version 0.2.1 (commit 674ad75) on the corpus, for
+ * test/approvals/older-judge.test.ts. Run this script after you change the corpus, and pass it a built
+ * checkout of that commit:
  *
  *     node dist/test/support/corpus/record.js CHECKOUT
  */

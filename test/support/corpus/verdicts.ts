@@ -1,4 +1,7 @@
-/** Gives the corpus to the reader and the judge of some version, under rules that version 0.2.1 knows. */
+/**
+ * Runs the corpus through the decoder and the rule evaluation of a given version of ecdsa-mpc. It uses only
+ * rules that version 0.2.1 supports.
+ */
 import { createHash } from 'node:crypto';
 import type { DecodedFields, DecodedMessage } from '#src/content/message-type.js';
 import { toHex } from '#src/core/bytes.js';
@@ -15,7 +18,9 @@ export const VERDICTS_FILE = new URL('../../../../test/fixtures/verdicts-0.2.1.t
 const ETH = { chain: 1, asset: 'ETH' };
 const TOKEN = { chain: 1, asset: 'USDC' };
 
-/** Rules from wide to narrow, by their names. Each is the only one of its policy. */
+/**
+ * The rules by name, from broad to narrow. Each is evaluated in an approval policy that has no other rule.
+ */
 const RULES: Readonly<Record<string, object>> = {
   all: {},
   digests: { kind: 'digest' },
@@ -43,7 +48,10 @@ const RULES: Readonly<Record<string, object>> = {
   issuer: { issuer: 'shop', audience: 'api' },
 };
 
-/** The parts of a version that decide. Versions have types of their own for policies and requests. */
+/**
+ * The functions of a version that decide on a request. The types are loose, because each version has its own
+ * types for policies and requests.
+ */
 export interface Version {
   readonly readContent: (kind: never, message: Uint8Array, context: never) => Promise<DecodedMessage>;
   readonly parseApprovalPolicy: (text: string, shown: string) => object;
@@ -53,21 +61,27 @@ export interface Version {
     given: [],
     circumstances: never,
   ) => { readonly decision: string };
-  /** The facts that a program gets, or `undefined` where neither a program nor `"auto"` is asked. */
+  /**
+   * Returns the decoded fields that an approval hook would receive. Returns undefined if the request is
+   * rejected before a hook or `"auto"` can decide on it.
+   */
   readonly askProgram: (request: never) => Promise<DecodedFields | undefined>;
 }
 
 export interface Verdict {
   /** The first digits of the SHA-256 of the message. */
   readonly hash: string;
-  /** What is signed. Missing if the reader refuses the message. */
+  /** The first 8 bytes of each digest to sign, in hex. Missing if the decoder rejects the message. */
   readonly digests?: string | undefined;
-  /** The names of the rules that allow it, and `auto`. */
+  /** The names of the rules that allow the message, and `auto` if automatic approval allows it. */
   readonly allowedBy: readonly string[];
   readonly facts?: DecodedFields | undefined;
 }
 
-/** What `version` says of each message. `catalog` has further fields of the policy. */
+/**
+ * Returns the verdict of `version` on each message of the corpus. `catalog` adds fields to the approval
+ * policy.
+ */
 export async function verdictsOf(version: Version, catalog: object = {}): Promise<Record<string, Verdict>> {
   const file = { ...policyFile(), lists: { payees: [PAYEE, BITCOIN_PAYEE] }, tokens: TOKENS, ...catalog };
   const policies = Object.entries(RULES).map(([name, conditions]) => {

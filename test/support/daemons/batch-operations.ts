@@ -1,4 +1,7 @@
-/** Lots at daemons in memory: as the operator orders them, and as a dishonest initiator might use them. */
+/**
+ * Starts batch operations at in-memory daemons, either as an operator would or as a dishonest initiator
+ * might.
+ */
 import { join } from 'node:path';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import { entryOf } from '#src/daemon/requests/expected-batch-entry.js';
@@ -30,7 +33,10 @@ export function submitBatchOperation(
   );
 }
 
-/** Asks for a lot of these requests, and runs none of them. The lot stays open until `end` is called. */
+/**
+ * Opens a batch operation that lists these requests, but runs none of them. The batch operation stays open
+ * until `end` is called.
+ */
 export async function openBatchOperation(
   { context, daemon }: TestDaemon,
   operation: BatchOperationName,
@@ -53,13 +59,13 @@ export async function openBatchOperation(
   return { own, end };
 }
 
-/** The epochs of a party's keys, by their names. */
+/** Returns the epoch of each of a party's keys, by key name. */
 export const epochsAt = ({ keystore }: TestDaemon): Record<string, number> =>
   Object.fromEntries(
     keystore.list().map(({ terms: attributes, sharings }) => [attributes.name, sharings[0]!.sharing.epoch]),
   );
 
-/** What `audit verify` finds wrong with the logs of these parties. */
+/** Returns the problems that `audit verify` finds in the logs of these parties. */
 export async function faultsOf(daemons: Daemons, parties: readonly string[]): Promise<readonly string[]> {
   for (const self of parties) daemons.linesOf(self);
   const logs = parties.map((self) => join(daemons.homes.folderOf(self), AUDIT_FILE));

@@ -1,4 +1,4 @@
-/** Time that passes when the test says so. */
+/** A clock that advances only when the test tells it to. */
 import type { Clock } from '#src/core/clock.js';
 
 export class TestClock implements Clock {
@@ -20,7 +20,7 @@ export class TestClock implements Clock {
     return { [Symbol.dispose]: () => this.#timers.delete(timer) };
   }
 
-  /** Lets so many milliseconds pass at once, and runs the timers that have ended, the earliest first. */
+  /** Advances the clock by `millis`, and runs the timers that are then due, the earliest first. */
   pass(millis: number): void {
     this.#millis += millis;
     const ended = [...this.#timers].filter(({ at }) => at <= this.#millis);

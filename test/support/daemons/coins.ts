@@ -1,4 +1,7 @@
-/** A payment for each curve that holds coins, and its verification by other programs' code. */
+/**
+ * Builds a payment for each curve that a supported coin uses, and verifies its signature with third-party
+ * code.
+ */
 import { createPublicKey, verify } from 'node:crypto';
 import { schnorr, secp256k1 } from '@noble/curves/secp256k1.js';
 import { Psbt, payments, Transaction } from 'bitcoinjs-lib';
@@ -9,18 +12,18 @@ import { PAYEE as BITCOIN_PAYEE, psbtOf } from '../input/psbts.js';
 
 export type CoinCurve = 'secp256k1' | 'Ed25519' | 'BIP-340';
 
-/** A `key` is a public key as users get it. */
+/** The payments of one coin. In the methods, `key` is the public key in the encoding that users receive. */
 export interface Coin {
   readonly kind: MessageTypeName;
-  /** What a rule says to mean this coin. */
+  /** The fields with which a rule selects this coin. */
   readonly rule: { readonly asset: string; readonly chain?: number | string };
-  /** A message that pays `amount` coins. */
+  /** Returns a message that pays `amount` coins. */
   payment(key: Uint8Array, amount: string): Uint8Array;
-  /** Whether `signature`, in the form of the audit log, is one of this payment. */
+  /** Whether `signature`, encoded as in the audit log, is a valid signature of this payment. */
   isSigned(key: Uint8Array, payment: Uint8Array, signature: Uint8Array): boolean;
 }
 
-/** Each payment has a nonce or an input of its own, so that none replaces another. */
+/** A counter that gives each payment its own nonce or input, so that no payment replaces another. */
 let serial = 0;
 
 const ether: Coin = {
@@ -41,7 +44,8 @@ const ether: Coin = {
 const sol: Coin = {
   kind: 'solana',
   rule: { chain: 'solana', asset: 'SOL' },
-  // A legacy message with one transfer of the system program. Solana's own library takes too long to load.
+  // Builds a legacy message with one System Program transfer by hand, because Solana's library takes too long
+  // to load.
   payment(key, amount) {
     const [payee, program, blockHash] = [7, 0, 9].map((byte) => Buffer.alloc(32, byte));
     const transfer = Buffer.alloc(12);

@@ -1,6 +1,6 @@
 /**
- * A control message of every subject, and a request for every operation. The compiler finds those that are
- * missing.
+ * A sample control message for every subject, and a sample request for every operation. The compiler reports
+ * an error if one is missing.
  */
 
 import type { PasskeyApproval } from '#src/approvals/assertion.js';
@@ -98,7 +98,7 @@ export const REQUESTS: {
   delete: { operation: 'delete', ...common, number: 2, days: 30 },
 };
 
-/** It proves nothing. */
+/** A placeholder approval, whose signature is not valid. */
 const approval: PasskeyApproval = {
   person: 'ann',
   decision: 'approved',
@@ -204,7 +204,7 @@ export const BODIES: { readonly [S in ControlSubject]: ControlBody<S> } = {
 
 export const SUBJECTS = Object.keys(BODIES) as ControlSubject[];
 
-/** All of them, encoded. */
+/** All sample messages and requests, encoded. */
 export const MESSAGES: readonly (readonly [subject: ControlSubject, bytes: Uint8Array])[] = [
   ...SUBJECTS.map((subject) => [subject, encodeControl(subject, BODIES[subject] as never)] as const),
   ...Object.values(REQUESTS).map((content) => ['request', encodeControl('request', { content })] as const),

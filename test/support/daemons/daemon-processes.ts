@@ -1,5 +1,6 @@
 /**
- * Daemons as their users run them: a process of each party over TLS, reached through their control sockets.
+ * Runs daemons as users do: each party is a separate process, and the parties connect over TLS. Tests call
+ * the daemons through their control sockets.
  */
 
 import assert from 'node:assert/strict';
@@ -30,13 +31,18 @@ import { isSigned } from '../protocol/signatures.js';
 import { openKeystore, PASSPHRASE } from '../storage/stored-keys.js';
 import { until } from '../until.js';
 
-/** Daemons that a failed test has left running would go on for ever. */
+/**
+ * The running processes. They are killed after the last test, because a failed test can leave daemons
+ * running.
+ */
 const started = new Set<Running>();
 after(() => {
   for (const { child } of started) child.kill('SIGKILL');
 });
 
-/** Parties of one cluster folder, each with a state folder, whose daemons come and go. */
+/**
+ * The parties of one cluster folder. Each has a state folder, and a daemon that the test can start and stop.
+ */
 export class DaemonProcesses {
   readonly cwd: string;
   readonly parties: readonly PartyName[];
@@ -48,7 +54,10 @@ export class DaemonProcesses {
     this.parties = parties;
   }
 
-  /** Makes state folders with these settings, whose keys take little time to make of the passphrase. */
+  /**
+   * Creates a state folder with these settings for each party. The keystores use a cheap key derivation from
+   * the passphrase, to keep the tests fast.
+   */
   static async prepare(
     cwd: string,
     parties: readonly PartyName[],
@@ -71,17 +80,17 @@ export class DaemonProcesses {
     return join(this.stateOf(self), CONTROL_SOCKET);
   }
 
-  /** Settings for the next start of the daemon of `self`. */
+  /** Writes the settings that the daemon of `self` reads at its next start. */
   configure(self: PartyName, settings: object): void {
     writeFileSync(join(this.stateOf(self), SETTINGS_FILE), JSON.stringify(settings), { mode: 0o600 });
   }
 
-  /** Has `self` run another build from now on: the one that this launcher starts. */
+  /** Makes all later processes of `self` use another build, which `launcher` starts. */
   install(self: PartyName, launcher: string): void {
     this.#launchers.set(self, launcher);
   }
 
-  /** Starts any command of `self`, which goes through its daemon if that is up. */
+  /** Starts a command as `self`. The command goes through the party's daemon if that daemon is running. */
   command(self: PartyName, ...args: readonly string[]): Running {
     const running = startCommand([`--self=${self}`, ...args], this.#optionsOf(self));
     started.add(running);
@@ -89,7 +98,7 @@ export class DaemonProcesses {
     return running;
   }
 
-  /** Runs a command of `self` to its end. */
+  /** Runs a command as `self`, and waits until it exits. */
   run(self: PartyName, ...args: readonly string[]): Promise<Ended> {
     return runReused([`--self=${self}`, ...args], this.#optionsOf(self)) ?? this.command(self, ...args).ended;
   }
@@ -99,7 +108,7 @@ export class DaemonProcesses {
     return { cwd: this.cwd, env, storedPrimes: true, launcher: this.#launchers.get(self) };
   }
 
-  /** Starts the daemon of `self`; resolves when it serves. */
+  /** Starts the daemon of `self`, and waits until it accepts calls. */
   async start(self: PartyName, ...args: readonly string[]): Promise<void> {
     assert.ok(!this.#daemons.has(self), `the daemon of ${self} runs already`);
     const running = this.command(self, 'serve', '--json', '--timeout=5m', ...args);
@@ -110,28 +119,31 @@ export class DaemonProcesses {
     await running.prints(/"event":"serving"/);
   }
 
-  /** Starts those that do not run, with further arguments of each, and waits until all are linked. */
+  /**
+   * Starts all daemons that are not running, and waits until they are connected to each other. `more` returns
+   * extra arguments for each daemon.
+   */
   async startAll(more: (self: PartyName) => readonly string[] = () => []): Promise<void> {
     const missing = this.parties.filter((self) => !this.#daemons.has(self));
     await Promise.all(missing.map((self) => this.start(self, ...more(self))));
     await this.linked();
   }
 
-  /** The process of a daemon that runs. */
+  /** Returns the process of a running daemon. */
   at(self: PartyName): Running {
     const running = this.#daemons.get(self);
     assert.ok(running, `no daemon of ${self} runs`);
     return running;
   }
 
-  /** Ends the daemon of `self` at once, as the loss of its machine would. */
+  /** Kills the daemon of `self` without warning, as if its machine had failed. */
   async kill(self: PartyName): Promise<void> {
     const { child, ended } = this.at(self);
     child.kill('SIGKILL');
     await ended;
   }
 
-  /** Ends the daemon of `self` well; how it ended. */
+  /** Stops the daemon of `self` gracefully, and returns its exit status and output. */
   async stop(self: PartyName): Promise<Ended> {
     const { child, ended } = this.at(self);
     child.kill('SIGTERM');
@@ -142,7 +154,7 @@ export class DaemonProcesses {
     return await Promise.all([...this.#daemons.keys()].map((self) => this.stop(self)));
   }
 
-  /** Has the daemon of `self` carry out a command. Throws the error that it answers with. */
+  /** Runs a command through the control socket of `self`. Throws if the daemon answers with an error. */
   order<N extends CommandName>(
     self: PartyName,
     name: N,
@@ -151,7 +163,7 @@ export class DaemonProcesses {
     return runCommand({ socket: this.socketOf(self) }, name, params);
   }
 
-  /** The same for an operation, of whose progress `emit` hears. */
+  /** Requests an operation through the control socket of `self`. `emit` receives the progress events. */
   request<N extends OperationName>(
     self: PartyName,
     name: N,
@@ -165,12 +177,15 @@ export class DaemonProcesses {
     return this.order(self, 'status', {});
   }
 
-  /** What has not ended at `self`. */
+  /** Returns the open requests at `self`. */
   async requests(self: PartyName): Promise<readonly RequestDescription[]> {
     return (await this.order(self, 'requests', {})).requests;
   }
 
-  /** Waits until `self` has a link to each daemon that runs; by default, until all have. */
+  /**
+   * Waits until each of the given parties is connected to all running daemons. By default, waits for all
+   * running parties.
+   */
   async linked(...some: readonly PartyName[]): Promise<void> {
     for (const self of some.length > 0 ? some : this.#daemons.keys())
       await until(async () => {
@@ -179,7 +194,7 @@ export class DaemonProcesses {
       }, `${self} is linked to all daemons`);
   }
 
-  /** Waits for a request that needs the decision of `self`. */
+  /** Waits until a peer's request needs a decision at `self`, and returns that request. */
   waiting(self: PartyName): Promise<RequestDescription> {
     return until(
       async () => (await this.requests(self)).find(({ state, from }) => state === 'waiting' && from !== self),
@@ -187,7 +202,7 @@ export class DaemonProcesses {
     );
   }
 
-  /** Has all of `parties` approve what waits there. */
+  /** Approves the waiting request at each of `parties`. */
   async approve(parties: readonly PartyName[]): Promise<void> {
     for (const self of parties) {
       const { id } = await this.waiting(self);
@@ -195,7 +210,7 @@ export class DaemonProcesses {
     }
   }
 
-  /** Waits until nothing is under way at any daemon that runs. */
+  /** Waits until no running daemon has an open request. */
   async atRest(): Promise<void> {
     for (const self of this.#daemons.keys())
       await until(async () => (await this.requests(self)).length === 0, `all requests at ${self} have ended`);
@@ -209,7 +224,7 @@ export class DaemonProcesses {
       .map((line) => JSON.parse(line));
   }
 
-  /** What the audit logs of all parties say together. */
+  /** Verifies the audit logs of all parties together. */
   verifyLogs(): Promise<AuditVerification> {
     return verifyLogs(this.parties.map((self) => this.#logOf(self)).filter(existsSync));
   }
@@ -219,7 +234,7 @@ export class DaemonProcesses {
   }
 }
 
-/** The result of a process with `--json`, which must have ended well. */
+/** Returns the result that a process with `--json` has printed. Asserts that the process has succeeded. */
 export function resultIn({ status, stdout, stderr }: Ended): PrintedResult {
   assert.equal(status, 0, stderr);
   const last = eventsIn(stdout).at(-1);
@@ -227,14 +242,14 @@ export function resultIn({ status, stdout, stderr }: Ended): PrintedResult {
   return last;
 }
 
-/** The error that a process with `--json` must have ended with. */
+/** Returns the error that a process with `--json` has printed. Asserts that this was its last event. */
 export function errorIn({ stdout, stderr }: Ended): ErrorEvent {
   const last = eventsIn(stdout).at(-1);
   assert.ok(last?.event === 'error', stdout + stderr);
   return last;
 }
 
-/** Checks by OpenSSL that the result of a daemon or a command holds a signature of `message`, in DER. */
+/** Uses OpenSSL to check that the result of a daemon or a command contains a DER signature of `message`. */
 export function assertSigned(result: OperationResult | PrintedResult, message: string): void {
   const [signature] = result.signatures ?? [];
   const der = signature && ('der' in signature ? signature.der : signature.signature);

@@ -1,4 +1,7 @@
-/** Daemons in memory: parties with key stores and audit logs on disk, over a network in memory. */
+/**
+ * In-memory daemons. They run in the test's process and use an in-memory network, but have real keystores and
+ * audit logs on disk.
+ */
 import '../network/openapi.js';
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
@@ -49,41 +52,41 @@ export interface TestDaemon {
   readonly context: DaemonContext;
   readonly keystore: Keystore;
   readonly clients: Clients;
-  /** Requests that wait for people, where the approval policy decides. */
+  /** The requests that wait for a manual decision. The approval policy adds its requests here. */
   readonly waiting: ManualApprovals;
   readonly audit: AuditLog;
   readonly journal: Journal;
-  /** What it has told its user, and why it could not go on. */
+  /** The events that the daemon has emitted. `faults` has its fatal errors. */
   readonly events: PartyEvent[];
   readonly faults: MpcError[];
   readonly end: AbortController;
 }
 
 export interface DaemonSettings {
-  /** Default: approves everything. */
+  /** Decides on requests. The default approves everything. */
   readonly approval?: Approval;
-  /** Default: none. */
+  /** The number of presignatures to keep ready. The default is 0. */
   readonly presignatures?: number;
   readonly requestTimeoutMillis?: number;
   /**
-   * Whether the daemon takes up the lasting requests of its journal, as `serve` does. Default: the test takes
-   * them up.
+   * Whether the daemon resumes the durable requests in its journal, as `serve` does. By default the test must
+   * resume them itself.
    */
   readonly resumes?: boolean;
-  /** Default: seven days. */
+  /** How long results are kept. The default is seven days. */
   readonly keepResultsMillis?: number;
-  /** Default: the system's. */
+  /** The default is the system clock. */
   readonly clock?: Clock | undefined;
-  /** Told the reason of each warning. */
+  /** Called with the reason of each warning. */
   readonly warned?: (reason: string) => void;
-  /** An approval policy to install. Where there is one, it decides in place of `approval`. */
+  /** An approval policy to install. If the daemon has an approval policy, `approval` is not used. */
   readonly policy?: string;
-  /** Whether the audit log records notes and facts. */
+  /** Whether the audit log records notes and decoded fields. */
   readonly facts?: boolean;
-  /** Default: refreshed shares are backed up nowhere. */
+  /** The backup settings. By default, refreshed shares are not backed up. */
   readonly backup?: BackupSettings;
   readonly refreshEveryMillis?: number;
-  /** Told of each request that begins to wait for people. */
+  /** Called for each request that starts to wait for approvers. */
   readonly waits?: WaitListener;
   /** A party that the cluster file of this daemon does not list. */
   readonly without?: PartyName;
@@ -93,20 +96,20 @@ const silent: TransportLogger = { debug() {}, info() {}, warn() {}, error() {} }
 
 export const always: Approval = async () => ({ decision: 'approved', by: 'rule' });
 
-/** Leaves every request undecided, until nobody waits for it any more. */
+/** An approval function that never decides. It throws when the request is aborted. */
 export const undecided: Approval = (_request, signal) =>
   new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
 
-/** There are no certificates in memory: each party has a fingerprint of its own all the same. */
+/** In-memory parties have no certificates, so each gets a fingerprint that is derived from its name. */
 const testFingerprint = (party: PartyName): string => toHex(messageDigest(new TextEncoder().encode(party)));
 
 export class Daemons {
   readonly homes: Homes;
   readonly #cluster: MemoryCluster;
-  /** Setting a party's entry replaces the certificate of its signatures. */
+  /** Set a party's entry to replace the certificate with which that party signs statements. */
   readonly certificates = new Map<PartyName, string>();
   readonly #running = new Map<PartyName, TestDaemon>();
-  /** Keeps this process alive, as the sockets of real daemons do. Timers of the clock do not. */
+  /** Keeps the process alive, as the sockets of real daemons do. The clock's timers do not keep it alive. */
   readonly #alive = setInterval(() => {}, 60_000);
 
   constructor(homes: Homes, intercept?: Intercept) {
@@ -124,7 +127,7 @@ export class Daemons {
     for (const self of this.homes.parties) await this.start(self, settings);
   }
 
-  /** Starts the daemon of `self`; those that run already and it find each other. */
+  /** Starts the daemon of `self`, and connects it to the daemons that are already running. */
   async start(self: PartyName, settings: DaemonSettings = {}): Promise<TestDaemon> {
     const { approval = always, presignatures = 0, requestTimeoutMillis = 60_000 } = settings;
     const { clock = systemClock, keepResultsMillis = 7 * 86_400_000 } = settings;
@@ -220,7 +223,7 @@ export class Daemons {
     };
     for (const [other, peer] of this.#running)
       setImmediate(() => {
-        // One of them may have been killed in the meantime.
+        // One of the two daemons may have been killed in the meantime.
         if (this.#running.get(self) !== started || this.#running.get(other) !== peer) return;
         started.daemon.linkUp(other);
         peer.daemon.linkUp(self);
@@ -230,7 +233,10 @@ export class Daemons {
     return started;
   }
 
-  /** Ends the daemon of `self` as a kill would: it writes and sends nothing more. The others learn of it. */
+  /**
+   * Simulates killing the daemon of `self`: it writes and sends nothing more. Its peers notice that the
+   * connection is lost.
+   */
   kill(self: PartyName): void {
     const { end, keystore, audit, journal, daemon } = this.at(self);
     this.#running.delete(self);
@@ -242,7 +248,7 @@ export class Daemons {
     daemon[Symbol.dispose]();
   }
 
-  /** The lines in the audit log of `self`, whose daemon may run or not. */
+  /** Returns the lines of the audit log of `self`. The daemon need not be running. */
   linesOf(self: PartyName): string[] {
     this.#running.get(self)?.journal.sync();
     this.#running.get(self)?.audit.sync();
@@ -251,7 +257,7 @@ export class Daemons {
       .slice(0, -1);
   }
 
-  /** Two parties lose each other, and find each other again. */
+  /** Breaks the connection between two parties, and then restores it. */
   async separate(one: PartyName, other: PartyName): Promise<void> {
     this.#cluster.separate(one, other);
     await new Promise(setImmediate);
@@ -259,13 +265,13 @@ export class Daemons {
     this.at(other).daemon.linkUp(one);
   }
 
-  /** All daemons learn that `peer`, which has none, is gone. */
+  /** Notifies all daemons that the connection to `peer` is lost. The daemon of `peer` must not be running. */
   async lose(peer: PartyName): Promise<void> {
     this.#cluster.lose(peer);
     await new Promise(setImmediate);
   }
 
-  /** These frames arrive all at once. */
+  /** Delivers these frames all at once. */
   deliver(from: PartyName, to: PartyName, ...frames: readonly Uint8Array[]): void {
     this.#cluster.deliver(from, to, ...frames);
   }
@@ -282,7 +288,7 @@ export class Daemons {
   }
 }
 
-/** As many sets of daemons as a test file wants, each with copies of the shares of one key. */
+/** Generates one key, and creates any number of clusters that each have copies of its shares. */
 export class DaemonsWithKey implements Disposable {
   readonly #homes: Homes;
   readonly #generated: Promise<Sharing>;
@@ -295,7 +301,8 @@ export class DaemonsWithKey implements Disposable {
     this.#generated = this.#homes
       .command(({ keys, work }) => keys.generate(work, 'keygen'))
       .then((outcomes) => valuesOf(outcomes)[0]!);
-    // A run of some tests only may end before an unused key is made. `make` throws every other failure.
+    // If only some tests are run, they may finish before an unused key has been generated, so ignore the
+    // error here. `make` still throws it to any test that needs the key.
     this.#generated.catch(() => {});
   }
 
@@ -314,22 +321,25 @@ export class DaemonsWithKey implements Disposable {
 
 const curve = curveByName('P-256');
 
-/** A caller who does not listen. */
+/** Returns a caller that ignores all events. */
 export const nobody = (signal: AbortSignal = new AbortController().signal): RequestCaller => ({
   emit: () => {},
   signal,
 });
 
 /**
- * What a signing tells before it gives out this party's shares, for tests that put something else in its
- * place.
+ * Returns the details that a signing passes to the gate before it releases this party's partial signatures.
+ * For tests that replace the real signing.
  */
 export const shareFacts = ({ keyId }: Sharing, { quorum, receivers }: SignRequest): SigningDetails => ({
   ...{ keyId, epoch: 0, quorum, receivers },
   ...{ digests: [], presignatures: [] },
 });
 
-/** A request that alice and bob sign something for alice, unless `more` says otherwise. */
+/**
+ * Returns a request in which alice and bob sign random bytes, and alice receives the signature. `more`
+ * overrides its fields.
+ */
 export const signContent = ({ keyId }: Sharing, more: Partial<SignRequest> = {}): SignRequest => ({
   operation: 'sign',
   nonce: newNonce({ clock: systemClock, random: randomBytes }),
@@ -360,7 +370,7 @@ export interface Signed {
   readonly signatures?: OperationOutcome['signatures'];
 }
 
-/** `initiator` asks for a signature by alice and bob, unless `options` say otherwise, and receives it. */
+/** Requests a signature at `initiator`, which also receives it. The default quorum is alice and bob. */
 export async function ask(
   daemons: Daemons,
   initiator: PartyName,
@@ -375,7 +385,9 @@ export async function ask(
 export const assertSigned = (sharing: Sharing, { message, signatures }: Signed): void =>
   assertSignature(sharing, message, signatures?.[0]?.der);
 
-/** Once all daemons are at rest, their audit logs are sound, and agree. */
+/**
+ * Waits until the daemons are idle, and asserts that their audit logs are valid and agree with each other.
+ */
 export async function assertAgreement({ homes }: Daemons): Promise<void> {
   await settled();
   const logs = homes.parties.map((self) => join(homes.folderOf(self), AUDIT_FILE));
@@ -383,7 +395,7 @@ export async function assertAgreement({ homes }: Daemons): Promise<void> {
   assert.deepEqual(verdict.faults, []);
 }
 
-/** The records in a party's log, or those of one kind. */
+/** Returns the lines of a party's audit log, optionally only those of one event type. */
 export function recordsOf(daemons: Daemons, self: PartyName, event?: string): string[] {
   const lines = daemons.linesOf(self);
   return event === undefined ? lines : lines.filter((line) => line.includes(`"event":"${event}"`));
@@ -399,11 +411,11 @@ export const failure = (result: Promise<unknown>): Promise<MpcError> =>
 export const runs = ({ self, context }: TestDaemon): Promise<boolean> =>
   until(() => context.running.list().length > 0, `an operation of ${self}`);
 
-/** Waits until so many requests of peers are open at this daemon. */
+/** Waits until exactly `count` requests from peers are open at this daemon. */
 export const hasRequests = ({ self, daemon }: TestDaemon, count: number): Promise<boolean> =>
   until(() => daemon.participant.list().length === count, `${count} requests at ${self}`);
 
-/** Waits until this daemon has so many presignatures of a kind. */
+/** Waits until this daemon has exactly `count` presignatures for the given key and quorum. */
 export const hasPresignatures = (
   { self, context }: TestDaemon,
   kind: PresignatureTarget,

@@ -1,6 +1,6 @@
 /**
- * Two daemons in memory for tests of lasting requests: alice asks, bob decides when the test says so, and
- * alice's files can be set back.
+ * Two in-memory daemons for tests of durable requests. alice is the initiator, and bob decides when the test
+ * tells him to. The test can roll alice's files back.
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -33,13 +33,13 @@ export const paramsOf = (message: string, more: object = {}): CallParams => ({
   ...more,
 });
 
-/** How long a client waits before it is told to come back. */
+/** How long a client's call waits before the daemon tells the client to ask again later. */
 const ANSWER_MILLIS = 10_000;
 
 export class DurablePair {
-  /** How far alice's time of day is ahead. */
+  /** How far alice's clock is ahead of the system clock, in milliseconds. */
   ahead = 0;
-  /** Whether alice tells her clients at once to come back. */
+  /** Whether alice tells her clients immediately to ask again later. */
   isImpatient = false;
   #decision: Decision | undefined;
   readonly #decided = new Condition();
@@ -53,12 +53,12 @@ export class DurablePair {
 
   private constructor(
     readonly daemons: Daemons,
-    /** The id of the one key. */
+    /** The id of the cluster's key. */
     readonly key: string,
     private readonly settings: DaemonSettings,
   ) {}
 
-  /** `settings` are those of alice. Bob decides nothing yet. */
+  /** Starts both daemons. `settings` apply to alice. At first, bob lets every request wait. */
   static async of(shared: DaemonsWithKey, settings: DaemonSettings = {}): Promise<DurablePair> {
     const { daemons, sharing } = await shared.make();
     const pair = new DurablePair(daemons, printId(sharing.keyId), settings);
@@ -75,12 +75,12 @@ export class DurablePair {
     return this.daemons.at('bob');
   }
 
-  /** What the endpoints for clients have of the alice that runs. */
+  /** The context that client endpoints need, for alice's current daemon. */
   get context(): ClientsContext {
     return this.#clients;
   }
 
-  /** Bob decides so on all requests, also on later ones. Without a decision he lets them wait. */
+  /** Sets bob's decision on all waiting and future requests. With undefined, bob lets requests wait. */
   decide(decision: Decision | undefined): void {
     this.#decision = decision;
     this.#decided.changed();
@@ -107,7 +107,10 @@ export class DurablePair {
     this.#clients = { service, requests: new ClientRequests(clock), announcements: new Announcements(clock) };
   }
 
-  /** Kills alice when her files are written, has `meanwhile` change them, and starts her again. */
+  /**
+   * Waits until alice's files are synced, and kills her daemon. Then calls `meanwhile`, which may change the
+   * files, and starts the daemon again.
+   */
   async restart(meanwhile: () => void = () => {}, more?: DaemonSettings): Promise<void> {
     await this.alice.context.synced();
     this.daemons.kill('alice');
@@ -115,7 +118,7 @@ export class DurablePair {
     await this.start(more);
   }
 
-  /** An order of alice's operator. */
+  /** Submits an API call as alice's operator. */
   ask<N extends OperationName = 'sign'>(
     params: object,
     name = 'sign' as N,
@@ -124,7 +127,7 @@ export class DurablePair {
     return this.#clients.service.ask(name, params, { ...nobody(signal), authorise: (whole) => whole });
   }
 
-  /** The id of a detached order of alice's operator. */
+  /** Submits a detached API call as alice's operator, and returns the request's id. */
   async detach(params: object, name: OperationName = 'sign'): Promise<string> {
     return (await this.ask({ ...params, detach: true }, name)).id;
   }
@@ -135,7 +138,7 @@ export class DurablePair {
     return this.run('request-state', { id, ...more }, nobody());
   }
 
-  /** Waits for the end of a request. */
+  /** Waits until a request reaches its final state. */
   endOf(id: string): Promise<CommandResult<'request-state'>> {
     return this.stateOf(id, { wait: 60_000 });
   }
@@ -148,18 +151,21 @@ export class DurablePair {
     return new ClientSession(this.#clients, this.alice.clients.withId(accessKeyId)!);
   }
 
-  /** The records in alice's log: those about the request `id`, or all. */
+  /** Returns the records in alice's audit log. If `id` is given, returns only those of that request. */
   records(id?: string): AuditRecord[] {
     const records = this.daemons.linesOf('alice').map((line): AuditRecord => JSON.parse(line));
     return records.filter((record) => id === undefined || ('id' in record && record.id === id));
   }
 
-  /** How many requests alice has made. */
+  /** The number of requests in alice's audit log. */
   get made(): number {
     return this.records().filter(({ event }) => event === 'requested').length;
   }
 
-  /** Drops the first record of that kind from alice's log, and all later ones. Alice must not run. */
+  /**
+   * Truncates alice's audit log just before the first record of this event type. Her daemon must not be
+   * running.
+   */
   cutLog(event: AuditRecord['event']): void {
     const lines = this.daemons.linesOf('alice');
     const at = lines.findIndex((line) => line.includes(`"event":"${event}"`));
@@ -167,7 +173,7 @@ export class DurablePair {
     writeFileSync(join(this.#folder, AUDIT_FILE), `${lines.slice(0, at).join('\n')}\n`);
   }
 
-  /** Returns a function that sets alice's journal back to what it is now. */
+  /** Takes a snapshot of alice's journal, and returns a function that restores the snapshot. */
   copyJournal(): () => void {
     const paths = (): string[] =>
       readdirSync(this.#folder)

@@ -1,8 +1,11 @@
-/** Steps in at a daemon's gate. */
+/** Hooks that let a test intervene at a daemon's gate. */
 import type { CountedSpend } from '#src/approvals/spending.js';
 import type { TestDaemon } from './daemons.js';
 
-/** Runs `instead` where the gate would count the amounts, just before its records. */
+/**
+ * Calls `instead` when the gate would add the amounts to the spend totals, just before it writes its audit
+ * records.
+ */
 export function atCounting(
   { context: { policyApprovals } }: TestDaemon,
   instead: (count: () => CountedSpend) => CountedSpend,
@@ -14,7 +17,7 @@ export function atCounting(
   };
 }
 
-/** Calls `act` once, when the next attempt has passed the checks before its session. */
+/** Calls `act` once, after the next attempt has passed its checks and before its session starts. */
 export function atSessionStart({ context }: TestDaemon, act: () => unknown): void {
   const { during } = context;
   const once: typeof during = async (...given) => {

@@ -1,6 +1,6 @@
 /**
- * Daemons that hold a key of any two of alice, bob and charlie, for tests in which bob is dishonest. Dave has
- * no share.
+ * Daemons for tests in which bob is dishonest. alice, bob and charlie hold a 2-of-3 key, and dave has no
+ * share.
  */
 import { randomBytes } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
@@ -29,12 +29,12 @@ export const WITHOUT_BOB = { lost: ['bob'], policy: { and: HONEST } };
 
 export class Holders {
   readonly daemons: Daemons;
-  /** Frames that arrive in the place of one. Undefined: it arrives as it is. */
+  /** Returns the frames to deliver instead of this frame, or undefined to deliver it unchanged. */
   rule: (from: PartyName, to: PartyName, frame: Frame) => readonly Uint8Array[] | undefined = () => undefined;
 
   constructor(
     homes: Homes,
-    /** The first of the key. */
+    /** The key's first sharing. */
     readonly sharing: Sharing,
   ) {
     this.daemons = new Daemons(homes, (from, to, bytes) => this.rule(from, to, decodeFrame(bytes)));
@@ -48,7 +48,10 @@ export class Holders {
     return this.at(self).keystore.key(this.sharing.keyId);
   }
 
-  /** The epochs of the shares of `self`; `?` marks those that it has not seen confirmed. */
+  /**
+   * Returns the epochs of the shares of `self`. A `?` marks each sharing whose confirmation this party has
+   * not seen.
+   */
   epochs(self: PartyName): string {
     const sharings = this.key(self)?.sharings ?? [];
     return sharings.map(({ sharing, confirmed }) => `${sharing.epoch}${confirmed ? '' : '?'}`).join(' ');
@@ -64,7 +67,7 @@ export class Holders {
     return operationOf(name).requestOf(params, { ...this.at(self).context, client: undefined });
   }
 
-  /** Carries out a request, and waits until it is over at all who run. */
+  /** Runs a request, and waits until it has finished at all running daemons. */
   async run(self: PartyName, content: OperationRequest, signal?: AbortSignal): Promise<OperationOutcome> {
     try {
       return await this.at(self).daemon.ask(content, nobody(signal));
@@ -91,7 +94,8 @@ export class Holders {
   }
 
   /**
-   * Bob keeps his message of a round from some parties, and goes away when his request has got far enough.
+   * Starts a request at bob, and drops bob's message of `round` to the parties in `from`. Kills bob as soon
+   * as `isFarEnough` returns true.
    */
   async cutOff(
     content: OperationRequest,
@@ -113,12 +117,15 @@ export class Holders {
     this.rule = () => undefined;
   }
 
-  /** Bob answers no question for a confirmation. */
+  /** Makes bob ignore every request for a confirmation. */
   keepConfirmations(): void {
     this.at('bob').daemon.confirmations.asked = () => {};
   }
 
-  /** What an attempt leaves at `parties` that was cut off when they had stored their shares. */
+  /**
+   * Simulates an attempt that was interrupted just after `parties` had stored their new shares. Returns the
+   * unconfirmed sharing.
+   */
   attempt(epoch: number, parties: readonly PartyName[] = HOLDERS): Sharing {
     const { keyId, shid, history } = this.sharing;
     const sharing = makeSharing({ ...this.sharing, epoch }, { ...history!, sid: randomBytes(32) });
@@ -142,7 +149,7 @@ export class Holders {
   }
 }
 
-/** As many sets of holders as a test file wants, each with copies of the shares of one key. */
+/** Generates one key, and creates any number of {@link Holders} that each have copies of its shares. */
 export class HoldersOfKey implements Disposable {
   readonly #homes = new Homes([...HOLDERS, 'dave'], {
     curve: curveByName('P-256'),

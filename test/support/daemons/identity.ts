@@ -7,10 +7,16 @@ import type { PartyIdentity, PartySignature } from '#src/network/party-signature
 const signatureOf = (party: string, certificate: string, digest: Uint8Array): string =>
   toHex(hash('test party signature', [party, certificate, digest]));
 
-/** The entry of `certificates` that names the cluster's CA, if that is not the first one. */
+/**
+ * The name of the entry in `certificates` that identifies the cluster's CA. The entry exists only if the
+ * first CA has been replaced.
+ */
 export const AUTHORITY = 'the CA';
 
-/** `certificates` names the current certificate of each party that has replaced its first one. */
+/**
+ * Returns the identity of `self`. `certificates` has the current certificate of each party that has replaced
+ * its first one.
+ */
 export function testIdentity(
   self: string,
   certificates: ReadonlyMap<string, string> = new Map(),
@@ -31,6 +37,6 @@ export function testIdentity(
   };
 }
 
-/** The gate records of these parties for the request `id`, with their first certificates. */
+/** Returns the gate records of these parties for the request `id`, signed with their first certificates. */
 export const gateRecordsOf = (id: string, ...parties: string[]): PartySignature[] =>
   parties.map((party) => testIdentity(party).sign(gateDigest(id)));

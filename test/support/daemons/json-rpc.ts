@@ -1,6 +1,6 @@
 /**
- * Alice's endpoint for JSON-RPC, in memory: a key for Ethereum, a node that the test controls, and bob, who
- * decides on each request.
+ * The JSON-RPC endpoint of an in-memory daemon, alice. The fixture has an Ethereum key, a node that the test
+ * controls, and a peer, bob, who decides on each request.
  */
 import assert from 'node:assert/strict';
 import type { IncomingMessage } from 'node:http';
@@ -19,7 +19,7 @@ import { until } from '../until.js';
 import { DaemonsWithKey } from './daemons.js';
 import { APPROVED, DurablePair } from './durable.js';
 
-/** The chain with a node, and one without. */
+/** The ids of a chain that has a configured node, and of a chain that has none. */
 export const [CHAIN, BARE_CHAIN] = [1, 10];
 export const PAYEE = `0x${'35'.repeat(20)}`;
 export const REJECTED: Decision = { decision: 'rejected', by: 'user', reason: 'not this month' };
@@ -35,21 +35,21 @@ export interface Answer {
 }
 
 export interface Way {
-  /** What follows `/v1/ethereum/`. */
+  /** The part of the URL after `/v1/ethereum/`. */
   readonly at?: string | undefined;
-  /** The id of a request, for `DELETE /v1/requests/ID` in the place of a call. */
+  /** A request id. If it is set, `DELETE /v1/requests/ID` is sent instead of the JSON-RPC call. */
   readonly withdraws?: string | undefined;
   readonly client?: Client;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
-  /** Whether the caller closes its connection as soon as its call has left. */
+  /** Whether the caller closes its connection as soon as it has sent the call. */
   readonly hangsUp?: boolean;
 }
 
 export class JsonRpcEndpoint {
-  /** What the daemon has logged. */
+  /** The endpoint's access log entries and warnings. */
   readonly logged: string[] = [];
-  /** Bob's decision on new requests. Without one, they wait for {@link decide}. */
+  /** bob's decision on new requests. If it is undefined, they wait for {@link decide}. */
   decision: Decision | undefined = APPROVED;
   client!: Client;
   #server!: HttpServer;
@@ -87,7 +87,7 @@ export class JsonRpcEndpoint {
     return endpoint;
   }
 
-  /** Opens the endpoint of the alice that runs, in the place of the earlier one. */
+  /** Closes the previous endpoint, and opens one for alice's current daemon. */
   async serve(tls = true, limits: Partial<ApiLimits> = {}): Promise<void> {
     await this.#server?.close();
     this.#server = await serveApplications({
@@ -109,8 +109,8 @@ export class JsonRpcEndpoint {
   }
 
   /**
-   * From now on the durations of alice's calls depend only on `pair.ahead`, and not on the load of the
-   * machine.
+   * Stops alice's monotonic clock. The durations of her calls then depend only on `pair.ahead`, and not on
+   * the machine's load.
    */
   holdTime(): void {
     const { clock } = this.pair.alice.context;
@@ -119,8 +119,8 @@ export class JsonRpcEndpoint {
   }
 
   /**
-   * Makes a call of `eth_sendTransaction` or `eth_signTransaction`. `arrived` resolves when alice has begun
-   * to answer it.
+   * Runs `call`, which must call `eth_sendTransaction` or `eth_signTransaction`. `arrived` resolves when
+   * alice has started to handle that call.
    */
   arrival<T>(call: () => Promise<T>): { readonly answer: Promise<T>; readonly arrived: Promise<unknown> } {
     const ordering = mock.method(Transactions.prototype, 'submit');
@@ -134,7 +134,10 @@ export class JsonRpcEndpoint {
     return this.#server.port;
   }
 
-  /** How many requests of HTTP the endpoint has answered, also to callers that have gone. */
+  /**
+   * The number of HTTP requests that the endpoint has answered, including those whose caller had
+   * disconnected.
+   */
   get answered(): number {
     return this.logged.filter((line) => line.includes('"status"')).length;
   }
@@ -144,7 +147,7 @@ export class JsonRpcEndpoint {
     return { status: response.statusCode!, text: (await response.toArray()).join('') };
   }
 
-  /** The answer, of which nothing is read yet. */
+  /** Sends an HTTP request, and returns the response without reading its body. */
   begin(body: string, way: Way = {}): Promise<IncomingMessage> {
     const { at = String(CHAIN), client = this.client, signal, withdraws } = way;
     const [method, path] = withdraws
@@ -170,7 +173,7 @@ export class JsonRpcEndpoint {
     return result!;
   }
 
-  /** A derived key that has sent nothing, and the end of the URL at which it is an account. */
+  /** Returns the address of an unused derived key, and the URL suffix at which that address is an account. */
   async newAccount(): Promise<{ readonly from: string; readonly at: string }> {
     this.#accounts += 1;
     const at = `${CHAIN}?path=0/${this.#accounts}`;
@@ -184,7 +187,9 @@ export class JsonRpcEndpoint {
       .map(({ id }) => id);
   }
 
-  /** {@link openNow}, once there are so many and bob has them. */
+  /**
+   * Waits until alice has exactly `count` open requests and all of them wait at bob. Returns {@link openNow}.
+   */
   open(count: number): Promise<string[]> {
     return until(async () => {
       const ids = this.openNow;

@@ -6,8 +6,8 @@ import { until } from '../until.js';
 import { type DaemonProcesses, resultIn } from './daemon-processes.js';
 
 /**
- * The recovery key is in the files `safe.pem` and `safe.pub.pem`. Returns when the daemon has the key's name
- * again.
+ * Backs up a key at `self`, deletes the key's files, and recovers the share. The recovery key must be in
+ * `safe.pem` and `safe.pub.pem`. Returns when the restarted daemon knows the key's name again.
  */
 export async function loseAndRecover(daemons: DaemonProcesses, self: string, keyId: string): Promise<void> {
   const file = `lost-${keyId}.backup`;

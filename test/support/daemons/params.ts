@@ -1,4 +1,4 @@
-/** Orders to daemons in memory, as the control socket takes them. */
+/** Passes API calls to in-memory daemons, in the format of the control socket. */
 import { handleCall } from '#src/endpoints/control/calls.js';
 import type { ServiceParts, User } from '#src/service/parts.js';
 import { Service } from '#src/service/service.js';

@@ -17,7 +17,10 @@ export interface Replacement {
   readonly trust?: readonly PartyName[];
 }
 
-/** The daemon is not started. */
+/**
+ * Kills the party's daemon, deletes its state folder, and recovers into a new one. Does not start the daemon
+ * again.
+ */
 export async function replaceMachine(
   daemons: Daemons,
   party: PartyName,

@@ -1,4 +1,4 @@
-/** Lasting payments among daemons in memory, which a test can kill at any frame. */
+/** Runs durable payments among in-memory daemons. A test can kill a daemon at any frame. */
 import assert from 'node:assert/strict';
 import { setImmediate as turn } from 'node:timers/promises';
 import { z } from 'zod';
@@ -29,7 +29,10 @@ const REFRESH = { name: 'refresh', operation: 'refresh', approvals: 0 };
 
 export const REQUEST_MILLIS = 3_600_000;
 
-/** Pauses pass in a moment. Waits for absent parties and expiries pass only when the test says so. */
+/**
+ * A clock on which short pauses run 100 times faster. Longer timers, such as expiries and waits for absent
+ * parties, fire only when the test advances the clock.
+ */
 class HastyClock extends TestClock {
   override now(): Date {
     return new Date(Date.now() + super.millis());
@@ -54,7 +57,7 @@ export interface Sent {
 export const nameOf = ({ frame }: Sent): string =>
   frame.kind === 'round' ? frame.round : frame.kind === 'control' ? frame.subject : frame.kind;
 
-/** Chooses the frames of `from` of that name. */
+/** Returns a predicate that matches the frames that `from` sends with this {@link nameOf}. */
 export const sends =
   (from: PartyName, name: string) =>
   (sent: Sent): boolean =>
@@ -62,11 +65,11 @@ export const sends =
 
 export const SHARE = 'partial signature';
 
-/** One coin that alice pays. */
+/** A payment of one coin, requested at alice. */
 export interface Payment {
   readonly id: string;
   readonly content: SignRequest;
-  /** What alice's daemons have told their caller. */
+  /** The results that alice's daemon has reported to the caller, across all its restarts. */
   readonly ends: RequestEnd[];
 }
 
@@ -74,9 +77,9 @@ export class Payments implements Disposable {
   readonly daemons: Daemons;
   readonly sharing: Sharing;
   readonly clock = new HastyClock();
-  /** The frames that have left their senders. */
+  /** The frames that have been sent and not dropped. */
   sent: Sent[] = [];
-  /** Gives what arrives in the place of a frame, or `undefined` for the frame itself. */
+  /** Returns the frames to deliver instead of this frame, or undefined to deliver it unchanged. */
   trap: (sent: Sent) => readonly Uint8Array[] | undefined = () => undefined;
   readonly #threshold: number;
   readonly #coin: Coin;
@@ -95,7 +98,10 @@ export class Payments implements Disposable {
     });
   }
 
-  /** Starts the daemon of `self`. That of alice takes up those of `payments` that its log has open. */
+  /**
+   * Starts the daemon of `self`. If that is alice, she resumes those of `payments` that are still open in her
+   * audit log.
+   */
   async start(self: PartyName, ...payments: readonly Payment[]): Promise<void> {
     await turn();
     const settings = {
@@ -110,7 +116,9 @@ export class Payments implements Disposable {
       if (audit.unfinished().has(payment.id)) await this.#ask(payment, { isResumed: true });
   }
 
-  /** A payment that the first parties are proposed for. */
+  /**
+   * Builds a payment without submitting it. The proposed quorum consists of the first parties of the cluster.
+   */
   payment(receiver = 'alice'): Payment {
     const quorum = this.daemons.homes.parties.slice(0, this.#threshold);
     const message = this.#coin.payment(this.sharing.publicKey.toUncompressed(), '1');
@@ -129,8 +137,8 @@ export class Payments implements Disposable {
   }
 
   /**
-   * Kills `victim` at the next frame that `isIt`. A frame of the victim does not leave, and one to the victim
-   * does not arrive.
+   * Kills `victim` at the next frame that matches `isIt`. If the victim is that frame's sender or receiver,
+   * the frame is lost.
    */
   killAt(victim: PartyName, isIt: (sent: Sent) => boolean): Promise<boolean> {
     let isKilled = false;
@@ -143,12 +151,12 @@ export class Payments implements Disposable {
     return until(() => isKilled, `the moment to kill ${victim}`);
   }
 
-  /** Waits until alice has told an end of the payment. */
+  /** Waits until alice has reported a result of the payment. */
   end({ ends }: Payment): Promise<RequestEnd> {
     return until(() => ends.at(-1), 'the end of the payment');
   }
 
-  /** Waits until no request is open at these parties, and no share is stored. */
+  /** Waits until these parties have no open request and no stored partial signature. */
   async rest(parties = this.daemons.homes.parties): Promise<void> {
     for (const self of parties) {
       const { audit, faults } = this.daemons.at(self);
@@ -166,7 +174,9 @@ export class Payments implements Disposable {
     return this.daemons.linesOf(self).flatMap((line) => (line.includes(id) ? [JSON.parse(line)] : []));
   }
 
-  /** For each party: `signing` as often as its log has it, and the last record. */
+  /**
+   * Summarises the payment's audit records at each party: every `signing` event, followed by the last event.
+   */
   logs(payment: Payment): string[] {
     return this.daemons.homes.parties.map((self) =>
       this.recordsAt(self, payment)
@@ -176,7 +186,7 @@ export class Payments implements Disposable {
     );
   }
 
-  /** The sum of each party, as its disk has it. */
+  /** Returns each party's spend total, as stored on its disk. */
   sums(): number[] {
     return this.daemons.homes.parties.map((self) => {
       const { policy } = this.daemons.at(self).context.policyApprovals.file;
@@ -185,15 +195,15 @@ export class Payments implements Disposable {
     });
   }
 
-  /** The different shares that have left `self`. */
+  /** Returns the distinct partial signatures that `self` has sent. */
   sharesOf(self: PartyName): Set<string> {
     const frames = this.sent.filter(sends(self, SHARE)).map(({ frame }) => frame);
     return new Set(frames.flatMap((frame) => (frame.kind === 'round' ? [toHex(frame.direct!)] : [])));
   }
 
   /**
-   * Checks that the caller and the logs know one signature, which is valid. Returns the parties whose logs
-   * have it.
+   * Asserts that the caller's results and the audit logs together contain exactly one signature, and that it
+   * is valid. Returns the parties whose logs contain it.
    */
   assertOneSignature(payment: Payment): PartyName[] {
     const { content, ends } = payment;
@@ -230,8 +240,8 @@ export class Payments implements Disposable {
 }
 
 /**
- * Makes sets of running daemons, each with copies of the shares of one key. Any `threshold` of `parties` can
- * sign.
+ * Generates one key, and creates any number of running clusters that each have copies of its shares. Any
+ * `threshold` of `parties` can sign.
  */
 export class PaymentsWithKey implements Disposable {
   readonly curve: CoinCurve;

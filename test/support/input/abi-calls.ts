@@ -1,5 +1,5 @@
 /**
- * Calls of contracts for tests of the reader: a catalog, transactions that viem encodes, and random functions
+ * Contract calls for tests of the decoder: a catalog, transactions that viem encodes, and random functions
  * with arguments.
  */
 import assert from 'node:assert/strict';
@@ -34,14 +34,14 @@ export const TOKENS = [
   { chain: 1, address: WETH, symbol: 'WETH', decimals: 18 },
 ];
 
-/** A context with the catalog of a file, which must be sound. */
+/** Returns a decoder context with the catalog from `file`. Asserts that the catalog is valid. */
 export function contextWith(file: object): DecoderContext {
   const catalog = z.strictObject(catalogShape()).parse(file);
   assert.deepEqual([...catalogProblems(catalog)], []);
   return { key: keyOn('secp256k1'), ...catalog };
 }
 
-/** {@link TOKENS}, and a contract named Vault with these functions. */
+/** Returns a decoder context that lists {@link TOKENS}, and a contract named Vault with these functions. */
 export const vaultWith = (...functions: readonly unknown[]): DecoderContext =>
   contextWith({ tokens: TOKENS, contracts: [{ chain: 1, address: VAULT, name: 'Vault', functions }] });
 
@@ -69,7 +69,7 @@ export const transactionOf = ({
 export const readSent = (sent: Sent, context: DecoderContext): Promise<DecodedMessage> =>
   decodeMessage('ethereum', transactionOf(sent), context);
 
-/** The fields of the call alone, as lines. */
+/** Returns the decoded fields of the call as lines, without the fields of the enclosing transaction. */
 export const callLines = ({ fields }: DecodedMessage): readonly string[] =>
   fields
     .slice(
@@ -78,7 +78,7 @@ export const callLines = ({ fields }: DecodedMessage): readonly string[] =>
     )
     .map(({ name, value }) => `${name}: ${value}`);
 
-/** A type of the ABI, as a declaration and as viem takes it, and its values. */
+/** An ABI type: its declaration, its description for viem, and a generator of its values. */
 interface RandomType {
   readonly text: string;
   readonly parameter: AbiParameter;
@@ -143,7 +143,7 @@ export interface RandomCall {
   readonly declaration: string;
   readonly inputs: readonly AbiParameter[];
   readonly args: readonly unknown[];
-  /** As viem encodes the call. */
+  /** The call data, encoded by viem. */
   readonly data: Hex;
 }
 

@@ -1,4 +1,4 @@
-/** Attestations and tokens for tests. All are the same in each run. */
+/** Attestations and JWTs for tests. They are deterministic. */
 export const IN_TOTO = 'application/vnd.in-toto+json';
 export const PROVENANCE = 'https://slsa.dev/provenance/v1';
 export const SHA256 = 'ab'.repeat(32);
@@ -14,7 +14,10 @@ export const statement = (changes: object = {}): object => ({
 const bytesOf = (value: unknown): Buffer =>
   Buffer.from(typeof value === 'string' || value instanceof Uint8Array ? value : JSON.stringify(value));
 
-/** What DSSE signs of a payload, which is bytes, a text, or a value for JSON. */
+/**
+ * Returns the bytes that DSSE signs for a payload. The payload can be bytes, a string, or a value to encode
+ * as JSON.
+ */
 export function pae(payload: unknown, type = IN_TOTO): Uint8Array {
   const bytes = bytesOf(payload);
   return new Uint8Array(
@@ -22,7 +25,7 @@ export function pae(payload: unknown, type = IN_TOTO): Uint8Array {
   );
 }
 
-/** What is signed of a token. */
+/** Returns the signing input of a JWT. */
 export const signingInput = (header: object, claims: unknown = { iss: 'shop' }): Uint8Array =>
   new TextEncoder().encode(
     [{ alg: 'ES256', ...header }, claims].map((part) => bytesOf(part).toString('base64url')).join('.'),

@@ -1,4 +1,4 @@
-/** Certificates and requests that the real openssl makes of a few lines of its settings. */
+/** Certificates and CSRs that the real openssl creates from a few lines of configuration. */
 import { execFileSync } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 writeFileSync(join(folder, 'key.pem'), privateKey.export({ type: 'pkcs8', format: 'pem' }));
 const secret = bytesToBigint(Buffer.from(privateKey.export({ format: 'jwk' }).d!, 'base64url'));
 
-/** The key that has signed them all. */
+/** A decoder context with the key that signs all certificates and CSRs of this file. */
 export const context: DecoderContext = { key: keyOn('P-256', secret) };
 
 function signedPart(config: string, args: readonly string[]): Uint8Array {
@@ -28,14 +28,15 @@ function signedPart(config: string, args: readonly string[]): Uint8Array {
 }
 
 /**
- * The content of a certificate for 30 days. `lines` are its extensions, and may go on with further sections.
+ * Returns the signed part of a certificate that is valid for 30 days. `lines` are its extensions, optionally
+ * followed by more sections of OpenSSL configuration.
  */
 export const issued = (subject: string, lines: readonly string[], mask = 'utf8only'): Uint8Array =>
   signedPart(['[req]', 'distinguished_name=dn', `string_mask=${mask}`, '[dn]', '[it]', ...lines].join('\n'), [
     ...['-x509', '-days', '30', '-set_serial', '7', '-extensions', 'it', '-multivalue-rdn', '-subj', subject],
   ]);
 
-/** The content of a request for `a.example.com`. */
+/** Returns the signed part of a CSR for `a.example.com`. */
 export const asked = (attributes: readonly string[], extensions: readonly string[] = []): Uint8Array =>
   signedPart(
     [
@@ -55,17 +56,23 @@ export const asked = (attributes: readonly string[], extensions: readonly string
 
 export const hex = (text: string): Buffer => Buffer.from(text, 'hex');
 
-/** The line for an extension with this value. */
+/** Returns the configuration line for an extension with this DER value. */
 export const raw = (id: string, der: Uint8Array): string => `${id}=DER:${toHex(der)}`;
 
-/** A SEQUENCE with another element at `index`, or without the element. */
+/**
+ * Returns a copy of a SEQUENCE in which `part` replaces the element at `index`. Without `part`, that element
+ * is removed.
+ */
 export function withPart(der: Uint8Array, index: number, part: Uint8Array = new Uint8Array()): Uint8Array {
   return element(0x30, ...sequenceOf(der)!.map(({ whole }, at) => (at === index ? part : whole)));
 }
 
 const vector = (bytes: Uint8Array): Buffer => Buffer.from([bytes.length >> 8, bytes.length & 255, ...bytes]);
 
-/** The extension with one timestamp of a log, of 2026-01-01. */
+/**
+ * Returns the configuration line for a Certificate Transparency extension with one timestamp, dated
+ * 2026-01-01.
+ */
 export const timestampLine = (version = '00', after = ''): string =>
   raw(
     '1.3.6.1.4.1.11129.2.4.2',
@@ -83,7 +90,7 @@ const SID = element(
 export const SID_LINE = raw('1.3.6.1.4.1.311.25.2', SID);
 export const UPN = 'otherName:1.3.6.1.4.1.311.20.2.3;UTF8:';
 
-/** Subjects and extensions, as these issuers write them. */
+/** Typical subjects and extensions of well-known issuers. */
 export const PROFILES = {
   kubeadm: [
     '/CN=kube-apiserver',

@@ -1,4 +1,4 @@
-/** What tests of readers have in common: keys, messages, refusals. */
+/** Shared helpers for tests of decoders: keys, messages, and an assertion for rejected messages. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { decodeMessage, type MessageTypeName } from '#src/content/content.js';
@@ -6,7 +6,7 @@ import type { DecoderContext, SigningKey } from '#src/content/message-type.js';
 import { MpcError } from '#src/core/errors.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
 
-/** The public key of the secret key `secret`, which derives nothing. */
+/** Returns the signing key for the private key `secret`. It does not support derivation. */
 export const keyOn = (curve: CurveName, secret = 7n): SigningKey => ({
   curve,
   publicKey: (path) => (path.length === 0 ? curveByName(curve).multiplyBase(secret).toBytes() : undefined),
@@ -14,7 +14,10 @@ export const keyOn = (curve: CurveName, secret = 7n): SigningKey => ({
 
 export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-/** Asserts that `message` is refused as one of `kind`, in words that fit `why`, with advice. */
+/**
+ * Asserts that the decoder for `kind` rejects `message`, with an error message that matches `why`, and with a
+ * hint.
+ */
 export async function refused(
   kind: MessageTypeName,
   message: Uint8Array,
@@ -33,6 +36,6 @@ export async function refused(
   );
 }
 
-/** Why tests that need the program `name` are skipped: it is not here. */
+/** Returns a reason to skip a test if the tool `name` is not installed, and false otherwise. */
 export const lacks = (name: string): string | false =>
   spawnSync(name, ['--help']).error === undefined ? false : `there is no ${name} here`;

@@ -1,4 +1,7 @@
-/** A summary as a list of requests shows it once other summaries have used up the space. */
+/**
+ * Returns a message's summary in the truncated form that a list of requests shows after other summaries have
+ * used up the size budget.
+ */
 import assert from 'node:assert/strict';
 import type { DecodedMessage } from '#src/content/message-type.js';
 import { describeList, describeRequest, SUMMARY_BUDGET } from '#src/service/describe.js';

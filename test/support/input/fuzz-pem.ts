@@ -1,8 +1,11 @@
-/** Spoiled PEM: the text, the DER in it, or both; and blocks that should not stand together. */
+/**
+ * Generates corrupted PEM. It corrupts the text, the DER inside it or both, and combines blocks that do not
+ * belong together.
+ */
 import fc from 'fast-check';
 import { spoiled, spoiledText } from './fuzz.js';
 
-/** The DER in the first block of `pem` and its label. */
+/** Returns the label and the DER of the first block of `pem`. */
 function unwrap(pem: string): { label: string; der: Uint8Array } {
   const [, label = 'NONE', base64 = ''] = /-----BEGIN ([A-Z0-9 ]+)-----([^-]*)-----END/.exec(pem) ?? [];
   return { label, der: new Uint8Array(Buffer.from(base64, 'base64')) };
@@ -27,7 +30,7 @@ const labels = fc.constantFrom(
   'X',
 );
 
-/** One of `pems`, spoiled. */
+/** Generates corrupted versions of `pems`. */
 export function spoiledPem(pems: readonly string[]): fc.Arbitrary<string> {
   const honest = fc.constantFrom(...pems);
   const inside = honest.chain((pem) => {

@@ -1,10 +1,9 @@
 /**
- * What the fuzz tests have in common: how many cases they try, spoiled copies of honest bytes and of honest
- * data, and a measure of what a decoder allocates.
+ * Shared helpers for fuzz tests: the number of cases, generators of corrupted bytes and data, and a
+ * measurement of how much memory a decoder allocates.
  *
- * `make test-slow` tries a few hundred cases of everything, always from the same seed. `make fuzz` tries
- * 10,000 from a new seed. A failure prints the seed and the path with which fast-check tries the same case
- * again.
+ * `make test-slow` tries a few hundred cases in each test, always from the same seed. `make fuzz` tries
+ * 10,000 from a new seed. A failure prints the seed and the path with which fast-check replays the case.
  */
 import assert from 'node:assert/strict';
 import { setFlagsFromString } from 'node:v8';
@@ -14,14 +13,20 @@ import { concatBytes } from '#src/core/bytes.js';
 import type { PlainData } from '#src/core/codec.js';
 import { type ErrorCode, MpcError } from '#src/core/errors.js';
 
-/** Parameters of a fuzz test: FUZZ_RUNS cases, but not fewer than the `brief` ones of the short form. */
+/**
+ * Returns the fast-check parameters of a fuzz test. By default it runs `brief` cases from a fixed seed. If
+ * FUZZ_RUNS is set, it runs that many cases, but at least `brief`, from a random seed.
+ */
 export function cases(brief = 300): { readonly numRuns: number; readonly seed?: number } {
   const wanted = process.env.FUZZ_RUNS ?? '';
   assert.match(wanted, /^\d*$/, 'FUZZ_RUNS is a number of cases');
   return wanted === '' ? { numRuns: brief, seed: 1 } : { numRuns: Math.max(brief, Number(wanted)) };
 }
 
-/** What `read` makes of its input, or `undefined` when it refuses it in the one way in which it may. */
+/**
+ * Returns the result of `read`, or undefined if it throws an error that `isRefusal` accepts. Any other error
+ * is rethrown.
+ */
 export function unlessRefused<T>(read: () => T, isRefusal: (error: unknown) => boolean): T | undefined {
   try {
     return read();
@@ -32,7 +37,8 @@ export function unlessRefused<T>(read: () => T, isRefusal: (error: unknown) => b
 }
 
 /**
- * A refusal with one of these codes, in a message that can be shown: one line, bounded, nothing that escapes.
+ * Returns a predicate for errors that have one of these codes, and a message that is safe to display: it is
+ * of bounded length, and has no line breaks or other control characters.
  */
 export const refusalWith =
   (...codes: readonly ErrorCode[]) =>
@@ -45,12 +51,12 @@ export const refusalWith =
 // Bytes
 
 /**
- * A place in something whose length is not known yet; beginnings are the most frequent, there the headers
- * are.
+ * An offset into data whose length is not known yet. Small offsets are the most frequent, because headers are
+ * at the start.
  */
 const place = fc.oneof(fc.nat(48), fc.nat());
 
-/** Numbers that lengths and counts go wrong at, in 1, 2, 4 or 8 bytes. */
+/** Boundary values for lengths and counts, encoded in 1, 2, 4 or 8 bytes. */
 const extreme = fc
   .tuple(
     fc.constantFrom(1, 2, 4, 8),
@@ -64,13 +70,14 @@ const extreme = fc
   });
 
 /**
- * Heads of CBOR items: of every major type, with every kind of argument, also reserved and indefinite ones.
+ * Heads of CBOR items, with every major type and every form of argument, including the reserved and
+ * indefinite forms.
  */
 const cborHead = fc
   .tuple(fc.nat(7), fc.oneof(fc.nat(31), fc.constantFrom(24, 25, 26, 27, 31)), extreme)
   .map(([major, info, argument]) => Uint8Array.of((major << 5) | info, ...argument));
 
-/** Bytes that look like CBOR here and there. */
+/** Random bytes, parts of which look like CBOR. */
 export const cborNoise: fc.Arbitrary<Uint8Array> = fc
   .array(fc.oneof(cborHead, fc.uint8Array({ maxLength: 6 })), { maxLength: 12 })
   .map((parts) => concatBytes(...parts));
@@ -83,17 +90,17 @@ const replaced = (bytes: Uint8Array, from: number, to: number, by: Uint8Array): 
 const changeOf = (at: number, length: number, other: number, inserted: Uint8Array): readonly Change[] => {
   const within = (bytes: Uint8Array, where = at) => where % (bytes.length + 1);
   return [
-    // a bit
+    // Flip a bit.
     (bytes) =>
       bytes.length === 0
         ? bytes
         : bytes.with(at % bytes.length, bytes[at % bytes.length]! ^ (1 << (other % 8))),
-    // a byte
+    // Replace a byte.
     (bytes) => (bytes.length === 0 ? bytes : bytes.with(at % bytes.length, other & 255)),
-    // something new, between or over what is there
+    // Insert new bytes, or overwrite existing bytes with them.
     (bytes) => replaced(bytes, within(bytes), within(bytes), inserted),
     (bytes) => replaced(bytes, within(bytes), within(bytes) + inserted.length, inserted),
-    // a piece less, a piece twice, a piece elsewhere
+    // Delete a range, duplicate it, or copy it to another offset.
     (bytes) => replaced(bytes, within(bytes), within(bytes) + length, new Uint8Array()),
     (bytes) =>
       replaced(bytes, within(bytes), within(bytes), bytes.slice(within(bytes), within(bytes) + length)),
@@ -104,7 +111,7 @@ const changeOf = (at: number, length: number, other: number, inserted: Uint8Arra
         within(bytes, other),
         bytes.slice(within(bytes), within(bytes) + length),
       ),
-    // the end missing
+    // Truncate.
     (bytes) => bytes.slice(0, within(bytes)),
   ];
 };
@@ -120,8 +127,8 @@ const change: fc.Arbitrary<Change> = fc
   .map(([kind, at, length, other, inserted]) => changeOf(at, length, other, inserted)[kind]!);
 
 /**
- * One of `honest`, spoiled in one to four places; now and then as it is, so that what follows an acceptance
- * runs.
+ * Generates values of `honest` with one to four corruptions. A value is occasionally left intact, so that the
+ * code for accepted input also runs.
  */
 export const spoiled = (honest: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Uint8Array> =>
   fc
@@ -131,25 +138,28 @@ export const spoiled = (honest: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Uint8Arr
     )
     .map(([bytes, changes]) => changes.reduce((spoilt, each) => each(spoilt), bytes));
 
-/** {@link spoiled} text; each character counts as a byte. */
+/** Like {@link spoiled}, for text. Each character counts as one byte. */
 export const spoiledText = (honest: fc.Arbitrary<string>): fc.Arbitrary<string> =>
   spoiled(honest.map((text) => Buffer.from(text, 'latin1'))).map((bytes) =>
     Buffer.from(bytes).toString('latin1'),
   );
 
-/** Anything that comes for `honest` bytes: spoiled ones, noise that looks like CBOR, and random bytes. */
+/**
+ * Generates input to use instead of `honest` bytes: corrupted copies, noise that looks like CBOR, and random
+ * bytes.
+ */
 export const anythingFor = (honest: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Uint8Array> =>
   fc.oneof({ weight: 6, arbitrary: spoiled(honest) }, cborNoise, fc.uint8Array({ maxLength: 300 }));
 
 // Data
 
-/** Keys that mean something to JavaScript, among others. */
+/** Property names, including those that have a special meaning in JavaScript. */
 const key = fc.oneof(
   fc.string({ maxLength: 8 }),
   fc.constantFrom('__proto__', 'constructor', 'toString', 'length', '0', ''),
 );
 
-/** Plain data of the codec, also deeper than it allows. */
+/** Generates plain data for the codec, including data that is nested more deeply than the codec allows. */
 export const plainData: fc.Arbitrary<PlainData> = fc.letrec<{ plain: PlainData }>((tie) => ({
   plain: fc.oneof(
     { maxDepth: 10, depthSize: 'medium' },
@@ -163,14 +173,14 @@ export const plainData: fc.Arbitrary<PlainData> = fc.letrec<{ plain: PlainData }
   ),
 })).plain;
 
-/** Every place in a tree of arrays and objects, as the keys that lead there; the root first. */
+/** Returns the path of every node in a tree of arrays and objects, starting with the root. */
 function placesOf(tree: unknown, path: readonly PropertyKey[] = []): (readonly PropertyKey[])[] {
   if (typeof tree !== 'object' || tree === null || tree instanceof Uint8Array) return [path];
   const entries: [PropertyKey, unknown][] = Array.isArray(tree) ? [...tree.entries()] : Object.entries(tree);
   return [path, ...entries.flatMap(([name, item]) => placesOf(item, [...path, name]))];
 }
 
-/** `tree` with what `edit` makes of the items of the array or object at `path`. */
+/** Returns a copy of `tree` in which `edit` has been applied to the value at `path`. */
 function edited<T>(tree: T, path: readonly PropertyKey[], edit: (old: unknown) => unknown): T {
   const [first, ...rest] = path;
   if (first === undefined) return edit(tree) as T;
@@ -179,12 +189,15 @@ function edited<T>(tree: T, path: readonly PropertyKey[], edit: (old: unknown) =
   return { ...record, [first]: edited(record[first], rest, edit) } as T;
 }
 
-/** What may become of a value: something else, gone with its neighbours, more of it, nested, longer. */
+/**
+ * Generates edits of a value: replace it, nest it, add or remove items or fields, corrupt its bytes, or
+ * change a number.
+ */
 const edit = <T>(value: fc.Arbitrary<T>): fc.Arbitrary<(old: unknown) => unknown> =>
   fc.oneof(
     value.map((other) => () => other),
     fc.constant((old: unknown) => [old]),
-    // what a length is asked of without being a list or a text
+    // Values that have a `length`, but are neither arrays nor strings.
     fc.constant((old: unknown) => (Array.isArray(old) ? new Uint8Array(old.length) : old)),
     fc.constant(() => ({ length: { toString: 1 } })),
     fc.constant((old: unknown) => (Array.isArray(old) ? [...old, ...old] : old)),
@@ -216,10 +229,7 @@ const edit = <T>(value: fc.Arbitrary<T>): fc.Arbitrary<(old: unknown) => unknown
 const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array);
 
-/**
- * One of the trees `honest`, in one to three places of which stands something else, taken from `value` or the
- * like.
- */
+/** Generates trees from `honest` with one to three random edits. Replacement values come from `value`. */
 export const spoiledData = <T>(honest: fc.Arbitrary<T>, value: fc.Arbitrary<T>): fc.Arbitrary<T> =>
   fc
     .tuple(honest, fc.array(fc.tuple(fc.nat(), edit(value)), { minLength: 1, maxLength: 3 }))
@@ -233,8 +243,9 @@ export const spoiledData = <T>(honest: fc.Arbitrary<T>, value: fc.Arbitrary<T>):
 // Memory
 
 /**
- * Bytes of the arrays and buffers that `work` makes, whether it keeps them or not. It counts what is asked
- * for while it runs: the process's own figures would miss what has been collected meanwhile.
+ * Returns the total size of the arrays and buffers that `work` allocates, whether or not it keeps them. It
+ * counts each allocation as it happens, because the process's memory statistics would miss memory that has
+ * already been collected.
  */
 export function allocatedBy(work: () => void): number {
   let allocated = 0;
@@ -246,7 +257,7 @@ export function allocatedBy(work: () => void): number {
     new Proxy(type, {
       construct: (target, [first, ...rest], newTarget) => {
         const made = Reflect.construct(target as never, [first, ...rest], newTarget);
-        // A view of a buffer that exists is no more memory.
+        // A view of an existing buffer allocates no memory.
         return first instanceof ArrayBuffer ? made : count(made);
       },
     });
@@ -270,13 +281,19 @@ export function allocatedBy(work: () => void): number {
 setFlagsFromString('--expose-gc');
 const gc = runInNewContext('gc') as () => void;
 
-/** Twice, because array buffers are freed on another thread, which the next collection waits for. */
+/**
+ * Collects garbage twice. Array buffers are freed on another thread, and the second collection waits for that
+ * thread.
+ */
 function collectGarbage(): void {
   gc();
   gc();
 }
 
-/** Bytes of array buffers that are still held when `work` has ended. */
+/**
+ * Returns the size of the array buffers that `work` has allocated and that are still reachable after it
+ * returns.
+ */
 export function keptBy(work: () => void): number {
   collectGarbage();
   const before = process.memoryUsage().arrayBuffers;

@@ -1,4 +1,4 @@
-/** PSBTs of bitcoinjs-lib for keys of @scure/bip32, and a signer that has the whole private key. */
+/** Builds PSBTs with bitcoinjs-lib, for keys from @scure/bip32, and signs them with the whole private key. */
 import { schnorr, secp256k1 } from '@noble/curves/secp256k1.js';
 import { HDKey } from '@scure/bip32';
 import { taprootTweakPrivKey } from '@scure/btc-signer/utils.js';
@@ -23,7 +23,7 @@ export const PAYEE = 'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4';
 
 export const fingerprintOf = (root: HDKey): string => root.fingerprint.toString(16).padStart(8, '0');
 
-/** A script, and what a wallet writes beside it. */
+/** An output script, with the PSBT fields that a wallet adds for it. */
 export interface WalletScript {
   readonly script: Uint8Array;
   readonly bip32Derivation: { masterFingerprint: Uint8Array; pubkey: Uint8Array; path: string }[];
@@ -42,7 +42,7 @@ const FORMS = {
   pkh: (pubkey: Uint8Array) => payments.p2pkh({ pubkey }),
 };
 
-/** The address of one key, such as `m/0/5`. */
+/** Returns the script of a single key, at a path such as `m/0/5`. */
 export function single(path: string, form: keyof typeof FORMS = 'wpkh', root = own): WalletScript {
   const derivation = derivationOf(root, path);
   return { script: FORMS[form](derivation.pubkey).output!, bip32Derivation: [derivation] };
@@ -50,7 +50,7 @@ export function single(path: string, form: keyof typeof FORMS = 'wpkh', root = o
 
 const numberOf = (bytes: Uint8Array): bigint => BigInt(`0x${Buffer.from(bytes).toString('hex')}`);
 
-// bitcoinjs-lib leaves the arithmetic of Taproot to its user.
+// bitcoinjs-lib requires its caller to provide the curve arithmetic for Taproot.
 initEccLib({
   isXOnlyPoint: (x) => x.length === 32 && secp256k1.utils.isValidPublicKey(Uint8Array.of(2, ...x)),
   xOnlyPointAddTweak(x, tweak) {
@@ -64,7 +64,7 @@ initEccLib({
   },
 });
 
-/** The Taproot address of one key, with its fields of BIP-371. */
+/** Returns the Taproot script of a single key, with its BIP-371 fields. */
 export function taproot(path: string, root = own) {
   const derivation = derivationOf(root, path);
   const pubkey = derivation.pubkey.subarray(1);
@@ -82,7 +82,7 @@ interface Shape {
   readonly isWrapped?: boolean;
 }
 
-/** The address of a multisig wallet. Default: two of `own`, `ann` and `ben`, sorted. */
+/** Returns the script of a multisig wallet. The default is 2 of `own`, `ann` and `ben`, with sorted keys. */
 export function shared(path: string, shape: Shape = {}): WalletScript {
   const { roots = [own, ann, ben], threshold = 2, isSorted = true, isWrapped = false } = shape;
   const bip32Derivation = roots.map((root) => derivationOf(root, path));
@@ -107,7 +107,7 @@ export interface Coin extends InputFields {
   readonly script: Uint8Array;
   /** Default: 1 BTC. */
   readonly value?: bigint;
-  /** The amount in `witnessUtxo`, which then stands in the place of the previous transaction. */
+  /** If set, the input has a `witnessUtxo` with this amount instead of the previous transaction. */
   readonly claimed?: bigint;
   readonly sequence?: number;
 }
@@ -129,7 +129,7 @@ export function psbtOf(coins: readonly Coin[], outputs: readonly Output[]): Psbt
   return psbt.addOutputs([...outputs]);
 }
 
-/** Reads `psbt`, signs its digests with the keys below `root`, and gives the signed form. */
+/** Decodes `psbt`, signs its digests with keys derived from `root`, and returns the signed PSBT. */
 export async function signedBy(root: HDKey, psbt: Uint8Array, context: DecoderContext): Promise<string> {
   const { digests } = await decodeMessage('bitcoin', psbt, context);
   const signatures = digests.map(({ digest, path }) => {
@@ -143,7 +143,7 @@ export async function signedBy(root: HDKey, psbt: Uint8Array, context: DecoderCo
   return (await finisherOf('bitcoin', [psbt])(signatures, root.publicKey!))[0]!;
 }
 
-/** The transaction of a signed PSBT, once bitcoinjs-lib has verified its signatures. */
+/** Verifies the signatures of a PSBT with bitcoinjs-lib, and returns the final transaction. */
 export function finalised(base64: string): Transaction {
   const psbt = Psbt.fromBase64(base64);
   const isValid = (pubkey: Uint8Array, digest: Uint8Array, signature: Uint8Array): boolean =>

@@ -1,4 +1,4 @@
-/** Revocation lists and OCSP answers, put together from their elements, and by OpenSSL. */
+/** Builds CRLs and OCSP responses, either from their DER elements or with OpenSSL. */
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -97,7 +97,10 @@ export const ocspOf = ({
     after,
   );
 
-/** Runs OpenSSL in `cwd`, with words that have no blanks. Returns all that it prints. */
+/**
+ * Returns a function that runs OpenSSL in `cwd` and returns all its output. The command is split at spaces,
+ * so no argument may contain one.
+ */
 export const opensslIn =
   (cwd: string) =>
   (command: string): string =>
@@ -106,7 +109,10 @@ export const opensslIn =
       encoding: 'utf8',
     });
 
-/** A CA in `cwd` with the key `ca.key`. It has issued `1001.pem` and `1002.pem`, and revoked the second. */
+/**
+ * Creates a CA in `cwd` with the key `ca.key`. The CA issues `1001.pem` and `1002.pem`, and revokes the
+ * second.
+ */
 export function opensslAuthority(cwd: string): void {
   const openssl = opensslIn(cwd);
   const files = {

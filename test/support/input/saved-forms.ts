@@ -1,9 +1,9 @@
-/** A text as editors, shells and mail save it. */
+/** Variants of a text, in the forms that editors, shells and mail clients produce. */
 
 const crlf = (text: string): string => text.replaceAll('\n', '\r\n');
 const utf16 = (text: string): Buffer => Buffer.from(text, 'utf16le');
 
-/** Other encodings and line ends of `text`, by name. */
+/** Returns `text` in other encodings and with other line endings, each with a name. */
 export const encodedForms = (text: string): [string, Buffer][] => [
   ['BOM', Buffer.from(`\ufeff${text}`)],
   ['CRLF', Buffer.from(crlf(text))],
@@ -14,7 +14,7 @@ export const encodedForms = (text: string): [string, Buffer][] => [
   ['UTF-16BE', utf16(text).swap16()],
 ];
 
-/** {@link encodedForms}, and `text` with other white space around its lines. */
+/** Returns the {@link encodedForms}, and variants with extra or missing white space around the lines. */
 export const savedForms = (text: string): [string, Buffer][] => [
   ...encodedForms(text),
   ['blank lines', Buffer.from(`\n${text.replaceAll('\n', '\n\n')}\n \n`)],
@@ -23,11 +23,14 @@ export const savedForms = (text: string): [string, Buffer][] => [
   ['no last newline', Buffer.from(text.trimEnd())],
 ];
 
-/** `text` with no line longer than `width`. */
+/** Wraps `text` so that no line is longer than `width`. */
 export const wrapped = (text: string, width: number): string =>
   text.replace(new RegExp(`.{${width}}(?=.)`, 'g'), '$&\n');
 
-/** {@link savedForms}, and PEM after mail, a password manager or an environment file. */
+/**
+ * Returns the {@link savedForms}, and the forms that PEM has after it was copied through an email, a password
+ * manager or an environment file.
+ */
 export const pemForms = (pem: string): [string, Buffer][] => [
   ...savedForms(pem),
   ['wrapped', Buffer.from(wrapped(pem, 60))],

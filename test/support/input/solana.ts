@@ -1,4 +1,4 @@
-/** A message of Solana for tests that do not install its libraries. */
+/** A Solana message for tests that do not install Solana's libraries. */
 
 /** A legacy message that transfers one lamport. `publicKey` ends with the 32 bytes of the key that pays. */
 export const solanaTransfer = (publicKey: Uint8Array): Buffer =>

@@ -1,4 +1,4 @@
-/** What tests of typed data have in common. */
+/** Shared helpers for tests of EIP-712 typed data. */
 import { TypedDataEncoder } from 'ethers';
 import { hashTypedData } from 'viem';
 import type { DecodedMessage } from '#src/content/message-type.js';
@@ -10,11 +10,14 @@ export const json = (data: unknown): Uint8Array =>
 
 export const digestOf = ({ digests }: DecodedMessage): string => `0x${toHex(digests[0]!.digest)}`;
 
-/** The members in `address to,uint256 amount`, as JSON has them. */
+/** Converts a list such as `address to,uint256 amount` to the JSON form of a type's members. */
 export const membersOf = (list: string): { name: string; type: string }[] =>
   [...list.matchAll(/([^ ,]+) ([^,]+)/g)].map(([, type, name]) => ({ name: name!, type: type! }));
 
-/** The different digests that viem and ethers compute of typed data. A library that refuses it gives none. */
+/**
+ * Returns the distinct digests that viem and ethers compute for the typed data. A library that rejects the
+ * data contributes no digest.
+ */
 export function digestsOfLibraries(bytes: Uint8Array): readonly string[] {
   const data = JSON.parse(Buffer.from(bytes).toString());
   const { EIP712Domain: _, ...types } = data.types;

@@ -1,4 +1,4 @@
-/** Calls inside calls, as viem encodes them, and a catalog that lists their contracts. */
+/** Nested contract calls, encoded with viem, and a catalog that lists their contracts. */
 import {
   type Address,
   concatHex,
@@ -124,7 +124,7 @@ export const execute = (account: Address, sent: Sent): Sent =>
 export const executeBatch = (account: Address, ...calls: readonly Sent[]): Sent =>
   call(account, 'executeBatch((address,uint256,bytes)[])', calls.map(triple));
 
-/** Its fee is 0.001 ETH. */
+/** Returns a transaction whose maximum fee is 0.001 ETH. */
 export function transaction({ to, value, data }: Partial<Sent>, more: object = {}): Uint8Array {
   const frame = { chainId: 1, nonce: 3, gas: 100_000n, maxFeePerGas: 10n ** 10n, maxPriorityFeePerGas: 1n };
   return hexToBytes(serializeTransaction({ ...frame, to, value, data, ...more } as TransactionSerializable));
@@ -150,7 +150,7 @@ export function safeTx(sent: Sent, domain: object = { chainId: 1, verifyingContr
   } as const;
 }
 
-/** Without a paymaster, its fee is 0.006 ETH. */
+/** Returns a user operation. Without a paymaster, its maximum fee is 0.006 ETH. */
 export const userOperation = ({ to, data = '0x' }: Sent, more: object = {}): UserOperation<'0.8'> => ({
   sender: to,
   nonce: 1n,
@@ -180,7 +180,10 @@ export const readTyped = (data: unknown, context: DecoderContext = CONTEXT): Pro
 export const fieldOf = ({ fields }: DecodedMessage, name: string): string | undefined =>
   fields.find((field) => field.name === name)?.value;
 
-/** Of each inner call: who pays, the function, the amount or contract, and what is grave. */
+/**
+ * Returns one line for each inner call, with the paying account, the function, the amount or the contract,
+ * and the risk flags.
+ */
 export const outline = ({ calls }: DecodedMessage): readonly string[] | undefined =>
   calls?.map(({ facts, riskFlags }) => {
     const object = facts.amount === undefined ? facts.contract : `${facts.amount} ${facts.asset}`;

@@ -1,16 +1,16 @@
-/** Certificate requests as other programs, and enemies, make them; and their DER taken apart. */
+/** CSRs as third-party tools or attackers would create them, and helpers that parse their DER. */
 import 'reflect-metadata';
 import { webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
 
 export interface RequestFields {
-  /** Alternative names; none: no such extension. */
+  /** The subject alternative names. If omitted, the CSR has no such extension. */
   readonly names?: x509.JsonGeneralNames;
   readonly subject?: string;
-  /** How the key is made; default P-256. */
+  /** The algorithm of the new key. The default is P-256. */
   readonly algorithm?: webcrypto.EcKeyGenParams | webcrypto.RsaHashedKeyGenParams;
   readonly hash?: string;
-  /** Instead of a new key. */
+  /** An existing key pair to use instead of a new one. */
   readonly keys?: webcrypto.CryptoKeyPair;
   readonly extensions?: readonly x509.Extension[];
 }
@@ -21,7 +21,7 @@ export const newKeys = (
   algorithm: webcrypto.EcKeyGenParams | webcrypto.RsaHashedKeyGenParams = P256,
 ): Promise<webcrypto.CryptoKeyPair> => webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
 
-/** A request, PEM. */
+/** Creates a CSR in PEM. */
 export async function requestFor({
   names,
   subject = 'CN=alice',
@@ -42,12 +42,15 @@ export async function requestFor({
   return request.toString('pem');
 }
 
-/** The DER in a PEM text, and back. */
+/** Converts PEM to DER. {@link pemOf} does the reverse. */
 export const derOf = (pem: string): Buffer => Buffer.from(pem.replace(/-----[^-]+-----/g, ''), 'base64');
 export const pemOf = (der: Uint8Array): string =>
   `-----BEGIN CERTIFICATE REQUEST-----\n${Buffer.from(der).toString('base64')}\n-----END CERTIFICATE REQUEST-----\n`;
 
-/** The elements inside the outermost one of `der`: their content, and all of them with their headers. */
+/**
+ * Returns the children of the outermost element of `der`. For each, `content` excludes the header and `whole`
+ * includes it.
+ */
 export function elementsOf(der: Buffer): { readonly content: Buffer; readonly whole: Buffer }[] {
   const elements = [];
   for (let rest = contentOf(der).content; rest.length > 0; ) {
@@ -58,7 +61,7 @@ export function elementsOf(der: Buffer): { readonly content: Buffer; readonly wh
   return elements;
 }
 
-/** The content of the first element of `der`, and the length of all of that element. */
+/** Returns the content of the first element of `der`, and that element's length including its header. */
 function contentOf(der: Buffer): { content: Buffer; length: number } {
   const first = der[1]!;
   const digits = first < 0x80 ? 0 : first & 0x7f;
@@ -68,8 +71,9 @@ function contentOf(der: Buffer): { content: Buffer; length: number } {
 }
 
 /**
- * For alice, by OpenSSL 3.0 (`openssl req -new`), with a challenge password, as an organisation, and with the
- * wish to be a CA that signs code; its public key has the SHA-256 {@link OPENSSL_KEY}.
+ * A CSR for alice, created by OpenSSL 3.0 (`openssl req -new`). It has a challenge password and an
+ * organisation name, and asks for a CA certificate that can sign code. {@link OPENSSL_KEY} is the SHA-256 of
+ * its public key.
  */
 export const OPENSSL_REQUEST = `-----BEGIN CERTIFICATE REQUEST-----
 MIIBTzCB9wIBADAiMRAwDgYDVQQKDAdFeGFtcGxlMQ4wDAYDVQQDDAVhbGljZTBZ
@@ -84,7 +88,10 @@ vQGo
 `;
 export const OPENSSL_KEY = 'eab72adbee4ccd9ff14643f22224eae33b593748da546bb932fc13a26465d125';
 
-/** For alice, by OpenSSL, the curve P-256 spelt out by its parameters. */
+/**
+ * A CSR for alice, created by OpenSSL. It specifies the curve P-256 by explicit parameters instead of by
+ * name.
+ */
 export const SPELT_OUT_REQUEST = `-----BEGIN CERTIFICATE REQUEST-----
 MIIB4zCCAYkCAQAwEDEOMAwGA1UEAwwFYWxpY2UwggFLMIIBAwYHKoZIzj0CATCB
 9wIBATAsBgcqhkjOPQEBAiEA/////wAAAAEAAAAAAAAAAAAAAAD/////////////

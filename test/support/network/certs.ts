@@ -1,4 +1,4 @@
-/** Certificates for tests: an authority and leaves with any names, dates and uses. */
+/** A test CA that issues certificates with any names, validity dates and key usages. */
 import 'reflect-metadata';
 import { createPrivateKey, KeyObject, webcrypto } from 'node:crypto';
 import {
@@ -23,15 +23,15 @@ export interface Credentials {
 }
 
 export interface LeafOptions {
-  /** Its common name; default the first DNS name. */
+  /** The common name. The default is the first DNS name. */
   readonly commonName?: string;
   readonly ips?: readonly string[];
   readonly notBefore?: Date;
   readonly notAfter?: Date;
   readonly usages?: readonly ('client' | 'server')[];
-  /** For an RSA key of that size instead of a P-256 key. */
+  /** If set, the key is an RSA key of this size instead of a P-256 key. */
   readonly rsaBits?: number;
-  /** Certifies this key, whose private key the caller has. */
+  /** An existing public key to certify. The caller has its private key. */
   readonly publicKey?: KeyObject;
 }
 
@@ -64,7 +64,10 @@ export class TestAuthority {
     this.#certificate = certificate;
   }
 
-  /** `pathLength`: how many authorities may stand between it and a leaf. */
+  /**
+   * Creates a root CA. `pathLength` is the maximum number of intermediate CAs between it and a leaf
+   * certificate.
+   */
   static async create(
     name = 'test authority',
     pathLength = 0,
@@ -84,7 +87,7 @@ export class TestAuthority {
     return new TestAuthority(keys.privateKey, certificate);
   }
 
-  /** An authority whose certificate this one has signed, as companies give them to departments. */
+  /** Creates an intermediate CA under this one, as a company would for a department. */
   async subAuthority(name: string): Promise<TestAuthority> {
     const keys = await newKeys();
     const certificate = await X509CertificateGenerator.create({
@@ -103,7 +106,10 @@ export class TestAuthority {
     return new TestAuthority(keys.privateKey, certificate);
   }
 
-  /** The authority with this certificate and key, PEM: of a cluster whose certificates the program made. */
+  /**
+   * Loads a CA from its certificate and key in PEM. Use it for a cluster whose certificates ecdsa-mpc has
+   * created.
+   */
   static async load({ cert, key }: Credentials): Promise<TestAuthority> {
     const certificate = new X509Certificate(cert);
     const pkcs8 = createPrivateKey(key).export({ type: 'pkcs8', format: 'der' });
@@ -111,12 +117,12 @@ export class TestAuthority {
     return new TestAuthority(privateKey, certificate);
   }
 
-  /** Its own certificate, PEM. */
+  /** The CA's own certificate, in PEM. */
   get cert(): string {
     return this.#certificate.toString('pem');
   }
 
-  /** A certificate for the given DNS names. */
+  /** Issues a certificate for the given DNS names. */
   async issue(names: readonly string[], options: LeafOptions = {}): Promise<Credentials> {
     const keys = await newKeys(options.rsaBits);
     const alternatives: JsonGeneralNames = [

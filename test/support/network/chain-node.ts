@@ -1,6 +1,6 @@
 /**
- * A node of Ethereum that a test controls. It mines the transactions whose nonces are due, and keeps the
- * others.
+ * A mock Ethereum node that a test controls. A transaction counts as mined once all lower nonces of its
+ * account are used. Until then it is pending.
  */
 
 import { once } from 'node:events';
@@ -11,7 +11,10 @@ import { memoized } from '#src/core/memoized.js';
 
 export const API_KEY = 'k3y-of-the-provider';
 
-/** ethers recovers the sender anew each time. */
+/**
+ * Returns a transaction's sender. It is cached, because ethers recovers the sender from the signature on
+ * every access.
+ */
 const senderOf = memoized(({ from }: Transaction) => from!.toLowerCase());
 
 export class TestNode {
@@ -20,7 +23,7 @@ export class TestNode {
   readonly taken: Transaction[] = [];
   /** Undefined on a chain without EIP-1559. */
   baseFee: number | undefined = 100;
-  /** Answers a call in the place of the node, unless it returns `false`. */
+  /** A handler that answers calls instead of the node. If it returns `false`, the node answers as usual. */
   instead: ((method: string, response: ServerResponse) => unknown) | undefined;
   readonly #server = createServer(async (request, response) => {
     const text = (await request.toArray()).join('');
@@ -42,7 +45,7 @@ export class TestNode {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}/v3/${API_KEY}`;
   }
 
-  /** The transactions of an account, in the order in which the node has taken them. */
+  /** Returns the transactions of an account, in the order in which the node accepted them. */
   of(address: string): Transaction[] {
     return this.taken.filter((each) => senderOf(each) === address.toLowerCase());
   }

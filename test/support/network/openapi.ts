@@ -1,7 +1,7 @@
 /**
- * Importing this module has every answer of the HTTPS API in this process checked against the daemon's
- * OpenAPI description. A mismatch is an uncaught exception: it fails the test, or ends the daemon. KMS has
- * AWS's model instead, by which its SDK reads it.
+ * Importing this module checks every response of the HTTPS API in this process against the daemon's OpenAPI
+ * description. A mismatch throws an uncaught exception, which fails the test or makes the daemon exit. KMS
+ * responses are not checked here, because the AWS SDK parses them according to AWS's own model.
  */
 import { z } from 'zod';
 import { memoized } from '#src/core/memoized.js';
@@ -28,7 +28,7 @@ const validatorOf = memoized((schema: object): z.ZodType => {
 const fits = (template: string, path: string): boolean =>
   new RegExp(`^${template.replace(/\{\w+\}/g, '[^/]+')}/?$`).test(path);
 
-/** Why the description does not allow an answer, if it does not. */
+/** Returns the reason why a response violates the description, or undefined if it conforms. */
 export async function mismatchOf(
   method: string,
   path: string,
@@ -39,7 +39,8 @@ export async function mismatchOf(
   const { paths } = description;
   const [, route] = Object.entries(paths).find(([template]) => fits(template, path)) ?? [];
   const operation = route?.[method === 'HEAD' ? 'get' : method.toLowerCase()];
-  // An unknown route can only fail, and does so like any other.
+  // A request to an unknown route can only fail. All routes have the same error format, so use that of
+  // `/v1/sign`.
   const failure =
     response.status >= 400 ? (operation ?? paths['/v1/sign']!.post!).responses.default : undefined;
   const described = operation?.responses[response.status] ?? failure;

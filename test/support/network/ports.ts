@@ -1,8 +1,11 @@
-/** Ports for tests. Each process has a block of its own, so that tests that run side by side do not meet. */
+/**
+ * Allocates ports for tests. Each process has its own block of ports, so that tests that run in parallel do
+ * not collide.
+ */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
 
-/** The blocks lie below the ports that systems give to outgoing connections. */
+/** The blocks are below the range that operating systems use for outgoing connections. */
 const [FIRST, BLOCKS, PORTS] = [10_000, 220, 100];
 
 async function listenAt(port: number): Promise<Server | undefined> {
@@ -14,8 +17,8 @@ async function listenAt(port: number): Promise<Server | undefined> {
 }
 
 /**
- * Returns the first port of a block that no other process has. This process listens on that port until it
- * ends.
+ * Claims a block that no other process uses, and returns its first port. To hold the claim, this process
+ * listens on that port until it exits.
  */
 async function claimBlock(): Promise<number> {
   for (let block = process.pid; ; block += 1) {
@@ -27,7 +30,10 @@ async function claimBlock(): Promise<number> {
 let block: Promise<number> | undefined;
 let taken = 0;
 
-/** A port that was free a moment ago. No other test gets it, also while its party is down. */
+/**
+ * Returns a port that is currently free. No other test process gets this port, even while nothing listens on
+ * it.
+ */
 export async function freePort(): Promise<number> {
   block ??= claimBlock();
   const first = await block;

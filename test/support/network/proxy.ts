@@ -1,14 +1,15 @@
 /**
- * A TCP proxy between two parties that can spoil the connections running through it. Sees ciphertext only.
+ * A TCP proxy between two parties, which can disrupt the connections that pass through it. It sees only
+ * ciphertext.
  */
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 
-/** What becomes of one chunk: bytes that TCP itself would never repeat, lose or alter. */
+/** The ways to corrupt one chunk. TCP itself would never repeat, lose or alter bytes like this. */
 export type Spoiling = 'repeat' | 'drop' | 'shorten' | 'flip';
 
-/** More than a side sends until both hellos are exchanged. */
+/** An upper bound on the bytes that one side sends until both hellos have been exchanged. */
 const HANDSHAKE_BYTES = 4_000;
 
 export class TcpProxy {
@@ -22,22 +23,25 @@ export class TcpProxy {
   accepted = 0;
   /** While true, new connections are closed at once. */
   refusing = false;
-  /** Milliseconds that every chunk is held back; none overtakes another when it changes. */
+  /** The delay of every chunk. Chunks stay in order even if the delay changes. */
   delayMillis = 0;
-  /** How much the line carries in each direction, bytes a second. */
+  /** The bandwidth in each direction. */
   bytesPerSecond = Number.POSITIVE_INFINITY;
   /**
-   * What happens to the next chunk, in whichever direction it goes, of a connection past its handshake: one
-   * that loses bytes before is no different from one that stalls.
+   * The corruption to apply to the next chunk, in either direction. It only applies after a connection's
+   * handshake, because lost bytes during the handshake would look the same as a stalled connection.
    */
   spoiling: Spoiling | undefined;
-  /** Chunks spoilt since the start. */
+  /** Chunks corrupted since the start. */
   spoilt = 0;
-  /** Largest piece that is forwarded at once; the rest follows after the delay. */
+  /** The maximum number of bytes to forward in one write. A larger chunk is split into pieces. */
   pieceBytes = Number.POSITIVE_INFINITY;
-  /** While true, whatever the dialling side sends also goes into a second connection to the target. */
+  /**
+   * While true, the proxy copies everything that the dialling side sends into a second connection to the
+   * target.
+   */
   duplicating = false;
-  /** After so many more bytes all connections are cut, in the middle of a TLS record if it happens so. */
+  /** After this many more bytes, all connections are cut, even in the middle of a TLS record. */
   cutAfter = Number.POSITIVE_INFINITY;
 
   private constructor(targetPort: number) {
@@ -49,7 +53,7 @@ export class TcpProxy {
     const proxy = new TcpProxy(targetPort);
     proxy.#server.listen(0, '127.0.0.1');
     await once(proxy.#server, 'listening');
-    proxy.#server.unref(); // A failed test must not keep its file running.
+    proxy.#server.unref(); // A failed test must not keep its process running.
     return proxy;
   }
 
@@ -66,7 +70,7 @@ export class TcpProxy {
     this.#connections.clear();
   }
 
-  /** Closes the dialling side's connections only; the target believes for a while that they live. */
+  /** Closes only the connections to the dialling side. The target does not notice this for a while. */
   cutNear(): void {
     for (const pair of this.#connections) {
       pair.far.removeAllListeners('data').pause();
@@ -75,7 +79,10 @@ export class TcpProxy {
     }
   }
 
-  /** Keeps connections open, new ones too, but forwards nothing, like a machine that lost its power. */
+  /**
+   * Keeps existing and new connections open, but forwards nothing. To the peer, this looks like a machine
+   * that has lost power.
+   */
   stall(): void {
     this.#stalled = true;
     for (const { near, far } of this.#connections) {
@@ -123,7 +130,7 @@ export class TcpProxy {
       this.#connections.delete(pair);
     };
     for (const line of [this.#forward(near, far), this.#forward(far, near)]) {
-      // What one side sent before it closed still arrives.
+      // Data that one side sent before it closed the connection is still delivered.
       line.from.on('close', () => line.carry(closed, this.delayMillis));
     }
     if (this.#stalled) this.stall();
@@ -168,13 +175,13 @@ export class TcpProxy {
   }
 }
 
-/** One direction of a connection: what it carries arrives in order, each after its delay. */
+/** One direction of a connection. It delivers data in order, each piece after its delay. */
 class Line {
   readonly from: Socket;
   readonly #underWay: { readonly arrive: () => void; readonly at: number }[] = [];
-  /** Bytes so far. */
+  /** The number of bytes carried so far. */
   carried = 0;
-  /** When the last of what was put on it will have been put on it. */
+  /** The time at which all queued data will have been transmitted, not counting the delay. */
   #freeAt = 0;
 
   constructor(from: Socket) {
@@ -182,8 +189,8 @@ class Line {
   }
 
   /**
-   * Lets `arrive` happen after everything before it, `delay` milliseconds after it has taken `duration` to
-   * send.
+   * Schedules `arrive` after everything that is already queued. The transmission takes `duration`
+   * milliseconds, and the data arrives `delay` milliseconds after that.
    */
   carry(arrive: () => void, delay: number, duration = 0): void {
     const now = performance.now();

@@ -1,4 +1,4 @@
-/** Whoever knocks at a party's port without being the peer that it waits for, in every manner we know. */
+/** Unauthenticated clients of many kinds, which connect to a party's port without being one of its peers. */
 import { once } from 'node:events';
 import { connect as connectTcp, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,10 +10,10 @@ import { encodeHello } from '#src/network/hello.js';
 import { HOST } from '../../network/node.js';
 import { type Credentials, daysFromNow, TestAuthority } from './certs.js';
 
-/** How long a stranger waits to be thrown out. */
+/** How long a client waits for the party to close the connection. */
 const PATIENCE_MILLIS = 300;
 
-/** One visit: connects to `port`, does its worst, and goes, thrown out or not. */
+/** Connects to `port`, misbehaves, and disconnects if the party has not already closed the connection. */
 export type Visit = (port: number) => Promise<void>;
 
 async function stay(socket: Socket, say: () => void = () => {}): Promise<void> {
@@ -42,16 +42,17 @@ const shaking =
     });
   };
 
-/** The first bytes of a TLS handshake, announcing a record that never comes to its end. */
+/** The first bytes of a TLS handshake. They announce a record that is never completed. */
 const HALF_A_HANDSHAKE = Uint8Array.of(0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc, 0x03, 0x03);
-/** A frame of 4 GiB less one byte, as its first five bytes announce it. */
+/** The first five bytes of a frame. They announce a length of 4 GiB minus one byte. */
 const HUGE_FRAME = Uint8Array.of(0xff, 0xff, 0xff, 0xff, 1);
 
 const frame = (value: Frame): Uint8Array => Buffer.concat(encodeFrame(value));
 
 /**
- * Every manner of visit to parties of a cluster, whose CA is `authority`, by name. `own` are the certificates
- * of parties: with another's certificate nobody passes for the owner of the endpoint, nor for a third party.
+ * Returns all kinds of misbehaving client, by name, for a cluster whose CA is `authority`. `own` has the
+ * parties' real certificates. They are used to check that one party's certificate does not let a client pose
+ * as the listening party or as a third party.
  */
 export async function visits(
   parties: readonly PartyName[],
@@ -100,7 +101,7 @@ export async function visits(
   };
 }
 
-/** So many connections at once that say nothing, until `stop` is aborted. */
+/** Opens many connections at once, and keeps them open and silent until `stop` is aborted. */
 export async function flood(port: number, connections: number, stop: AbortSignal): Promise<void> {
   const sockets = Array.from({ length: connections }, () =>
     connectTcp(port, HOST)

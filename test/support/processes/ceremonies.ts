@@ -1,5 +1,6 @@
 /**
- * Whole ceremonies among processes for tests: parties that are started, watched, and judged by how they end.
+ * Runs whole ceremonies with one process for each party. The helpers start the parties, follow their
+ * progress, and check their results.
  */
 import assert from 'node:assert/strict';
 import { createPublicKey, verify } from 'node:crypto';
@@ -19,11 +20,14 @@ import { beginOf, type CommandOptions, type Ended, type Running, startCommand } 
 
 export interface PartyProcess extends Running {
   readonly self: PartyName;
-  /** Settles when the party begins `step`; rejects when it ends before. */
+  /** Resolves when the party begins `step`. Rejects if the process exits first. */
   readonly begins: (step: StepName) => Promise<void>;
 }
 
-/** Parties that a failed test has left running would go on for as long as their time-out. */
+/**
+ * Processes to kill after the last test. If a failed test left a party running, it would run until its
+ * timeout.
+ */
 const started = new Set<PartyProcess>();
 after(() => {
   for (const { child } of started) child.kill('SIGKILL');
@@ -47,7 +51,7 @@ export function startParty(
 
 const lastEvent = ({ stdout }: Ended): PrintedEvent | undefined => eventsIn(stdout).at(-1);
 
-/** The last event of a party that must have ended well. */
+/** Asserts that a party has succeeded, and returns its last event. */
 export function doneOf(ended: Ended): DoneEvent {
   assert.equal(ended.status, 0, ended.stderr);
   const done = lastEvent(ended);
@@ -55,14 +59,17 @@ export function doneOf(ended: Ended): DoneEvent {
   return done as DoneEvent;
 }
 
-/** The last event of a party that must have failed. */
+/** Asserts that a party has failed, and returns its error event. */
 export function errorOf(ended: Ended): ErrorEvent {
   const error = lastEvent(ended);
   assert.equal(error?.event, 'error', ended.stdout);
   return error as ErrorEvent;
 }
 
-/** Checks by OpenSSL that a receiver's two signatures belong to the key that all parties ended with. */
+/**
+ * Asserts that all parties have the same public key, and uses OpenSSL to verify a receiver's two signatures
+ * with it.
+ */
 export function assertSigned(results: readonly DoneEvent[]): void {
   const receiver = results.find(({ signatures }) => signatures.length > 0);
   assert.ok(receiver);
@@ -80,12 +87,13 @@ export function assertSigned(results: readonly DoneEvent[]): void {
 }
 
 /**
- * The argument that has all parties of a ceremony multiply by `ot`; in the long form by the one or the other.
+ * Returns the flag that selects a ceremony's multiplication. It is `ot`, except that a torture run picks
+ * `paillier` or `ot` at random.
  */
 export const eitherMultiplication = (chance: Chance): string =>
   `--multiplication=${chance.pick(either(['ot'], ['paillier', 'ot']))}`;
 
-/** The lines of a party's log that say `message`. */
+/** Returns the entries of a party's log whose message is `message`. */
 export const logged = ({ stderr }: Ended, message: string): Record<string, unknown>[] =>
   stderr
     .split('\n')
@@ -93,24 +101,27 @@ export const logged = ({ stderr }: Ended, message: string): Record<string, unkno
     .map((line) => JSON.parse(line))
     .filter(({ msg }) => msg === message);
 
-/** Files below `cwd` that only a party that was killed while it wrote them can have left. */
+/**
+ * Returns the temporary files below `cwd`. Only a party that was killed during a write can leave one behind.
+ */
 export const temporaryFiles = (cwd: string): string[] =>
   readdirSync(cwd, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.tmp'));
 
 /**
- * A proxy in each line between two parties; `configs` are the cluster files with which they dial through
- * them.
+ * One proxy for each pair of parties. `config` returns the flag for a cluster file that makes a party connect
+ * through the proxies.
  */
 export interface Lines {
   readonly proxies: readonly TcpProxy[];
-  /** Those of one party's lines. */
+  /** Returns the proxies of one party's connections. */
   readonly of: (party: PartyName) => readonly TcpProxy[];
   readonly config: (party: PartyName) => string;
   readonly close: () => Promise<void>;
 }
 
 /**
- * Puts proxies between the parties of a cluster: of each pair the later dials the earlier, through theirs.
+ * Puts a proxy between each pair of parties. In each pair, the party that comes later in the list dials the
+ * other through that proxy.
  */
 export async function proxyLines(
   { cwd, ports }: ClusterFolder,

@@ -13,7 +13,7 @@ import { freePort, HOST } from '../../network/node.js';
 
 export interface ClusterFolder {
   readonly cwd: string;
-  /** Of each party, in their order. */
+  /** The port of each party, in the order of the parties. */
   readonly ports: readonly number[];
 }
 
@@ -34,7 +34,10 @@ export const clusterJson = (
     ...fields,
   });
 
-/** Makes cluster folders below one that is removed when the test file has ended. */
+/**
+ * Returns a function that creates a cluster folder. All these folders are removed after the last test of the
+ * file.
+ */
 export function clusterFolders(): (
   name: string,
   parties: readonly string[],
@@ -54,7 +57,7 @@ export function clusterFolders(): (
 }
 
 export interface PrintedSignature {
-  /** Hex, in the format that was asked for. */
+  /** The signature in the requested format, in hex. */
   readonly signature: string;
   readonly recovery: number;
   readonly out?: string;
@@ -62,7 +65,10 @@ export interface PrintedSignature {
 
 type KeyFacts = ReturnType<typeof describeSharing>;
 
-/** The last line of a command on stored keys with `--json`. A single signature stands in it twice. */
+/**
+ * The last line that a command on stored keys prints with `--json`. A single signature appears twice: at the
+ * top level and in `signatures`.
+ */
 export interface PrintedResult
   extends KeyFacts,
     Omit<OperationResult, 'signatures' | keyof KeyFacts>,

@@ -1,4 +1,4 @@
-/** The command `ecdsa-mpc` as users run it: the launcher, in a process of its own. */
+/** Runs the `ecdsa-mpc` command as users do: through its launcher, in a separate process. */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { runReused } from './reused-processes.js';
@@ -13,13 +13,16 @@ const STORED_PRIMES_LAUNCHER = fileURLToPath(new URL('./stored-primes-launcher.j
 const MACHINE_CAS = process.env.NODE_EXTRA_CA_CERTS;
 
 export interface Ended {
-  /** Exit status, or `null` when a signal ended it. */
+  /** The exit status, or `null` if a signal killed the process. */
   readonly status: number | null;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-/** How long a program may take to print what a test waits for: it may be busy, as may the machine. */
+/**
+ * How long a test waits for a process to print something. The limit is generous, because the process or the
+ * machine may be busy.
+ */
 const PRINTING_MILLIS = 5 * 60_000;
 
 export interface Running {
@@ -28,12 +31,12 @@ export interface Running {
   /** All of standard output so far. */
   readonly stdout: () => string;
   readonly stderr: () => string;
-  /** Settles when standard output matches. Rejects when the process ends before, or takes too long. */
+  /** Resolves when standard output matches. Rejects if the process exits first, or takes too long. */
   readonly prints: (pattern: RegExp) => Promise<void>;
 }
 
 export interface StartOptions extends SpawnOptions {
-  /** All of standard input. Default: nothing. */
+  /** The complete standard input. By default there is none. */
   readonly input?: string | Uint8Array;
 }
 
@@ -47,7 +50,7 @@ export function start(
     ...options,
     stdio: [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
   });
-  // A program may end before it reads.
+  // Ignore write errors, because the process may exit before it reads its input.
   child.stdin?.on('error', () => {}).end(input);
   const text = { stdout: '', stderr: '' };
   const watchers = new Set<() => void>();
@@ -81,8 +84,9 @@ export function start(
 
 export interface CommandOptions extends StartOptions {
   /**
-   * The party, called alice, bob, charlie or dave, takes stored primes instead of searching its own: a
-   * ceremony costs a quarter. Not for `demo`, which starts its parties itself.
+   * Whether the party uses stored primes instead of generating its own, which cuts the cost of a ceremony to
+   * a quarter. The party must be called alice, bob, charlie or dave. This does not work with `demo`, which
+   * starts its parties itself.
    */
   readonly storedPrimes?: boolean;
   /** Launcher of another build. */
@@ -90,13 +94,14 @@ export interface CommandOptions extends StartOptions {
 }
 
 /**
- * Standard error with each message in one line: those that may hold words of a peer are folded at 80 columns.
+ * Returns standard error with each message on one line. ecdsa-mpc wraps a message at 80 columns if it may
+ * contain text from a peer.
  */
 export const unfolded = ({ stderr }: Pick<Ended, 'stderr'>): string => stderr.replaceAll('\n  > ', '');
 
 /**
- * `env` without the machine's own list of further CAs. Node.js takes a tenth of a second to read that list,
- * at each start.
+ * Returns `env` without the machine's own NODE_EXTRA_CA_CERTS, because Node.js takes a tenth of a second to
+ * read that file at every start. A value that a test has set is kept.
  */
 export function withoutMachineCas(env: NodeJS.ProcessEnv = process.env): NodeJS.ProcessEnv {
   const { NODE_EXTRA_CA_CERTS, ...rest } = env;
@@ -115,8 +120,8 @@ export const startCommand = (
   start(process.execPath, [launcher, ...args], { ...options, env: withoutMachineCas(options.env) });
 
 /**
- * Runs `ecdsa-mpc` with `args` to its end: in a process of its own, unless the test file has called
- * `reuseProcesses`.
+ * Runs `ecdsa-mpc` with `args`, and waits until it finishes. It runs in a new process, unless the test file
+ * has called `reuseProcesses`.
  */
 export const command = (args: readonly string[], options: CommandOptions = {}): Promise<Ended> =>
   runReused(args, options) ?? startCommand(args, options).ended;

@@ -1,22 +1,27 @@
 /**
- * Loaded with `--import` into a process of the command: kills it, as SIGKILL does, at a chosen call of
- * node:fs that changes something in a state folder below its working directory.
+ * Load this module into an `ecdsa-mpc` process with `--import`. It kills the process with SIGKILL at a chosen
+ * node:fs call. It counts only calls that change a state folder below the working directory.
  */
 import { resolve, sep } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
 import { halfOf, interceptChanges } from '../storage/faulty-disk.js';
 
-/** In the environment: the number of the call, counted from 0, and when, as in `7 before`. */
+/**
+ * The environment variable that selects the call and the moment, as in `7 before`. Calls are counted from 0.
+ */
 export const KILLED_AT = 'ECDSA_MPC_TEST_KILLED_AT';
 
-/** Of the call; `writing` is half-way where it writes, and before it otherwise. */
+/**
+ * When the process dies, relative to the call. `writing` means after half of the bytes are written, or before
+ * the call if the call writes no bytes.
+ */
 export type Moment = 'before' | 'writing' | 'after';
 
 const die = (): void => {
   process.kill(process.pid, 'SIGKILL');
 };
 
-/** Ends this process at that call. */
+/** Kills this process at the call with the number `at`. */
 function dieAt(at: number, moment: Moment): void {
   const folder = resolve('state') + sep;
   let count = 0;
@@ -29,7 +34,7 @@ function dieAt(at: number, moment: Moment): void {
   });
 }
 
-// Worker threads load this, too: only the main one touches the disk.
+// Worker threads also load this module, but only the main thread writes to the disk.
 const point = process.env[KILLED_AT];
 if (isMainThread && point !== undefined) {
   const [at, moment] = point.split(' ');

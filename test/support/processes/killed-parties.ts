@@ -1,4 +1,7 @@
-/** Parties whose one-shot commands are killed now and then, and what their state folders hold. */
+/**
+ * Runs one-shot commands at several parties, kills some of them at random moments, and inspects their state
+ * folders.
+ */
 import assert from 'node:assert/strict';
 import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,11 +18,12 @@ import { KILLED_AT, type Moment } from './killed-at-call.js';
 const KILLED_AT_CALL = new URL('./killed-at-call.js', import.meta.url).href;
 
 /**
- * When a process is killed: at a call that changes its state folder, by number, or at a time after its start.
+ * The moment at which a process is killed: either at the n-th call that changes its state folder, or some
+ * time after its start.
  */
 type Kill = { readonly call: number; readonly moment: Moment } | { readonly millis: number };
 
-/** About as many calls as these commands make to change the state folder, at most. */
+/** For each command, the approximate maximum number of calls with which it changes the state folder. */
 const CALLS: Readonly<Record<string, number>> = {
   ...{ keygen: 55, sign: 40, refresh: 60 },
   ...{ 'backup create': 16, 'backup recover': 32 },
@@ -29,28 +33,28 @@ const nameOf = ([command, second]: readonly string[]): string =>
   command === 'backup' ? `${command} ${second}` : command!;
 
 /**
- * What a command may end with when one party was killed: well, a peer missed, interrupted by its user,
- * killed.
+ * The exit statuses that are acceptable when a party is killed: success, peer unavailable, interrupted by the
+ * user, and killed.
  */
 const FAIR_ENDS = [0, 3, 130, null];
 
 /**
- * How long the others go on when one has been killed: the longest time is enough for them to end by
- * themselves.
+ * The choices for how long the other parties keep running after one has been killed. The longest, which only
+ * a torture run uses, is enough for them to exit by themselves.
  */
 const MILLIS = [0, 0, 0, 100, 100, 100, 500, 500, 500, 1_000, 2_000, ...either([], [25_000])];
-/** How long one that was started again may take to meet the others. */
+/** How long a restarted party may take to connect to the others. */
 const MEETING_MILLIS = 15_000;
 
-/** A command that has to end well in the end, whoever is killed meanwhile. */
+/** A command that must eventually succeed, whichever parties are killed in the earlier tries. */
 export interface Aim {
-  /** Of all parties, in each try. */
+  /** Returns the arguments for all parties. It is called again for each try. */
   readonly args: () => readonly string[];
-  /** Further ones of one party. */
+  /** Returns extra arguments for one party. */
   readonly own?: (self: PartyName) => readonly string[];
-  /** Looks at what is left when some were killed. */
+  /** Inspects the state folders after each try with kills. */
   readonly inspect: () => Promise<void>;
-  /** Whether a party has nothing more to do; by default when its command has ended well. */
+  /** Whether a party has nothing more to do. By default this is true if its command has succeeded. */
   readonly isDone?: (ended: Ended) => boolean;
 }
 
@@ -61,7 +65,10 @@ interface Process extends Running {
   readonly self: PartyName;
 }
 
-/** Parties that a failed test has left running would go on for as long as their time-out. */
+/**
+ * The running processes, which are killed after the last test. If a failed test left a party running, it
+ * would run until its timeout.
+ */
 const running = new Set<Process>();
 after(() => {
   for (const { child } of running) child.kill('SIGKILL');
@@ -77,7 +84,7 @@ const allEnded = (processes: readonly Process[]): Promise<Ended[]> =>
 const wasKilled = ({ child }: Process): boolean => child.signalCode === 'SIGKILL';
 const isRunning = ({ child }: Process): boolean => child.exitCode === null && child.signalCode === null;
 
-/** Settles when one has failed, or been killed; or when all have ended. */
+/** Resolves when one of the processes has failed or been killed, or when all have exited. */
 async function failureAmong(processes: readonly Process[]): Promise<void> {
   const failures = processes.map(
     ({ ended }) => new Promise<void>((resolve) => void ended.then(({ status }) => status !== 0 && resolve())),
@@ -85,7 +92,7 @@ async function failureAmong(processes: readonly Process[]): Promise<void> {
   await Promise.race([allEnded(processes), ...failures]);
 }
 
-/** Waits for `event`, but no longer than that. */
+/** Waits for `event`, but at most for `millis` milliseconds. */
 async function within(millis: number, event: Promise<unknown>): Promise<void> {
   const time = new AbortController();
   const passed = sleep(millis, undefined, { signal: time.signal }).catch(() => {});
@@ -98,12 +105,12 @@ const told = (kill: Kill | undefined): string => (kill ? ` (${Object.values(kill
 export class KilledParties {
   readonly #cwd: string;
   readonly #chance: Chance;
-  /** How long a command takes when nobody is killed: milliseconds, by its name. */
+  /** How long each command takes if no party is killed, in milliseconds. */
   readonly #millis = new Map<string, number>();
   #copies = 0;
-  /** How many were killed. */
+  /** The number of processes killed so far. */
   kills = 0;
-  /** What was run, who was killed when, and how it ended. */
+  /** One line for each run: the command, which parties were killed at what moment, and the exit statuses. */
   readonly history: string[] = [];
 
   constructor(cwd: string, chance: Chance) {
@@ -117,8 +124,8 @@ export class KilledParties {
   }
 
   /**
-   * An empty state folder, instead of what was there: mostly one whose key takes little time to make of the
-   * passphrase, at times none at all, so that the next command makes it.
+   * Deletes a party's state folder. In most cases it then creates an empty keystore with a cheap key
+   * derivation. Otherwise it leaves no folder, so that the next command must create one.
    */
   async renewState(self: PartyName): Promise<void> {
     rmSync(this.stateOf(self), { recursive: true, force: true });
@@ -126,7 +133,10 @@ export class KilledParties {
       (await openKeystore(this.stateOf(self), { party: self }))[Symbol.dispose]();
   }
 
-  /** The keys in a state folder, by a copy: an opening clears up what the next command is to clear up. */
+  /**
+   * Returns the keys in a state folder. It reads a copy, because opening a keystore cleans up after a crash,
+   * and that cleanup must be left to the next command.
+   */
   async keysOf(self: PartyName): Promise<readonly StoredKey[]> {
     if (!isStateFolder(this.stateOf(self))) return [];
     const copy = join(this.#cwd, `copy-${this.#copies++}`);
@@ -141,8 +151,8 @@ export class KilledParties {
   }
 
   /**
-   * Throws when a state folder holds anything but what its keys need and the log of erased shares, or is
-   * locked.
+   * Throws if a state folder is locked, or contains any file other than those of its keys and the keystore's
+   * own files, such as the audit log.
    */
   async assertTidy(self: PartyName): Promise<void> {
     const folder = this.stateOf(self);
@@ -165,8 +175,8 @@ export class KilledParties {
   }
 
   /**
-   * Runs a command at `parties` in some tries in which some of them are killed, and in a last one that must
-   * do.
+   * Runs a command at `parties` one or more times while killing some of them. Then runs it once more without
+   * kills, and asserts that it succeeds.
    */
   async insist(parties: readonly PartyName[], aim: Aim): Promise<Ended[]> {
     const { args, own = noMore, inspect, isDone = isWell } = aim;
@@ -187,20 +197,23 @@ export class KilledParties {
     return ended;
   }
 
-  /** Runs a command at `parties` together, which must end well. */
+  /** Runs a command at all of `parties` together, and asserts that it succeeds. */
   async together(parties: readonly PartyName[], ...args: readonly string[]): Promise<Ended[]> {
     const ended = await this.#run(parties, args);
     for (const { status, stderr } of ended) assert.equal(status, 0, stderr);
     return ended;
   }
 
-  /** How often a command is cut off before it ends well; one that a party runs by itself costs little. */
+  /**
+   * Returns the number of tries with kills. A command that one party runs alone is cheap, so it gets more
+   * tries.
+   */
   #tries(parties: readonly PartyName[]): number {
     if (!TORTURE) return 1;
     return parties.length === 1 ? this.#chance.between(4, 12) : this.#chance.between(1, 6);
   }
 
-  /** Some of the parties, and when they are killed. */
+  /** Chooses the parties to kill, and the moment for each. */
   #victims(parties: readonly PartyName[], command: string): ReadonlyMap<PartyName, Kill> {
     const chance = this.#chance;
     const victims = chance.shuffle(parties).slice(0, chance.between(1, parties.length + 1));
@@ -214,7 +227,10 @@ export class KilledParties {
     return { call: chance.between(0, CALLS[command]!), moment };
   }
 
-  /** Runs a command at `parties`. When one of them has failed or been killed the others end soon, too. */
+  /**
+   * Runs a command at `parties`. Once one of them has failed or been killed, the others are stopped after a
+   * random delay.
+   */
   async #run(
     parties: readonly PartyName[],
     args: readonly string[],
@@ -226,7 +242,8 @@ export class KilledParties {
     await failureAmong(processes);
     const isRestarted = processes.some(isRunning) && this.#chance.between(0, 5) === 0;
     const again = isRestarted ? processes.filter(wasKilled).map(({ self }) => launch(self)) : [];
-    // Both meet, or the others learn that it was restarted, or they have just ended well.
+    // There are three possible outcomes: the restarted parties connect to the others, the others notice the
+    // restart and fail, or the others have already succeeded.
     if (again.length > 0)
       await within(MEETING_MILLIS, failureAmong([...processes.filter(isRunning), ...again]));
     const millis = this.#chance.pick(MILLIS);

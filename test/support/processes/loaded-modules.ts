@@ -1,6 +1,6 @@
 /**
- * For `node --import`: writes `loads WHAT` to standard output for every module that the process loads, before
- * it does. Standard output, so that the lines stand in order with the program's own.
+ * For `node --import`. Writes the line `loads WHAT` before the process loads each module. It writes to
+ * standard output, so that these lines appear in order with the process's own output.
  */
 import { writeSync } from 'node:fs';
 import { isBuiltin, Module, register } from 'node:module';
@@ -15,11 +15,12 @@ const HOOKS = `
 
 register(`data:text/javascript,${encodeURIComponent(HOOKS)}`);
 
-// The hooks see what is imported; this sees what is required.
+// The hooks only see `import`, so wrap `require` too.
 const { require: original } = Module.prototype;
 Module.prototype.require = Object.assign(function required(this: NodeModule, id: string) {
   writeSync(1, `loads ${this.filename} ${id}\n`);
-  // A package that requires nothing would have no line.
+  // Log the package itself, too. Otherwise a package that requires no other module would not appear in the
+  // output.
   if (!/^[./]/.test(id) && !isBuiltin(id)) writeSync(1, `loads /node_modules/${id}\n`);
   return original.call(this, id);
 }, original);

@@ -1,6 +1,6 @@
-/** Reading what `loaded-modules.ts` has written. */
+/** Parses the output of `loaded-modules.ts`. */
 
-/** The packages among what `stdout` says was loaded. */
+/** Returns the npm packages that were loaded, according to `stdout`. */
 export const packagesIn = (stdout: string): string[] =>
   [
     ...new Set(
@@ -8,6 +8,8 @@ export const packagesIn = (stdout: string): string[] =>
     ),
   ].sort();
 
-/** The program's own modules among what `stdout` says was loaded, without their endings. */
+/**
+ * Returns the modules of ecdsa-mpc that were loaded, according to `stdout`, without their file extensions.
+ */
 export const modulesIn = (stdout: string): string[] =>
   [...stdout.matchAll(/^loads \S*\/dist\/(\S+)\.js$/gm)].map(([, name]) => name!);

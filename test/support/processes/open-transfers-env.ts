@@ -1,6 +1,6 @@
 /**
- * What a test adds to the environment of parties that the real launcher starts, to save their base transfers
- * in the short form.
+ * Environment variables for parties that the real launcher starts. They replace the slow base transfers with
+ * cheap, insecure stand-ins, except in a torture run.
  */
 import { either } from '../torture.js';
 

@@ -1,9 +1,9 @@
 /**
- * For `node --import`: a party that the real launcher or a demo starts saves its base transfers, as in
- * ../shortcuts.ts.
+ * For `node --import`. Makes a party that the real launcher or a demo starts use cheap stand-ins for the base
+ * transfers, as ../shortcuts.ts does.
  */
 import { isMainThread } from 'node:worker_threads';
 
-// Threads and the process that makes a recovery key load this module, too.
+// Worker threads and the process that creates a recovery key also load this module, but they are not parties.
 if (isMainThread && process.argv.some((word) => word.startsWith('--self')))
   (await import('../protocol/open-transfers.js')).useOpenTransfers();

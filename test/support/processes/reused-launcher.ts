@@ -1,7 +1,7 @@
 /**
- * The program of a reused process: runs src/cli/main.ts anew for each order. Each command has its own
- * arguments, folder, environment, input and output. The commands share the loaded modules and one worker
- * thread.
+ * The main module of a reused process. It runs src/cli/main.ts again for each command that the test sends.
+ * Each command has its own arguments, working directory, environment, input and output. All commands share
+ * the loaded modules and one worker thread.
  */
 import type { EventEmitter } from 'node:events';
 import { createRequire } from 'node:module';
@@ -15,20 +15,23 @@ export interface Order {
   readonly env: NodeJS.ProcessEnv;
   readonly storedPrimes: boolean;
   readonly input: string | Uint8Array;
-  /** Follows the command's output, on standard output and on standard error. */
+  /**
+   * A string that is written to standard output and standard error after the command, to mark the end of its
+   * output.
+   */
   readonly marker: string;
 }
 
 export interface Outcome {
   readonly status: number | null;
-  /** Whether the command has left nothing running, so that the process can take another order. */
+  /** Whether the command has left nothing running, so that the process can run another command. */
   readonly isClean: boolean;
 }
 
 const MAIN = import.meta.resolve('#src/cli/main.js');
 const exit = process.exit.bind(process);
 
-/** Has all pools of this process use the same thread, which outlives them. */
+/** Makes all worker pools of this process share one thread, which keeps running when a pool is destroyed. */
 function shareThread(): void {
   const piscina: typeof import('piscina') = createRequire(import.meta.url)('piscina');
   const { Piscina } = piscina;
@@ -49,8 +52,8 @@ function shareThread(): void {
 }
 
 /**
- * The timers of the present command. Some do not keep a process alive, and would go off during a later
- * command.
+ * The timers of the current command. They are cleared when it finishes, because a timer that does not keep
+ * the process alive could otherwise fire during a later command.
  */
 const timers: NodeJS.Timeout[] = [];
 
@@ -63,7 +66,8 @@ function noteTimers(): void {
 }
 
 /**
- * Returns a function that removes the listeners which `emitter` gets from now on, and calls those of `exit`.
+ * Returns a cleanup function, which removes all listeners that are added to `emitter` after this call. It
+ * also calls the `exit` listeners among them.
  */
 function listenersKept(emitter: EventEmitter): () => void {
   const listeners = () =>
@@ -78,12 +82,15 @@ function listenersKept(emitter: EventEmitter): () => void {
   };
 }
 
-/** Standard output, standard error, and the channel to the test. */
+/**
+ * The number of handles that are always open: standard output, standard error, and the IPC channel to the
+ * test.
+ */
 const OWN_PIPES = 3;
 
 /**
- * Whether a socket, a process or a job still keeps this process alive. What has been closed takes some turns
- * to go.
+ * Whether a socket, a child process or a job still keeps this process alive. It checks repeatedly, because a
+ * closed handle takes a few turns of the event loop to disappear.
  */
 async function isBusy(): Promise<boolean> {
   for (let turns = 0; turns < 10; turns++) {
@@ -108,7 +115,7 @@ async function run({ args, cwd, env, storedPrimes, input, marker }: Order): Prom
   });
   for (const each of undo) each();
   for (const timer of timers.splice(0)) clearTimeout(timer);
-  // main.ts lets go of the channel.
+  // main.ts unrefs the IPC channel, but this process must stay alive for the next command.
   process.channel?.ref();
   for (const stream of [process.stdout, process.stderr])
     await new Promise((done) => stream.write(marker, done));
@@ -117,7 +124,7 @@ async function run({ args, cwd, env, storedPrimes, input, marker }: Order): Prom
 
 shareThread();
 noteTimers();
-// Set by ../shortcuts.ts.
+// This variable is set by ../shortcuts.ts.
 if (process.env.ECDSA_MPC_TEST_OPEN_TRANSFERS !== undefined) await import('../shortcuts.js');
 process.on('message', async (order: Order) => process.send?.(await run(order)));
 process.on('disconnect', () => exit());

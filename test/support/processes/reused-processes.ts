@@ -1,6 +1,6 @@
 /**
- * Processes that run one command after another. Loading the program costs half a second, and starting its
- * worker threads as much again; most commands cost far less than that.
+ * Reuses processes to run one command after another. Loading ecdsa-mpc takes half a second, and starting its
+ * worker threads takes as long again. Most commands need far less time than that.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -18,9 +18,9 @@ const alive = new Set<ChildProcess>();
 const idle: ChildProcess[] = [];
 
 /**
- * Has `command` and `DaemonProcesses.run` reuse processes until the test file ends. Call it at the top of a
- * file whose subject is what commands do, and not their processes. The long form gives each command its own
- * process all the same.
+ * Makes `command` and `DaemonProcesses.run` reuse processes for the rest of the test file. Call it at the top
+ * of a file that tests what commands do, and not how their processes behave. A torture run still starts a new
+ * process for each command.
  */
 export function reuseProcesses(): void {
   isReusing = !TORTURE;
@@ -31,8 +31,8 @@ export function reuseProcesses(): void {
 }
 
 /**
- * Runs a command in a reused process. Returns `undefined` if this file reuses none, or `options` need a new
- * process.
+ * Runs a command in a reused process. Returns undefined if the test file does not reuse processes, or if
+ * `options` require a new process.
  */
 export function runReused(args: readonly string[], options: CommandOptions): Promise<Ended> | undefined {
   const { cwd = process.cwd(), env = process.env, storedPrimes = false, input = '', ...others } = options;
@@ -74,7 +74,7 @@ async function run(child: ChildProcess, order: Order): Promise<Ended> {
   return { status, stdout, stderr };
 }
 
-/** Sends `order`, and waits until the command or the whole process has ended. */
+/** Sends a command to the process, and waits until the command has finished or the process has exited. */
 function outcomeOf(child: ChildProcess, order: Order): Promise<Outcome> {
   return new Promise((resolve) => {
     const died = (status: number | null) => resolve({ status, isClean: false });

@@ -1,6 +1,6 @@
 /**
- * The job that stands in for the search for safe primes: takes one of the stored ones. Worker threads import
- * it.
+ * A job that replaces the search for safe primes, and returns a stored prime instead. Worker threads import
+ * this module.
  */
 import { randomInt } from 'node:crypto';
 import { bigintToBytes } from '#src/core/bytes.js';
@@ -10,7 +10,9 @@ import { defineJob } from '#src/protocol/compute/job.js';
 import { safePrime } from '#src/protocol/multiplication/prime-jobs.js';
 import { testSafePrimes } from '../protocol/primes.js';
 
-/** Who may use them, each its own few, so that no two parties ever have a prime in common. */
+/**
+ * The parties that can use stored primes. Each has its own set, so that no two parties ever share a prime.
+ */
 const PARTIES = ['alice', 'bob', 'charlie', 'dave'];
 const PRIMES_EACH = 3;
 
@@ -32,7 +34,7 @@ const jobs = new Map(
 const noPrimes = defineJob(import.meta.url, 'no primes', take(undefined));
 
 /**
- * Has the party that `--self` names in `args` take stored primes. Returns a function that restores the
+ * Makes the party that `--self` names in `args` use stored primes. Returns a function that restores the real
  * search.
  */
 export function useStoredPrimes(args: readonly string[]): () => void {

@@ -1,6 +1,6 @@
 /**
- * Starts the command as scripts/ecdsa-mpc.js does, but the party of this process takes stored safe primes
- * instead of searching its own, which is most of a ceremony's time. For tests only: the primes are public.
+ * Starts ecdsa-mpc as scripts/ecdsa-mpc.js does, except that the party uses stored safe primes. The search
+ * for primes would take most of a ceremony's time. For tests only, because the primes are public.
  */
 
 import { useStoredPrimes } from './stored-primes-job.js';
@@ -8,13 +8,13 @@ import { beginOf, STUCK_IN } from './stuck-in.js';
 
 useStoredPrimes(process.argv);
 
-// Set by ../shortcuts.ts.
+// This variable is set by ../shortcuts.ts.
 if (process.env.ECDSA_MPC_TEST_OPEN_TRANSFERS !== undefined) await import('../shortcuts.js');
 
 if (process.argv.includes('serve')) await import('../network/openapi.js');
 
-// A party that is alive and never gets on with its work, from the beginning of a step: no job of it ever
-// ends.
+// Simulates a party that stays alive but makes no progress. From the start of the given step, none of its
+// jobs ever finishes.
 const stuckIn = process.env[STUCK_IN];
 if (stuckIn !== undefined) {
   const { Piscina } = await import('piscina');

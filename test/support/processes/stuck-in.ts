@@ -1,8 +1,8 @@
-/** What a test and the launcher with stored primes both know of a party that gets stuck. */
+/** Definitions for simulating a stuck party, shared by the tests and stored-primes-launcher.ts. */
 
 /**
- * In the environment of a party with stored primes: the step in which its work stops for ever, while it stays
- * alive.
+ * The environment variable that names the step in which a party stops making progress, while its process
+ * stays alive. It works only for a party with stored primes.
  */
 export const STUCK_IN = 'ECDSA_MPC_TEST_STUCK_IN';
 

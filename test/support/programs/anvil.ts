@@ -1,18 +1,18 @@
-/** A local Ethereum node: anvil, of Foundry. The node mines a block for each transaction. */
+/** A local Ethereum node, Foundry's anvil. It mines a block for each transaction. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { foundryProgram } from './installed.js';
 
 export interface Anvil {
-  /** Such as `http://127.0.0.1:40123`. */
+  /** The node's URL, such as `http://127.0.0.1:40123`. */
   readonly url: string;
   readonly chainId: number;
-  /** The result of a JSON-RPC call. Throws the node's error. */
+  /** Makes a JSON-RPC call, and returns its result. Throws if the node answers with an error. */
   call<Result = unknown>(method: string, ...params: unknown[]): Promise<Result>;
   /** Sets the balance of an account, by default to 100 ether. */
   fund(address: string, wei?: bigint): Promise<void>;
-  /** Resolves when the process has ended. */
+  /** Kills the node, and waits until its process has exited. */
   stop(): Promise<void>;
 }
 

@@ -9,9 +9,13 @@ interface Violation {
   readonly nodes: readonly { readonly html: string }[];
 }
 
-/** The serious and critical faults of what the window shows, in the light and in the dark. */
+/**
+ * Returns the serious and critical accessibility violations of the page, in both the light and the dark
+ * colour scheme.
+ */
 export async function seriousFaults(page: Page): Promise<string[]> {
-  // The content security policy lets no script element in, and does not bind the debugger.
+  // Inject axe-core through the debugger. The content security policy would block a script element, but does
+  // not apply to the debugger.
   await page.evaluate(readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8'));
   const faults: string[] = [];
   for (const colorScheme of ['dark', 'light'] as const) {

@@ -1,4 +1,4 @@
-/** BDK, Electrum and the script interpreter of Bitcoin Core, behind test/programs/bitcoin/wallets.py. */
+/** Runs BDK, Electrum and Bitcoin Core's script interpreter, through test/programs/bitcoin/wallets.py. */
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -8,7 +8,7 @@ import { REPOSITORY } from '../processes/command.js';
 const PYTHON = '/usr/bin/python3';
 const FOLDER = join(REPOSITORY, 'test/programs/bitcoin');
 
-/** Why tests that need the wallets are skipped. */
+/** Returns a reason to skip the tests that need the wallets, or false if the wallets are available. */
 export const lacksWallets = (): string | false =>
   spawnSync(PYTHON, ['-c', 'import electrum, pip']).status !== 0 &&
   "Debian's python3-electrum or python3-pip is not here";
@@ -18,12 +18,13 @@ export interface Wallets {
   readonly close: () => void;
 }
 
-/** Installs the packages of requirements.txt, if they are not there, and starts the program. */
+/** Installs the packages of requirements.txt if necessary, and starts wallets.py. */
 export function startWallets(): Wallets {
   const install = `cmp -s requirements.txt packages/.stamp || { rm -rf packages &&
     ${PYTHON} -m pip install -qq --only-binary :all: --target packages -r requirements.txt &&
     cp requirements.txt packages/.stamp; }`;
-  // Test files run at the same time: one installs, and the others wait and find the stamp.
+  // Test files run in parallel, so take a lock. The first one installs, and the others wait and then find the
+  // stamp file.
   execFileSync(process.execPath, [join(REPOSITORY, 'scripts/alone.js'), 'sh', '-c', install], {
     cwd: FOLDER,
     stdio: ['ignore', 'ignore', 'inherit'],

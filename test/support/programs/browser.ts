@@ -8,7 +8,7 @@ const CHROMIUM = ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/go
   existsSync,
 );
 
-/** For the option `skip` of a test: why there is no browser, or `false`. */
+/** A value for a test's `skip` option: the reason why no browser is available, or `false`. */
 export const NO_BROWSER = CHROMIUM === undefined && 'chromium is not installed';
 
 /** How long the page may take to show what a test waits for. The machine may be busy. */
@@ -17,7 +17,7 @@ const WAIT_MILLIS = 60_000;
 let browser: Promise<Browser> | undefined;
 after(async () => (await browser)?.close());
 
-/** A browser of a person: with its own windows and, once it has some, passkeys. */
+/** Opens a separate browser context for one approver, with its own windows and passkeys. */
 export async function newBrowser(width = 1280): Promise<BrowserContext> {
   browser ??= chromium.launch({
     executablePath: CHROMIUM!,
@@ -25,7 +25,7 @@ export async function newBrowser(width = 1280): Promise<BrowserContext> {
       `--host-resolver-rules=MAP *.${WEB_DOMAIN} 127.0.0.1`,
       `--ignore-certificate-errors-spki-list=${WEB_KEY_HASH}`,
       '--no-proxy-server',
-      // Otherwise Chromium has the processor emulate a graphics card.
+      // Without these flags, Chromium emulates a graphics card on the CPU.
       '--disable-gpu',
       '--disable-software-rasterizer',
     ],
@@ -37,13 +37,17 @@ export async function newBrowser(width = 1280): Promise<BrowserContext> {
   return context;
 }
 
-/** A window. `faults` gets what the browser complains about, such as what the security policy forbids. */
+/**
+ * Opens a window. Errors and warnings of the browser, such as violations of the content security policy, are
+ * appended to `faults`.
+ */
 export async function newPage(context: BrowserContext, faults: string[]): Promise<Page> {
   const page = await context.newPage();
   page.on('pageerror', (error) => faults.push(String(error)));
   page.on('console', (message) => {
     const { url } = message.location();
-    // A request may end before the page has asked what it says, and reach the history later.
+    // Ignore failed fetches of a single request. A request can finish before the page fetches its details,
+    // and it appears in the history only later.
     const isFault =
       ['error', 'warning'].includes(message.type()) && !/\/(requests|history-story)\//.test(url);
     if (isFault) faults.push(`${message.text()} ${url}`);
@@ -54,7 +58,7 @@ export async function newPage(context: BrowserContext, faults: string[]): Promis
 export const PAGE_TITLES = ['Requests', 'History', 'Keys', 'Approvers and rules', 'Cluster'] as const;
 export type PageTitle = (typeof PAGE_TITLES)[number];
 
-/** Goes to a page of the console by its navigation. */
+/** Opens a page of the console by clicking its navigation link. */
 export async function goTo(page: Page, title: PageTitle): Promise<void> {
   await page
     .getByRole('navigation', { name: 'Pages', exact: true })

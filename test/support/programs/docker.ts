@@ -1,9 +1,13 @@
 /**
- * Stands for the program `docker` where there is no engine, on a copy of this machine (machine.ts): `docker
- * build` carries out a Dockerfile, with this machine in the place of the image that it begins with. `docker
- * compose` runs the services of compose.yaml: each process has a read-only copy of that image, its volumes
- * and secrets, the user of the image without any capability, and names for the other services. Whatever it
- * does not know, it refuses.
+ * A stand-in for the `docker` command, for machines without a container engine. It runs on a copy of this
+ * machine (see machine.ts).
+ *
+ * - `docker build` executes a Dockerfile, and uses this machine as the base image.
+ * - `docker compose` runs the services of compose.yaml. Each process gets a read-only copy of the image, its
+ *   volumes and secrets, and host names for the other services. It runs as the image's user, without any
+ *   capabilities.
+ *
+ * Any command or setting that this stand-in does not support is an error.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
@@ -12,7 +16,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { parse } from 'yaml';
 import { z } from 'zod';
 
-/** In memory, as the changes of an overlay have to be. */
+/** This folder is on a tmpfs, because the upper layer of an overlay cannot itself be on an overlay. */
 const STATE = '/run/docker';
 const LAYER = join(STATE, 'image');
 const IMAGE = join(STATE, 'image.json');
@@ -32,12 +36,12 @@ const serviceSchema = z.strictObject({
   volumes: z.tuple([z.string()]),
   secrets: z.array(z.strictObject({ source: z.string(), target: z.string() })),
   healthcheck: z.strictObject({ test: z.string() }),
-  // All containers are confined like this.
+  // The stand-in always applies these restrictions, so the file must ask for them.
   read_only: z.literal(true),
   cap_drop: z.tuple([z.literal('ALL')]),
   security_opt: z.tuple([z.literal('no-new-privileges:true')]),
   ulimits: z.strictObject({ core: z.literal(0) }),
-  // Only an engine can do these.
+  // The stand-in accepts these settings but ignores them, because they need a real engine.
   init: z.literal(true),
   mem_limit: z.string(),
   memswap_limit: z.string(),
@@ -50,12 +54,12 @@ const composeSchema = z.object({
   secrets: z.record(z.string(), z.strictObject({ file: z.string() })),
 });
 
-/** Where `source` is seen as `target`. */
+/** A bind mount of `source` at `target`. */
 type Mount = readonly [source: string, target: string];
 
 /**
- * Mounts the file system with the options $1 at /mnt, and in it each `source target` up to `--`. Runs the
- * rest there.
+ * A shell script that mounts an overlay with the options $1 at /mnt. It then bind-mounts each `source target`
+ * pair up to `--` inside the overlay, and runs the remaining arguments there with chroot.
  */
 const ENTER = `
 set -eu
@@ -76,7 +80,7 @@ interface Process {
   readonly layers: string;
   readonly mounts: readonly Mount[];
   readonly argv: readonly string[];
-  /** The file for its output. Default: that of this process. */
+  /** The file that receives the output. By default, it goes to the output of this process. */
   readonly log?: string;
 }
 
@@ -99,7 +103,8 @@ async function build(tag: string, context: string): Promise<number> {
   const work = join(STATE, 'work');
   const sent = join(STATE, 'context');
   for (const folder of [LAYER, work, sent]) mkdirSync(folder, { recursive: true });
-  // All but what it names after `*` stays here.
+  // .dockerignore excludes everything with `*`, and then lists exceptions. Only those files are in the build
+  // context.
   const [all, ...names] = readFileSync(join(context, '.dockerignore'), 'utf8').trimEnd().split('\n!');
   if (all !== '*') throw new Error('.dockerignore does not begin with *');
   execFileSync('sh', ['-c', `cp ${names.join(' ')} ${sent}`], { cwd: context });

@@ -1,4 +1,4 @@
-/** Follows a guide in docs as its reader does: in one bash, and with two people in browsers. */
+/** Follows a guide in docs as a reader would: in one bash session, and with two approvers in browsers. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -15,11 +15,12 @@ export class Shell {
   readonly #child;
   #printed = '';
 
-  /** `mktemp` makes its folders in `folder`. `programs` are further folders for the PATH. */
+  /** `mktemp` creates its folders in `folder`. `programs` are extra folders for the PATH. */
   constructor(folder: string, programs: readonly string[] = []) {
     const PATH = [...programs, process.env.PATH].join(':');
     const env = { ...NPM_ENVIRONMENT, ...OPEN_TRANSFERS, TMPDIR: folder, PATH };
-    // The shell leads a process group, so that a failed test can end the daemons and the node.
+    // The shell gets its own process group, so that a failed test can kill the daemons and the node together
+    // with it.
     this.#child = spawn('bash', { cwd: REPOSITORY, env, detached: true });
     this.#child.stdin.write('exec 2>&1; set -o pipefail; trap \'echo "failed: $BASH_COMMAND"\' ERR\n');
     this.#child.stdout.setEncoding('utf8').on('data', (part) => {
@@ -39,7 +40,7 @@ export class Shell {
     return this.#printed.slice(0, -'(end)\n'.length).trimEnd();
   }
 
-  /** The same for commands of which none may fail. */
+  /** Like {@link type}, but asserts that no command fails. */
   async run(lines: string): Promise<string> {
     const text = await this.type(lines);
     assert.ok(!/^failed: /m.test(text), text);
@@ -52,8 +53,8 @@ export class Shell {
 }
 
 /**
- * The blocks of code of a page in docs, with free ports in the place of its own. `next` takes one, which must
- * have these words.
+ * Returns the code blocks of a page in docs, with the page's ports replaced by free ones. `next` removes and
+ * returns the first remaining block, and asserts that it contains `words`.
  */
 export async function blocksOf(
   name: string,
@@ -71,7 +72,8 @@ export async function blocksOf(
 }
 
 /**
- * ann and bea make passkeys. Then ann is at the first console that `commands` print, and bea at the second.
+ * Enrols passkeys for ann and bea. `commands` must print sign-in links for two consoles. Afterwards, ann has
+ * the first console open, and bea the second.
  */
 export async function enrol(shell: Shell, commands: string, faults: string[]): Promise<[Approver, Approver]> {
   const [ann, bea] = [await Approver.arrive('ann', faults), await Approver.arrive('bea', faults)];
@@ -88,7 +90,10 @@ export async function enrol(shell: Shell, commands: string, faults: string[]): P
   return [ann, bea];
 }
 
-/** Checks that `text` has each line that the page shows. `…` stands for what differs from run to run. */
+/**
+ * Checks that `text` contains each line of a guide's sample output. In `block`, `…` matches any text that
+ * differs between runs.
+ */
 export function assertShows(text: string, block: string): void {
   const plain = (words: string): string => words.replace(/\s+/g, ' ').trim();
   for (const line of block.split('\n')) {

@@ -1,6 +1,6 @@
 /**
- * Programs and contracts that only tests need. Each folder of test/programs has its own lock file, and is
- * installed by the first test that asks for it. So those who only build the project fetch none of them.
+ * Installs the tools and contracts that only tests need. Each folder of test/programs has its own lock file,
+ * and is installed by the first test that needs it. So merely building the project downloads none of them.
  */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -16,11 +16,15 @@ type Folder = '.' | 'contracts' | 'hardhat' | 'kubernetes' | 'solana' | 'typescr
 
 const ready = new Set<Folder>();
 
-/** The path of a folder of test/programs, whose `node_modules` is what its lock file says. */
+/**
+ * Returns the path of a folder of test/programs, after making sure that its `node_modules` matches its lock
+ * file.
+ */
 export function installed(folder: Folder): string {
   const cwd = join(REPOSITORY, 'test/programs', folder);
   if (ready.has(folder)) return cwd;
-  // Test files run at the same time: one installs, and the others wait and find the stamp.
+  // Test files run in parallel, so take a lock. The first one installs, and the others wait and then find the
+  // stamp file.
   const install = `cmp -s package-lock.json node_modules/.stamp ||
     { npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && cp package-lock.json node_modules/.stamp; }`;
   execFileSync(process.execPath, [join(REPOSITORY, 'scripts/alone.js'), 'sh', '-c', install], {
@@ -32,7 +36,7 @@ export function installed(folder: Folder): string {
   return cwd;
 }
 
-/** The path of a native program of Foundry. */
+/** Returns the path of one of Foundry's native executables. */
 export function foundryProgram(name: 'anvil' | 'cast' | 'forge'): string {
   const system = `${process.platform}-${process.arch === 'x64' ? 'amd64' : process.arch}`;
   return join(installed('.'), `node_modules/@foundry-rs/${name}-${system}/bin/${name}`);

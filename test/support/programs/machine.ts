@@ -1,4 +1,7 @@
-/** Copies of this machine, for tests that install something, or need users and addresses of their own. */
+/**
+ * Disposable copies of this machine, built from Linux namespaces and an overlay file system. They are for
+ * tests that install software, or need their own users and network addresses.
+ */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,8 +9,9 @@ import { join } from 'node:path';
 import { REPOSITORY, type Running, start } from '../processes/command.js';
 
 /**
- * Takes an empty folder, a script, and the folders that the copy shares with this machine. What changes
- * elsewhere stays in memory. There is no network but loopback, and all processes end with the first one.
+ * A shell script that runs a script on a copy. Its arguments are an empty folder, that script, and the
+ * folders to share with the real machine. Changes outside those folders stay in memory. The copy has no
+ * network except loopback, and all its processes are killed when the first one exits.
  */
 const COPY = `
 set -eu
@@ -25,14 +29,14 @@ exec chroot "$copy/root" bash -euo pipefail -c "$script"`;
 
 const UNSHARE = ['--mount', '--net', '--pid', '--fork', '--kill-child'];
 
-/** For the option `skip` of a test: why there can be no copy, or `false`. */
+/** A value for a test's `skip` option: the reason why this machine cannot create copies, or `false`. */
 export const NO_COPY =
   spawnSync('unshare', [...UNSHARE, 'ip', 'link', 'set', 'lo', 'up']).status !== 0 &&
   'copies of this machine need Linux, root, unshare and ip';
 
 /**
- * Runs a Bash script as root on a copy of this machine, which shares only `folder` and the repository with
- * it.
+ * Runs a Bash script as root on a copy of this machine. Only `folder` and the repository are shared with the
+ * real machine.
  */
 export function onCopy(script: string, folder: string): Running {
   const copy = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-copy-'));
@@ -47,7 +51,7 @@ export function onCopy(script: string, folder: string): Running {
     REPOSITORY,
     folder,
   ]);
-  // What was mounted there has gone with the last process.
+  // The mounts in this folder disappear when the last process exits, so it can be removed then.
   void running.ended.finally(() => rmSync(copy, { recursive: true }));
   return running;
 }

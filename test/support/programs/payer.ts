@@ -1,7 +1,7 @@
 /**
- * A program that pays with ethers, viem or cast through a daemon's JSON-RPC endpoint, and retries until it
- * has each hash. Its argument is a JSON list of accounts, each a list of jobs. It prints one line of JSON for
- * each attempt.
+ * An application that pays with ethers, viem or cast through a daemon's JSON-RPC endpoint, and retries each
+ * payment until it has the transaction hash. Its argument is a JSON list with one list of jobs for each
+ * account. It prints one line of JSON for each attempt.
  */
 import { execFile } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -14,19 +14,19 @@ export interface Job {
   readonly tool: 'ethers' | 'viem' | 'cast';
   readonly url: string;
   readonly from: Address;
-  /** Each gets 1 wei. ethers sends several payments as one batch. */
+  /** Each recipient gets 1 wei. ethers sends several payments as one JSON-RPC batch. */
   readonly payees: readonly Address[];
   /** The tool's timeout, and the pause before a retry. */
   readonly timeoutMillis: number;
   readonly pauseMillis: number;
-  /** Whether the program chooses the nonce before its first attempt. */
+  /** Whether the application chooses the nonce itself, before its first attempt. */
   readonly setsNonce: boolean;
 }
 
 export interface Attempt {
   readonly tool: Job['tool'];
   readonly to: Address;
-  /** `result`, `undecided` and `used nonce` end a payment, the first two with a hash. */
+  /** Every outcome except `retry` is final. `result` and `undecided` come with a transaction hash. */
   readonly outcome: 'result' | 'undecided' | 'used nonce' | 'retry';
   readonly hash?: string | undefined;
   readonly error?: string | undefined;
@@ -85,5 +85,5 @@ await Promise.all(
     for (const job of jobs) await carryOut(job);
   }),
 );
-// ethers keeps the connections of its abandoned calls open.
+// Exit explicitly, because ethers keeps the connections of its timed-out calls open.
 process.stdout.write('', () => process.exit(0));

@@ -1,18 +1,21 @@
 /**
- * A client of p11-kit's RPC protocol that also sends what `p11-kit-client.so` never does. It shares no code
- * with the endpoint.
+ * A client for p11-kit's RPC protocol, which can also send messages that `p11-kit-client.so` never would. It
+ * shares no code with the endpoint.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { lacks } from '../input/content.js';
 
-/** Where `.ci/run` puts what Debian 12 has too old, or only among its backports. */
+/**
+ * `.ci/run` installs these two libraries under /opt, because Debian 12 has a p11-kit that is too old, and has
+ * the provider only in its backports.
+ */
 export const MODULE = process.env.P11_KIT_CLIENT ?? '/opt/p11-kit/lib/pkcs11/p11-kit-client.so';
 export const PROVIDER = process.env.PKCS11_PROVIDER ?? '/opt/pkcs11-provider/pkcs11.so';
 
 export const missing = (path: string): string | false => !existsSync(path) && `there is no ${path} here`;
-/** Why OpenSSL cannot use the endpoint here. */
+/** The reason why OpenSSL cannot use the endpoint on this machine, or `false` if it can. */
 export const NO_PROVIDER = missing(MODULE) || lacks('openssl') || missing(PROVIDER);
 
 export const [ECDSA, ECDSA_SHA256] = [0x1041, 0x1044];
@@ -67,7 +70,10 @@ export const calls = {
   verifyFinal: (session: number, signature: Uint8Array) => body(51, 'uay', u64(session), array(signature)),
 };
 
-/** The return value of a failed call, or 0 and the fields of the answer. */
+/**
+ * The reply to a call. `code` is the PKCS#11 return value, which is 0 on success. `fields` has the encoded
+ * results.
+ */
 export interface Reply {
   readonly code: number;
   readonly fields: Buffer;
@@ -83,7 +89,7 @@ export function replyIn(answer: Uint8Array): Reply {
 export const numbersIn = ({ fields }: Reply): number[] =>
   Array.from({ length: fields.readUInt32BE(1) }, (_, index) => fields.readUInt32BE(9 + 8 * index));
 
-/** The code of a call whose connection has ended: `CKR_DEVICE_ERROR`, as p11-kit has it. */
+/** The return value for a call whose connection has closed. p11-kit uses `CKR_DEVICE_ERROR` for this. */
 export const HUNG_UP = 0x30;
 
 export class Pkcs11Client {
@@ -119,7 +125,7 @@ export class Pkcs11Client {
     return (await this.call(content)).code;
   }
 
-  /** A call that must succeed. */
+  /** Makes a call, and asserts that it succeeds. */
   async ok(content: Uint8Array): Promise<Reply> {
     const reply = await this.call(content);
     assert.equal(reply.code, 0);
@@ -140,7 +146,7 @@ export class Pkcs11Client {
     return (await this.ok(calls.value(session, object, type))).fields.subarray(17, -8);
   }
 
-  /** A new session in which the key with that label has begun to sign. */
+  /** Opens a session, and initialises a signing operation with the key that has this label. */
   async signing(label: string, mechanism?: number): Promise<number> {
     const session = await this.session();
     const [key = 0] = await this.find(session, [CLASS, PRIVATE_KEY], [LABEL, label]);

@@ -1,7 +1,8 @@
 /**
- * Stands for `kubectl` and the kubelet, on a copy of this machine (machine.ts). The Bash functions here run
- * the containers of examples/kubernetes/party.yaml as ordinary processes, with what a pod gives them: user,
- * mounts, modes, host name, process id 1 and a read-only root.
+ * A stand-in for `kubectl` and the kubelet, which runs on a copy of this machine (see machine.ts). Its Bash
+ * functions run the containers of examples/kubernetes/party.yaml as ordinary processes. Each gets the
+ * environment that a pod would provide: the user, mounts, file modes, host name, process id 1 and a read-only
+ * root.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +25,7 @@ const containerSchema = z.object({
   volumeMounts: z.array(
     z.strictObject({ name: z.string(), mountPath: z.string(), readOnly: z.boolean().optional() }),
   ),
-  // All containers are confined like this.
+  // The stand-in always applies these restrictions, so the manifest must ask for them.
   securityContext: z.strictObject({
     allowPrivilegeEscalation: z.literal(false),
     readOnlyRootFilesystem: z.literal(true),
@@ -99,7 +100,8 @@ const copies = sources.flatMap(({ configMap, secret }) => {
 });
 
 /**
- * `start_NAME` starts a container, `in_NAME` runs a command in it, and each probe is a function of its name.
+ * The Bash functions. `start_NAME` starts a container, and `in_NAME` runs a command in it. Each probe is a
+ * function with the probe's name, such as `readinessProbe`.
  */
 export const POD_FUNCTIONS = `
 mkdir -p /run/pod/state /run/pod/files

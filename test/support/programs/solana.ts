@@ -1,6 +1,6 @@
 /**
- * Solana's own libraries, and the payments that tests build with them. They are installed apart, so they have
- * no types here.
+ * Solana's own libraries, and helpers that build payments with them. The libraries are installed separately,
+ * so their types are not available here.
  */
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -43,7 +43,7 @@ export const memo = (text: string | Buffer): Instruction => ({
   data: Buffer.from(text),
 });
 
-/** Instructions and messages of the account `own`. */
+/** Returns builders for instructions and messages of the account `own`. */
 export const builderFor = (own: string) => ({
   sol: (to: string, lamports: number | bigint): Instruction =>
     web3.SystemProgram.transfer({ fromPubkey: keyOf(own), toPubkey: keyOf(to), lamports }),

@@ -1,4 +1,7 @@
-/** The compiler of Solidity as forge calls it, made of npm's solc: forge would download its own. */
+/**
+ * Wraps npm's solc package in the command-line interface that forge expects. Otherwise forge would download
+ * its own Solidity compiler.
+ */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 

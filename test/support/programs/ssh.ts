@@ -1,7 +1,7 @@
-/** What programs of OpenSSH write and sign, made here for keys that they do not hold. */
+/** Builds the data that OpenSSH's tools write and sign, for keys that those tools do not hold. */
 import { createHash, generateKeyPairSync, sign } from 'node:crypto';
 
-/** A text or bytes with the length before them (RFC 4251 §5). */
+/** Encodes text or bytes with a length prefix (RFC 4251 §5). */
 export const string = (value: string | Uint8Array): Buffer => {
   const bytes = Buffer.from(value);
   const length = Buffer.alloc(4);
@@ -9,7 +9,7 @@ export const string = (value: string | Uint8Array): Buffer => {
   return Buffer.concat([length, bytes]);
 };
 
-/** A positive integer, with a zero before a high bit. */
+/** Encodes a positive integer. A zero byte is prepended if the highest bit is set. */
 const integer = (value: Uint8Array): Buffer => {
   const digits = Buffer.from(value)
     .toString('hex')
@@ -17,15 +17,15 @@ const integer = (value: Uint8Array): Buffer => {
   return string(Buffer.from(/^[89a-f]/.test(digits) ? `00${digits}` : digits, 'hex'));
 };
 
-/** A public key on P-256, given uncompressed (RFC 5656 §3.1). */
+/** Encodes a P-256 public key, which must be given uncompressed (RFC 5656 §3.1). */
 export const keyBlob = (publicKey: Uint8Array): Buffer =>
   Buffer.concat(['ecdsa-sha2-nistp256', 'nistp256', publicKey].map(string));
 
-/** What is signed for a file with this hash (OpenSSH's PROTOCOL.sshsig). */
+/** Returns the bytes that are signed for a file with this hash (OpenSSH's PROTOCOL.sshsig). */
 export const toBeSigned = (namespace: string, hash: string, digest: Uint8Array, reserved = ''): Uint8Array =>
   Buffer.concat([Buffer.from('SSHSIG'), ...[namespace, reserved, hash, digest].map(string)]);
 
-/** The signature r ‖ s on {@link toBeSigned} as the file that `ssh-keygen -Y verify` reads. */
+/** Wraps a signature r ‖ s of {@link toBeSigned} in the file format that `ssh-keygen -Y verify` reads. */
 export function signatureFile(
   key: Uint8Array,
   namespace: string,
@@ -64,10 +64,16 @@ export const options = (...texts: readonly string[]): Buffer =>
 
 export const principals = (...names: readonly string[]): Buffer => string(strings(...names));
 
-/** When a certificate of {@link certificateContent} begins. It ends an hour later. */
+/**
+ * The start of validity of a certificate from {@link certificateContent}. The certificate expires an hour
+ * later.
+ */
 export const BEGINS = Date.parse('2026-03-02T09:30:00Z') / 1000;
 
-/** What an authority signs for the user `deploy` (OpenSSH's PROTOCOL.certkeys), with some parts replaced. */
+/**
+ * Returns the signed part of a certificate for the user `deploy` (OpenSSH's PROTOCOL.certkeys). `changes`
+ * replaces some of its fields.
+ */
 export const certificateContent = (authority: Uint8Array, changes: Parts = {}): Buffer =>
   Buffer.concat(
     Object.values({
@@ -92,8 +98,8 @@ export const certificateContent = (authority: Uint8Array, changes: Parts = {}): 
 export const FOR_HOST: Parts = { type: Buffer.of(0, 0, 0, 2), extensions: options() };
 
 /**
- * What a client signs to log in as `deploy`, with some parts replaced. Without `host`, the login names no
- * server.
+ * Returns the data that a client signs to log in as `deploy`. `changes` replaces some of its fields. If
+ * `host` is undefined, the login is not bound to a server.
  */
 export const loginContent = (key: Uint8Array, host: Uint8Array | undefined, changes: Parts = {}): Buffer =>
   Buffer.concat(
@@ -112,7 +118,7 @@ export const loginContent = (key: Uint8Array, host: Uint8Array | undefined, chan
     }),
   );
 
-/** A new key of a server or an authority, on Ed25519. */
+/** Creates an Ed25519 key for a server or a CA. */
 export function edwardsKey() {
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
   const point = publicKey.export({ type: 'spki', format: 'der' }).subarray(-32);

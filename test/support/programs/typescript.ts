@@ -7,7 +7,7 @@ import type { TestContext } from 'node:test';
 import { REPOSITORY, start } from '../processes/command.js';
 import { installed } from './installed.js';
 
-/** The folder of a new application, which is deleted after the test. */
+/** Creates the folder of a new application. The folder is deleted after the test. */
 export function application(context: TestContext): string {
   const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-test-'));
   context.after(() => rmSync(cwd, { recursive: true }));
@@ -23,8 +23,8 @@ export async function assertCompiles(cwd: string, compiler: 'current' | '5', arg
   const tsc = join(compiler === '5' ? installed('typescript') : REPOSITORY, 'node_modules/.bin/tsc');
   const all = `--strict --skipLibCheck --target es2022 --types node ${args}`.split(' ');
   const { status, stdout } = await start(tsc, all, { cwd }).ended;
-  // Under node10, any program that imports viem compiles the sources of its dependency ox, which have a type
-  // error.
+  // With the module resolution node10, any application that imports viem also compiles the sources of viem's
+  // dependency ox. Those have a type error, so ignore errors in ox.
   const isOnlyInOx = args.includes('node10') && /^(\S*\/node_modules\/ox\/.*\n)+$/.test(stdout);
   if (!isOnlyInOx) assert.equal(status, 0, stdout);
 }

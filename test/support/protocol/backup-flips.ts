@@ -1,11 +1,11 @@
 /**
- * Alters the bytes of a backup, one at a time, and checks that each altered backup is refused. The long form
- * alters every byte; the short form alters a sample with bytes of every part.
+ * Alters the bytes of a backup, one at a time, and checks that each altered backup is rejected. A torture run
+ * alters every byte. Other runs alter a sample that includes bytes of every part.
  *
- * Verifying a whole backup ten thousand times would take a quarter of an hour, most of it for the same
- * instances. So this runs the steps of `verify` (info, reopen, complete, challenge) and repeats only those
- * that the altered byte affects. At the ends of some parts, and for one header byte in 32, it also verifies
- * the whole altered file.
+ * Verifying a whole backup ten thousand times would take a quarter of an hour, mostly for instances of the
+ * proof that have not changed. So this file runs the steps of `verify` (info, reopen, complete, challenge)
+ * separately, and repeats only those that the altered byte affects. It also verifies the whole altered file
+ * for the first and last byte of some parts, and for one header byte in 32.
  */
 import assert from 'node:assert/strict';
 import { bytesToBigint, equalBytes, toHex } from '#src/core/bytes.js';
@@ -27,10 +27,10 @@ import {
 } from '#src/protocol/backup/pve.js';
 import { either } from '../torture.js';
 
-/** As for every backup to one recovery key. */
+/** The number of instances in the proof. It is the same for every backup to a single recovery key. */
 const INSTANCES = cutOf('rsa-oaep').instances;
 
-/** A part of the file, and whether a backup with other bytes there is refused. */
+/** A part of the file, with a function that checks whether the backup is rejected if this part is altered. */
 interface Part {
   readonly name: string;
   readonly offset: number;
@@ -80,14 +80,14 @@ function proofParts(file: Uint8Array, backup: Backup): Part[] {
 
 const range = (length: number): number[] => Array.from({ length }, (_, k) => k);
 
-/** Whether node v of the seed tree is instance j or above it. */
+/** Whether node v of the seed tree is the leaf of instance j, or an ancestor of that leaf. */
 function isBelow(v: number, j: number): boolean {
   let node = INSTANCES + j;
   while (node > v) node >>= 1;
   return node === v;
 }
 
-/** `message` with the instances `which` of `source`. */
+/** Copies the instances `which` from `source` into `message`, and returns `message`. */
 function withInstances(
   message: FirstMessage,
   source: FirstMessage,
@@ -116,7 +116,7 @@ function readUnlessRefused(file: Uint8Array): Backup | undefined {
   }
 }
 
-/** Reads and verifies the altered file as a whole. */
+/** Alters byte `i`, and asserts that the whole file then fails to parse or to verify. */
 function assertFileRefused(file: Uint8Array, i: number): void {
   const backup = readUnlessRefused(flipped(file, i));
   if (backup === undefined) return;
@@ -128,14 +128,14 @@ function assertFileRefused(file: Uint8Array, i: number): void {
 const WHOLE_WAY = new Set(either(['z 29'], ['seeds', 'c 0', 'z 0', 'c 29', 'z 29']));
 
 /**
- * The distance between two altered bytes. It is less than the 32 bytes of a point or a scalar, and odd, so
- * that all bits occur.
+ * The distance between two altered bytes. It is less than 32, so every point and scalar is hit. It is odd, so
+ * every bit position gets flipped.
  */
 export const STRIDE = either(29, 1);
 
 /**
- * Flips a bit in the bytes of `file`, one at a time. Throws if one is accepted. Returns how many bytes it
- * altered.
+ * Flips one bit at a time, in every {@link STRIDE}-th byte of `file`. Throws if an altered file is accepted.
+ * Returns the number of bytes that it has altered.
  */
 export function flipBytes(file: Uint8Array): number {
   const backup = parseBackup(file);
@@ -159,8 +159,8 @@ export function flipBytes(file: Uint8Array): number {
 }
 
 /**
- * A byte of the statement, the salt, T or the CBOR structure: the file is refused when read, or `info`
- * changes.
+ * Alters a byte of the statement, the salt, the set T of closed instances, or the CBOR structure. Checks that
+ * the file then fails to parse, that `info` changes, or that T changes and verification fails.
  */
 function flipHeaderByte(file: Uint8Array, original: Backup, i: number): void {
   const altered = readUnlessRefused(flipped(file, i));

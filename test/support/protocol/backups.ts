@@ -38,12 +38,12 @@ export interface Shared {
 
 interface SharedOptions {
   readonly random?: Random;
-  /** The private key; a fresh one if there is none. */
+  /** The private key. The default is a random one. */
   readonly secret?: bigint;
   readonly epoch?: number;
 }
 
-/** A key shared along `policy`, and the share of each party, to be backed up. */
+/** Splits a key according to `policy`, and returns each party's share, ready to be backed up. */
 export function allShares(
   curveName: CurveName,
   policy = ALL,
@@ -69,7 +69,7 @@ export function allShares(
   }));
 }
 
-/** A fresh key shared along `policy`, and alice's share of it. */
+/** Splits a new key according to `policy`, and returns alice's share. */
 export const sharedKey = (curveName: CurveName, policy = ALL, random = randomBytes): Shared =>
   allShares(curveName, policy, { random }).find(({ subject }) => subject.party === 'alice')!;
 

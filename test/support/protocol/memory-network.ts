@@ -1,4 +1,4 @@
-/** A network in memory, and all parties of a test run over it. */
+/** An in-memory network, and helpers that run all parties of a test over it. */
 import { type Random, randomBytes } from '#src/core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '#src/core/errors.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
@@ -8,18 +8,20 @@ import type { Compute, Run } from '#src/protocol/session/run.js';
 import { type SessionOptions, withSession } from '#src/protocol/session/session.js';
 import { SessionRouter, type SessionRouterOptions } from '#src/protocol/session/session-router.js';
 
-/** What really arrives at `to` when `from` sends `bytes`; undefined: just that. */
+/**
+ * Returns the frames that `to` receives when `from` sends `bytes`, or undefined to deliver `bytes` unchanged.
+ */
 export type Intercept = (
   from: PartyName,
   to: PartyName,
   bytes: Uint8Array,
 ) => readonly Uint8Array[] | undefined;
 
-/** The message of a round with another last byte in what is for its receiver alone. */
+/** Encodes a round's frame with one bit flipped in the last byte of its direct part. */
 export const garbled = (frame: RoundFrame): Uint8Array =>
   encodeFrame({ ...frame, direct: frame.direct!.with(-1, frame.direct!.at(-1)! ^ 1) });
 
-/** Delivers in order and asynchronously, without limits. */
+/** A network that delivers frames asynchronously and in order, without any limits. */
 export class MemoryCluster {
   readonly parties: readonly PartyName[];
   readonly #intercept: Intercept;
@@ -32,8 +34,8 @@ export class MemoryCluster {
   }
 
   /**
-   * The network of `self`. Asked for again, `self` has restarted: the earlier one is cut off, the others are
-   * told.
+   * Returns the network endpoint of `self`. A second call simulates a restart: the earlier endpoint is
+   * disconnected, and the other parties are notified.
    */
   network(self: PartyName): Network {
     const handlers = new Set<NetworkHandler>();
@@ -54,7 +56,7 @@ export class MemoryCluster {
     };
   }
 
-  /** The frames arrive at `to` as sent by `from`, all at once, after all that came before. */
+  /** Delivers the frames from `from` to `to` all at once, after all earlier frames. */
   deliver(from: PartyName, to: PartyName, ...frames: readonly Uint8Array[]): void {
     setImmediate(() => {
       for (const bytes of frames)
@@ -62,7 +64,9 @@ export class MemoryCluster {
     });
   }
 
-  /** Both learn that the other is lost, after all that was sent before. */
+  /**
+   * Notifies each of the two parties that it has lost the other. Frames that were sent earlier arrive first.
+   */
   separate(one: PartyName, other: PartyName): void {
     setImmediate(() => {
       for (const [party, peer] of [
@@ -73,7 +77,10 @@ export class MemoryCluster {
     });
   }
 
-  /** All others learn that `peer` is lost, after all that it sent before; with `forGood` it stays so. */
+  /**
+   * Notifies all other parties that `peer` is lost. Frames that it sent earlier arrive first. With `forGood`,
+   * every later send to `peer` fails.
+   */
   lose(peer: PartyName, { forGood = false } = {}): void {
     if (forGood) this.#lost.add(peer);
     setImmediate(() => {
@@ -94,11 +101,11 @@ export interface TestParty {
   readonly router: SessionRouter;
   readonly random: Random;
   readonly compute: Compute;
-  /** What its mailbox would have logged. */
+  /** The notices that the party's session router would have logged. */
   readonly notices: string[];
   /**
-   * A session with all parties, named `test`, of an empty descriptor, without a time-out, unless `options`
-   * say otherwise.
+   * Runs a session. By default it includes all parties, is named `test`, and has an empty descriptor and no
+   * timeout. `options` overrides these defaults.
    */
   session<T>(options: Partial<SessionOptions>, body: (run: Run) => Promise<T>): Promise<T>;
 }
@@ -108,9 +115,9 @@ export type Outcome<T> = { readonly value: T } | { readonly error: MpcError };
 export interface TestOptions {
   readonly intercept?: Intercept;
   readonly random?: Random;
-  /** Default: each party's jobs run in this thread. */
+  /** Runs the jobs. By default, each party's jobs run in the current thread. */
   readonly compute?: Compute;
-  /** What its mailbox is to do besides noting what it drops. */
+  /** Extra options for the session router. By default it only records the frames that it drops. */
   readonly router?: SessionRouterOptions;
 }
 
@@ -139,7 +146,7 @@ export function testParty(cluster: MemoryCluster, self: PartyName, options: Test
   };
 }
 
-/** Runs `act` for every party over one cluster, and returns how each of them ended. */
+/** Runs `act` for every party on one network, and returns each party's outcome. */
 export async function runParties<T>(
   parties: readonly PartyName[],
   act: (party: TestParty) => Promise<T>,
@@ -157,7 +164,7 @@ export const outcomeOf = <T>(result: Promise<T>): Promise<Outcome<T>> =>
     (error: unknown) => ({ error: asMpcError(error) }),
   );
 
-/** What `party` returned; throws its error when it failed. */
+/** Returns the result of `party`. If the party has failed, throws its error. */
 export function valueAt<T>(outcomes: ReadonlyMap<PartyName, Outcome<T>>, party: PartyName): T {
   const outcome = outcomes.get(party);
   if (!outcome) throw new Error(`no party ${party}`);
@@ -165,13 +172,13 @@ export function valueAt<T>(outcomes: ReadonlyMap<PartyName, Outcome<T>>, party: 
   return outcome.value;
 }
 
-/** How `party` failed; throws when it did not. */
+/** Returns the error of `party`. Throws if the party has not failed. */
 export function errorAt(outcomes: ReadonlyMap<PartyName, Outcome<unknown>>, party: PartyName): MpcError {
   const outcome = outcomes.get(party);
   if (!outcome || !('error' in outcome)) throw new Error(`${party} did not fail`);
   return outcome.error;
 }
 
-/** What every party returned, in their order; throws the first error. */
+/** Returns the results of all parties, in order. If any has failed, throws the first error. */
 export const valuesOf = <T>(outcomes: ReadonlyMap<PartyName, Outcome<T>>): T[] =>
   [...outcomes.keys()].map((party) => valueAt(outcomes, party));

@@ -1,7 +1,7 @@
 /**
- * Jobs that stand in for the base oblivious transfers, which are most of the work of a set-up. The messages
- * have the usual lengths, and the set-up works as any other. For tests only: whoever sees the messages knows
- * all keys.
+ * Cheap stand-ins for the jobs of the base oblivious transfers, which are most of the work of a pairwise
+ * setup. The messages have the usual lengths, and the resulting setup works normally. For tests only, because
+ * anybody who sees the messages can compute all keys.
  */
 import { concatBytes } from '#src/core/bytes.js';
 import { hashStream } from '#src/core/transcript.js';
@@ -20,7 +20,10 @@ import {
 } from '#src/protocol/multiplication/ot-base.js';
 import * as jobs from '#src/protocol/multiplication/ot-jobs.js';
 
-/** What the receiver keeps. The sender can derive the same. */
+/**
+ * Returns the keys that the receiver stores. They depend only on the messages, so the sender can derive them
+ * too.
+ */
 const keptOf = (context: OtContext, points: Uint8Array, A: Uint8Array): Uint8Array<ArrayBuffer> =>
   new Uint8Array(hashStream('test base transfers', [...otFields(context), points, A], RECEIVER_BYTES));
 
@@ -49,7 +52,9 @@ const standIns = [
   [jobs.receive, defineJob(import.meta.url, 'test open receive', receive)],
 ] as const;
 
-/** Has all set-ups of this process use the stand-ins. Their peers must do the same. */
+/**
+ * Makes all pairwise setups in this process use the stand-ins. Peers in other processes must use them too.
+ */
 export function useOpenTransfers(): void {
   for (const [job, standIn] of standIns) Object.assign(job, standIn);
 }

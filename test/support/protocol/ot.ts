@@ -1,7 +1,9 @@
 /**
- * Set-ups of oblivious transfers without base transfers, and a naive second implementation of the transfers,
- * written from docs/security/protocol.md §7 alone. Columns and rows are BigInts, least significant bit first.
- * It makes one multiplication at a time, under one sid. Tests can make it deviate from the protocol.
+ * Pairwise setups for oblivious transfers that skip the base transfers, and a naive second implementation of
+ * the transfers, written only from docs/security/protocol.md §7.
+ *
+ * The naive implementation stores columns and rows as BigInts, least significant bit first. It performs one
+ * multiplication at a time, under one sid. Tests can make it deviate from the protocol.
  */
 import { createCipheriv } from 'node:crypto';
 import { bigintToBytes, bytesToBigint, concatBytes, randomBytes, Secret } from '#src/core/bytes.js';
@@ -19,12 +21,12 @@ const TRANSFERS = 456;
 
 /** The keys of an ordered pair after honest base transfers. */
 export interface PairKeys {
-  /** The receiver's: all k_{i,0}, then all k_{i,1}. */
+  /** The receiver's keys: all k_{i,0}, then all k_{i,1}. */
   readonly both: Uint8Array;
-  /** The sender's. */
+  /** The sender's choice bits. `chosen` has the keys that these bits select. */
   readonly delta: Uint8Array;
   readonly chosen: Uint8Array;
-  /** T, which both have. */
+  /** The transcript hash T, which both parties have. */
   readonly transcript: Uint8Array;
 }
 
@@ -41,7 +43,7 @@ export function pairKeys(
   return { both, delta, chosen, transcript };
 }
 
-/** What the receiver keeps, and what the sender keeps. */
+/** The data that the receiver stores. {@link senderKept} is the data that the sender stores. */
 export const receiverKept = ({ transcript, both }: PairKeys): Uint8Array => concatBytes(transcript, both);
 export const senderKept = ({ transcript, delta, chosen }: PairKeys): Uint8Array =>
   concatBytes(transcript, delta, chosen);
@@ -49,7 +51,10 @@ export const senderKept = ({ transcript, delta, chosen }: PairKeys): Uint8Array 
 /** The i-th bit of a byte string. */
 export const bit = (bytes: Uint8Array, i: number): number => (bytes[i >> 3]! >> (i & 7)) & 1;
 
-/** Set-ups of all parties, and the keys of every ordered pair, by `receiver sender`. */
+/**
+ * Returns the pairwise setups of all parties, and the keys of every ordered pair, indexed by `receiver
+ * sender`.
+ */
 export function otSetups(curve: Curve, parties: readonly PartyName[]) {
   const keys = new Map<string, PairKeys>();
   for (const receiver of parties)
@@ -81,7 +86,7 @@ const prg = (ctx: OtContext, k: Uint8Array, length = 73): bigint =>
 
 const keyAt = (keys: Uint8Array, i: number): Uint8Array => keys.subarray(16 * i, 16 * i + 16);
 
-/** The product in GF(2^128) = F_2[X]/(X^128 + X^7 + X^2 + X + 1). Bit k is that of X^k. */
+/** Multiplies in GF(2^128) = F_2[X]/(X^128 + X^7 + X^2 + X + 1). Bit k is the coefficient of X^k. */
 function product(a: bigint, b: bigint): bigint {
   const wide = range(128).reduce((sum, k) => sum ^ (bitAt(a, k) * (b << BigInt(k))), 0n);
   return range(127).reduce((rest, k) => {
@@ -91,8 +96,8 @@ function product(a: bigint, b: bigint): bigint {
 }
 
 /**
- * The weighted sum ĉ of a column's blocks of 128 bits (the last may be shorter), and of the 128 bits that
- * hide it.
+ * Returns ĉ for a column: the weighted sum of its 128-bit blocks (the last may be shorter), plus the final
+ * 128 bits, which mask that sum.
  */
 function sumOf(ctx: OtContext, u: Uint8Array, column: bigint): bigint {
   const transfers = (8 * u.length) / COLUMNS - 128;
@@ -106,8 +111,8 @@ function sumOf(ctx: OtContext, u: Uint8Array, column: bigint): bigint {
 }
 
 /**
- * Message 1 for the choice bits `x`, of any number of multiplications. Column i is made with x ⊕ `errors(i)`
- * instead of x.
+ * Returns message 1 for the choice bits x, which can cover any number of multiplications. Column i is
+ * computed with x ⊕ `errors(i)` instead of x.
  */
 export function naiveExtend(
   ctx: OtContext,
@@ -129,11 +134,11 @@ export function naiveExtend(
   return { message1, x, t };
 }
 
-/** The row j of columns. */
+/** Returns row j of the matrix with these columns. */
 const rowOf = (columns: readonly bigint[], j: number): bigint =>
   columns.reduce((row, column, i) => row | (bitAt(column, j) << BigInt(i)), 0n);
 
-/** E(j, row_j) of all rows: three scalars mod q each. */
+/** Returns E(j, row_j) for every row j. Each value consists of three scalars mod q. */
 function padsOf(ctx: OtContext, rows: readonly bigint[]): bigint[][] {
   const cipher = createCipheriv('aes-128-ecb', hash('ot key', fields(ctx)).subarray(0, 16), null);
   const pi = (block: bigint) => littleEndian(cipher.update(toLittleEndian(block, 16)));
@@ -152,7 +157,7 @@ function gadget(ctx: OtContext): bigint[] {
   return range(TRANSFERS).map((j) => bytesToBigint(stream.subarray(48 * j, 48 * j + 48)) % q);
 }
 
-/** m. */
+/** Returns m, the hash of the transcript and message 1. */
 const exchanged = (ctx: OtContext, transcript: Uint8Array, { u, x, t }: Extension): Uint8Array =>
   hash('ot messages', [...fields(ctx), transcript, u, x, t]);
 
@@ -172,7 +177,7 @@ export interface NaiveOpened {
   readonly t: readonly bigint[];
 }
 
-/** R's first step. Column i is made with x ⊕ `errors(i)` instead of x. */
+/** The receiver's first step. Column i is computed with x ⊕ `errors(i)` instead of x. */
 export function naiveOpen(
   ctx: OtContext,
   both: Uint8Array,
@@ -184,8 +189,8 @@ export function naiveOpen(
 }
 
 /**
- * S's step, without its check. Row j is corrected with `inputs(j)`, everything else is made with the inputs
- * `honest`.
+ * The sender's step, without its consistency check. The correction of row j uses `inputs(j)`, and everything
+ * else uses the inputs `honest`.
  */
 export function naiveRespond(
   ctx: OtContext,
@@ -222,7 +227,7 @@ export function naiveRespond(
   return { message2: { a, eta, mu: mu(ctx, m, checked) }, c: [share(0), share(1)], q };
 }
 
-/** R's last step, without its check. */
+/** The receiver's last step, without its consistency check. */
 export function naiveFinish(ctx: OtContext, { x, t }: NaiveOpened, { a }: Correction): bigint[] {
   const curve = curveByName(ctx.curve);
   const g = gadget(ctx);

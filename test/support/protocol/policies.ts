@@ -1,4 +1,7 @@
-/** Generators of random policies and quorums, for property tests of everything that runs along a policy. */
+/**
+ * Generators of random signing policies and quorums, for property tests of all code that depends on a signing
+ * policy.
+ */
 import * as fc from 'fast-check';
 import type { PartyName } from '#src/core/errors.js';
 import {
@@ -37,7 +40,7 @@ const gateOf = (children: Shape[]): fc.Arbitrary<Shape> =>
     })
     .map((gate) => ({ ...gate, children }));
 
-/** Shapes of `parties` leaves and at most `depth` gates on a path. */
+/** Generates trees with `parties` leaves, and with at most `depth` gates on any path. */
 function shape(parties: number, depth: number): fc.Arbitrary<Shape> {
   const leaf = fc.constant<Shape>(null);
   if (depth === 1) return fc.constant(Array<Shape>(parties).fill(null)).chain(gateOf);
@@ -52,7 +55,7 @@ function shape(parties: number, depth: number): fc.Arbitrary<Shape> {
     .chain(gateOf);
 }
 
-/** Positive integers whose sum is `total`. */
+/** Generates lists of positive integers whose sum is `total`. */
 const split = (total: number): fc.Arbitrary<number[]> =>
   fc.array(fc.boolean(), { minLength: total - 1, maxLength: total - 1 }).map((cuts) => {
     const sizes = [1];
@@ -75,8 +78,8 @@ function jsonOf(root: Shape): unknown {
 }
 
 /**
- * Valid policies of `minParties` (default 2) to `maxParties` (default 6, at most 8) parties, all kinds of
- * gates.
+ * Generates valid signing policies with all kinds of gates. They have from `minParties` (default 2) to
+ * `maxParties` (default 6, at most 8) parties.
  */
 export const policies = ({ minParties = 2, maxParties = 6, depth = 3 } = {}): fc.Arbitrary<Policy> =>
   fc
@@ -86,7 +89,7 @@ export const policies = ({ minParties = 2, maxParties = 6, depth = 3 } = {}): fc
       try {
         return parsePolicy(json, NAMES.slice(0, parties));
       } catch {
-        return undefined; // one party alone satisfies it
+        return undefined; // The policy is invalid, because a single party satisfies it.
       }
     })
     .filter((policy) => policy !== undefined);

@@ -11,7 +11,7 @@ interface Fixture {
   readonly bits1536: readonly string[];
 }
 
-// Compiled tests run from dist/test, the fixtures stay in test/.
+// The compiled tests run from dist/test, but the fixtures stay in test/.
 const file = new URL('../../../../test/fixtures/safe-primes.json', import.meta.url);
 const fixture = JSON.parse(readFileSync(file, 'utf8')) as Fixture;
 const parse = (list: readonly string[]): readonly bigint[] => list.map((hex) => BigInt(`0x${hex}`));

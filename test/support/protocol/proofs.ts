@@ -1,5 +1,6 @@
 /**
- * What the tests of the proofs share: keys, a context and its variations, every way of altering one value.
+ * Shared helpers for tests of the zero-knowledge proofs: keys, a proof context and variations of it, and all
+ * ways to alter one value of a proof.
  */
 import assert from 'node:assert/strict';
 import type { z } from 'zod';
@@ -32,7 +33,7 @@ export interface TestParty {
   readonly publicPedersen: VerifiedRingPedersen;
 }
 
-/** The i-th party, of keys of the given size. */
+/** Returns the i-th party, with keys of the size that `level` requires. */
 export function testParty(i: number, level = LEVEL): TestParty {
   const pedersen = testRingPedersen(i, level.modulusBits);
   const publicKey = PublicKey.parse(pedersen.N, level);
@@ -74,7 +75,7 @@ export const CONTEXT = {
   extra: Uint8Array.of(7),
 } as const satisfies ProofContext;
 
-/** {@link CONTEXT} with one thing altered in each. */
+/** Variations of {@link CONTEXT}, each with one change. */
 export const ALTERED_CONTEXTS: ReadonlyMap<string, ProofContext> = new Map<string, ProofContext>([
   ['sid', { ...CONTEXT, sid: new Uint8Array(32).fill(2) }],
   ['step', { ...CONTEXT, step: 'test2' }],
@@ -92,16 +93,16 @@ function withoutExtra({ sid, step, curve, prover, verifier }: ProofContext): Pro
   return { sid, step, curve, prover, verifier };
 }
 
-/** `value` with exactly one thing altered in it, and what that is. */
+/** A copy of a value with exactly one change, and a description of that change. */
 interface Alteration {
   readonly what: string;
   readonly value: unknown;
 }
 
 /**
- * Everything that can be altered in `value`, found in the value itself, so that a field added to a proof is
- * covered without a change here. Integers also get each of `moduli` added and taken away: another
- * representative of the same residue, or the same power of an element.
+ * Generates all alterations of `value`. It walks the value itself, so a new field of a proof is covered
+ * without a change here. Each of `moduli` is also added to and subtracted from every integer. That gives
+ * another representative of the same residue, or another exponent with the same power.
  */
 function* alterations(value: unknown, moduli: readonly bigint[]): Generator<Alteration> {
   if (typeof value === 'bigint') {
@@ -139,8 +140,8 @@ function* alterationsOfList(list: readonly unknown[], moduli: readonly bigint[])
 }
 
 /**
- * Asserts that `verify` accepts `proof` and refuses it with any one thing altered; returns how many there
- * were.
+ * Asserts that `verify` accepts `proof`, and rejects every alteration of it. Returns the number of
+ * alterations.
  */
 export function assertEveryAlterationRefused<P>(
   proof: P,
@@ -157,8 +158,9 @@ export function assertEveryAlterationRefused<P>(
 }
 
 /**
- * For each name a bound and whether a proof is accepted whose value of that name is v: asserts that ±bound is
- * and that nothing beyond is.
+ * Checks the range of each named value of a proof. Each entry has the bound, and a function that returns
+ * whether a proof with the value v is accepted. Asserts that ±bound is accepted, and that ±(bound + 1) is
+ * rejected.
  */
 export function assertBoundaries(
   values: Readonly<Record<string, readonly [bound: bigint, accepts: (v: bigint) => boolean]>>,
@@ -172,9 +174,9 @@ export function assertBoundaries(
 }
 
 /**
- * Asserts that `schema` bounds the integers of `proof`: each field takes 2^bits − 1 and not 2^bits. Lists are
- * tried in their first item. No field may be missing from `bits`, none from a message, and no other may be in
- * one.
+ * Asserts that `schema` limits the integers of `proof`: each field accepts 2^bits − 1 and rejects 2^bits. For
+ * a list, the first item is tested. Also asserts that `bits` lists every field, and that the schema rejects
+ * missing and extra fields.
  */
 export function assertSchemaBounds<P extends object>(
   schema: z.ZodType<P>,
@@ -195,13 +197,13 @@ export function assertSchemaBounds<P extends object>(
   assert.throws(() => encodeAs(schema, { ...proof, more: 0n }), 'a field too many');
 }
 
-/** What {@link leastDraws} gives for a unit. */
+/** The value that {@link leastDraws} returns when a unit is drawn. */
 export const DRAWN_UNIT = 12345n;
 
 /**
- * A generator with which the k-th value drawn from a range ±bound is −bound + k, k = 0, 1, …, and every unit
- * is {@link DRAWN_UNIT}: what a prover makes of it shows the bounds of its masks, and that no mask is used
- * twice.
+ * Returns a predictable random source. The k-th value that is drawn from a range ±bound is −bound + k, for k
+ * = 0, 1, …, and every unit is {@link DRAWN_UNIT}. A proof that is created with it reveals the bounds of the
+ * prover's masks, and shows that no mask is used twice.
  */
 export function leastDraws({ modulusBits } = LEVEL): Random {
   let count = 0n;

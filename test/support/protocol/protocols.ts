@@ -1,6 +1,7 @@
 /**
- * Keys, set-ups and signatures among parties in memory. Paillier keys come from the stored test primes; a
- * set-up made here directly, without its proofs or base transfers, is only for tests of what comes after it.
+ * Creates keys, pairwise setups and signatures among in-memory parties. Paillier keys use the stored test
+ * primes. The "quick" setups are built directly, without proofs or base transfers, so they are only for tests
+ * of the protocols that follow the setup.
  */
 
 import { bigintToBytes, randomBytes, Secret } from '#src/core/bytes.js';
@@ -48,7 +49,7 @@ export const testMultiplication = (
 ): Multiplication =>
   name === 'ot' ? otMultiplication(curve) : paillierMultiplication(curve, LEVEL, storedPrimes(index));
 
-/** The multiplication's part of a set-up, by party. */
+/** Returns the multiplication's part of each party's pairwise setup. */
 function quickMultiplications(
   curve: Curve,
   parties: readonly PartyName[],
@@ -69,7 +70,9 @@ function quickMultiplications(
   );
 }
 
-/** A set-up for each party, as honest ones would end with it. */
+/**
+ * Returns a pairwise setup for each party, equivalent to the result of an honest run of the setup protocol.
+ */
 export function quickSetups(
   curve: Curve,
   parties: readonly PartyName[],
@@ -103,7 +106,7 @@ export const keygenAt = (party: TestParty, curve: Curve, policy: Policy): Promis
     dkg(run, { curve, policy }),
   );
 
-/** A copy, as the key store gives it: its user disposes it. */
+/** Returns a copy of a share, as the keystore would. The caller must dispose of it. */
 export const copyOf = ({ sharing, self, x }: KeyShare): KeyShare => makeKeyShare(sharing, self, x.clone());
 
 export const setUpAt = (party: TestParty, multiplication: Multiplication): Promise<PairwiseSetup> =>
@@ -114,7 +117,7 @@ export const setUpAt = (party: TestParty, multiplication: Multiplication): Promi
 export const presignAt = async (...args: Parameters<typeof presignBatchAt>): Promise<Presignature> =>
   (await presignBatchAt(...args))[0]!;
 
-/** Makes `count` presignatures in one session. */
+/** Creates `count` presignatures in one session. */
 export const presignBatchAt = (
   party: TestParty,
   quorum: readonly PartyName[],
@@ -159,7 +162,7 @@ export const signAt = async (
   return signatures?.[0]?.der;
 };
 
-/** A key of all parties of the policy, with quick set-ups. */
+/** Generates a key among all parties of the policy, and adds setups from {@link quickSetups}. */
 export async function quickKey(
   curve: Curve,
   policy: Policy,

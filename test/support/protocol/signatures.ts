@@ -1,6 +1,6 @@
 /**
- * Checks signatures with other programs' code: OpenSSL verifies them, and noble finds the key by the recovery
- * id.
+ * Checks signatures with third-party code. OpenSSL verifies them, and noble recovers the public key from the
+ * recovery id.
  */
 import assert from 'node:assert/strict';
 import { createHash, createPublicKey, verify as opensslVerify } from 'node:crypto';
@@ -13,10 +13,10 @@ import type { Sharing } from '#src/protocol/key-share.js';
 
 export const NOBLE = { 'P-256': p256, secp256k1 } as const;
 
-/** A public key, as events and results tell it. */
+/** A public key, in the form that events and results report. */
 export interface ToldKey {
   readonly curve: string;
-  /** SEC 1 uncompressed, hex. */
+  /** The key in uncompressed SEC 1 form, in hex. */
   readonly publicKey: string;
 }
 
@@ -38,7 +38,7 @@ export function assertSignature(sharing: Sharing, message: Uint8Array, der: Uint
   assert.ok(der && isSigned(describeSharing(sharing), message, toHex(der)), 'not signed under the key');
 }
 
-/** The public key that made the signature r ‖ s (hex) of `message`, found by the recovery id. */
+/** Recovers the public key from a signature r ‖ s (hex) of `message` and its recovery id. */
 export function recoveredKey(
   curve: string,
   message: string | Uint8Array,

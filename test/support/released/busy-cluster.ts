@@ -1,4 +1,7 @@
-/** What the recorder of test/fixtures/cluster-9091e883 and its test have in common. */
+/**
+ * Definitions shared by the script that records test/fixtures/cluster-9091e883 and the test that uses this
+ * fixture.
+ */
 import { join } from 'node:path';
 import type { Answer } from '../../interface/product.js';
 import type { SavedPasskey } from '../approvals/approvals.js';
@@ -29,15 +32,18 @@ export const payment = (idempotencyKey: keyof typeof PAYMENTS, detach?: true): o
   detach,
 });
 
-/** What approvers and applications have kept: the file outside.json of the fixture. */
+/**
+ * The fixture's file outside.json: the data that approvers and applications have kept outside the state
+ * folders.
+ */
 export interface BusyOutside {
   readonly passkeys: Readonly<Record<'ann' | 'bea' | 'cleo', SavedPasskey>>;
   /** The client's bearer token. */
   readonly token: string;
   /** The ids of the open requests. Each has ann's approval, and needs one more. */
   readonly open: Readonly<Record<'payment' | 'unfreeze', string>>;
-  /** The client's result of the payment `paid`. */
+  /** The result that the client received for the payment `paid`. */
   readonly paid: Answer;
-  /** Commands to alice, each with its fields and its result. */
+  /** Commands that were sent to alice, each with its parameters and its result. */
   readonly answers: readonly (readonly [string, object, Answer])[];
 }

@@ -1,7 +1,9 @@
 /**
- * What daemons of a release leave behind in the middle of their work: journals with open requests and stored
- * partial signatures, freezes, history, sums, an unfinished lot, and a recovered folder.
- * test/fixtures/daemons-VERSION has it. release.ts has the keys and backups.
+ * Records the state that a release's daemons leave when they stop in the middle of their work. This includes
+ * journals with open requests and stored partial signatures, freezes, history, spend totals, an unfinished
+ * batch operation, and a recovered state folder.
+ *
+ * The recording is in test/fixtures/daemons-VERSION. Keys and backups are recorded by release.ts.
  */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
@@ -40,17 +42,19 @@ import { saveState } from './state-folders.js';
 
 export const SETTINGS = { approval: 'policy', presignatures: 0, audit: { facts: true } };
 
-/** The state folders of the fixture, and their parties. `backup recover` has made the last one. */
+/** The fixture's state folders, each with its party. The last one was created by `backup recover`. */
 export const FOLDERS = { alice: 'alice', bob: 'bob', charlie: 'charlie', recovered: 'charlie' } as const;
 
 /** The file known.json of the fixture. */
 export interface Known {
   readonly bea: SavedPasskey;
-  /** The ids of lasting requests. Charlie has asked for `schnorr`, and alice for the others. */
+  /** The ids of the durable requests. charlie has requested `schnorr`, and alice the others. */
   readonly ids: Readonly<Record<'paid' | 'rejected' | 'waiting' | 'ecdsa' | 'schnorr', string>>;
-  /** What alice has answered while no signing was cut off: command, order and result. */
+  /**
+   * Commands that alice answered before her signing was interrupted, each with its parameters and its result.
+   */
   readonly answers: readonly (readonly [string, object, object])[];
-  /** What {@link insideOf} has found in each folder. */
+  /** The result of {@link insideOf} for each folder. */
   readonly inside: Readonly<Record<string, object>>;
 }
 
@@ -80,7 +84,8 @@ It and the passkey protect nothing else.
 `;
 
 /**
- * What a state folder holds beside its keys, as far as no daemon tells it. Reads every value of the journal.
+ * Returns the contents of a state folder, other than keys, that no daemon command reports. It also decodes
+ * every value in the journal.
  */
 export async function insideOf(state: string, party: string): Promise<object> {
   using store = await openKeystore(state, { party });
@@ -104,7 +109,10 @@ export async function insideOf(state: string, party: string): Promise<object> {
   };
 }
 
-/** `person` decides on the request `id` at the console of `self`. */
+/**
+ * Approves the request `id` as `person`, at the console of `self`. If a `reason` is given, rejects the
+ * request instead.
+ */
 export async function decide(
   daemons: DaemonProcesses,
   self: keyof typeof CONSOLES,
@@ -129,7 +137,7 @@ export async function decide(
   await until(isTaken, `${self} takes the decision of ${person}`);
 }
 
-/** Has `self` ask for a lasting signing with bob, and returns its id. */
+/** Requests a durable signing by `self` and bob, and returns the request's id. */
 async function ask(daemons: DaemonProcesses, self: string, ...args: readonly string[]): Promise<string> {
   const { status, stdout } = await daemons.run(
     self,
@@ -143,7 +151,7 @@ async function ask(daemons: DaemonProcesses, self: string, ...args: readonly str
   return (eventsIn(stdout).at(-1) as unknown as { id: string }).id;
 }
 
-/** The arguments of `sign` for a payment, whose transaction is written to the cluster's folder. */
+/** Writes a payment transaction to the cluster's folder, and returns the arguments of `sign` for it. */
 export function paymentOf({ cwd }: DaemonProcesses, amount: string, fields = {}): string[] {
   writeFileSync(join(cwd, amount), ether(amount, fields));
   return [
@@ -155,7 +163,10 @@ export function paymentOf({ cwd }: DaemonProcesses, amount: string, fields = {})
   ];
 }
 
-/** Has `self` ask for a signature, and die when both shares are given. */
+/**
+ * Requests a signature at `self`, whose daemon then dies after both partial signatures have been sent.
+ * Returns the request's id.
+ */
 async function cutOff(daemons: DaemonProcesses, self: string, key: string): Promise<string> {
   const { ended } = daemons.at(self);
   writeFileSync(join(daemons.cwd, `kill-${self}`), '');
@@ -164,7 +175,7 @@ async function cutOff(daemons: DaemonProcesses, self: string, key: string): Prom
   return id;
 }
 
-/** Leaves a freeze of an operator, one of a person, and a lifted one. */
+/** Leaves three freezes on the key: one by an operator, one by an approver, and one that has been lifted. */
 async function freeze(daemons: DaemonProcesses, key: string): Promise<void> {
   const { hash } = await daemons.order('alice', 'approval-policy', {});
   const byCleo = () =>
@@ -181,9 +192,9 @@ async function freeze(daemons: DaemonProcesses, key: string): Promise<void> {
   await daemons.order('alice', 'freeze', { key });
 }
 
-/** Leaves clients with all fields, and a transaction that one of them has ordered by JSON-RPC. */
+/** Adds clients that together use all fields, and lets one of them request a transaction over JSON-RPC. */
 async function serveClients(daemons: DaemonProcesses, api: string): Promise<void> {
-  // This client asks for nothing, so its webhook is never called.
+  // This client makes no request, so its webhook is never called.
   await daemons.order('alice', 'add-client', {
     name: 'shop',
     keys: ['ecdsa'],
@@ -216,14 +227,14 @@ async function serveClients(daemons: DaemonProcesses, api: string): Promise<void
   assert.equal(await post('/', tagging, { 'x-amz-target': 'TrentService.TagResource' }), '{}');
 }
 
-/** Has the daemons work, ends them in the middle of it, and writes what they leave to `folder`. */
+/** Gives the daemons work, stops them in the middle of it, and writes their state to `folder`. */
 export async function recordBusyDaemons(daemons: DaemonProcesses, folder: string): Promise<void> {
   const at = (file: string): string => join(daemons.cwd, file);
   const safe = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   writeFileSync(at('safe.key'), safe.privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600 });
   writeFileSync(at('safe.pem'), safe.publicKey.export({ type: 'spki', format: 'pem' }));
   const api = `127.0.0.1:${await freePort()}`;
-  // The API is no chat server, so notifications stay in the journal.
+  // The API is not a chat server, so delivery fails and the notifications stay in the journal.
   writeFileSync(at('webhook.url'), `https://${api}/hook`, { mode: 0o600 });
   const notifications = { urlFile: at('webhook.url') };
   daemons.configure('alice', { ...SETTINGS, api: { address: api }, notifications });
@@ -246,7 +257,7 @@ export async function recordBusyDaemons(daemons: DaemonProcesses, folder: string
   });
   await daemons.atRest();
 
-  // As a `refresh --all` leaves it that ends after its first key.
+  // Simulate a `refresh --all` that was interrupted after its first key.
   await daemons.stop('alice');
   {
     using store = await openKeystore(daemons.stateOf('alice'));
@@ -285,7 +296,7 @@ export async function recordBusyDaemons(daemons: DaemonProcesses, folder: string
   await daemons.atRest();
 
   const schnorr = await cutOff(daemons, 'charlie', 'schnorr');
-  // Charlie is still to be told of this rejection.
+  // charlie is down, so alice still has to send him this rejection.
   const rejected = await ask(daemons, 'alice', ...paymentOf(daemons, '0.1'));
   await decide(daemons, 'alice', rejected, ['ann', PEOPLE.ann], 'paid already');
   await daemons.order('alice', 'request-state', { id: rejected, wait: 60_000 });

@@ -1,6 +1,6 @@
 /**
- * Starts the command. Once its working folder has a file `kill-SELF`, a daemon dies just before it would
- * record a request as done.
+ * Starts ecdsa-mpc with a kill switch. If the working directory has a file `kill-SELF`, where SELF is the
+ * party's name, the daemon dies just before it would record a request as done.
  */
 import { existsSync } from 'node:fs';
 import { AuditLog } from '#src/storage/audit/log.js';

@@ -1,6 +1,7 @@
 /**
- * A cluster as its users reach it. An earlier commit runs it to record test/fixtures/cluster-COMMIT, and this
- * version takes that fixture over in test/cli/upgraded-cluster.test.ts or upgraded-busy-cluster.test.ts.
+ * Drives a cluster through its public interfaces only. An earlier commit runs the cluster to record
+ * test/fixtures/cluster-COMMIT. The current version then starts from that fixture, in
+ * test/cli/upgraded-cluster.test.ts or upgraded-busy-cluster.test.ts.
  */
 import assert from 'node:assert/strict';
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,7 +18,10 @@ export const OLD_CLUSTER = join(FIXTURES, 'cluster-674ad75');
 export const PARTIES = ['alice', 'bob', 'charlie'] as const;
 type Party = (typeof PARTIES)[number];
 
-/** What people and programs have kept outside the state folders: the file outside.json of the fixture. */
+/**
+ * The fixture's file outside.json: the data that approvers and applications have kept outside the state
+ * folders.
+ */
 export interface Outside {
   readonly passkeys: Readonly<Record<'ann' | 'bea' | 'cleo' | 'dora', SavedPasskey>>;
   /** The bearer tokens of the client `shop`, and of one that was removed. */
@@ -53,7 +57,7 @@ export const dollars = (amount: bigint, functionName: 'transfer' | 'approve' = '
     data: encodeFunctionData({ abi: erc20Abi, functionName, args: [PAYEE, amount * 1_000_000n] }),
   });
 
-/** The order to sign `message` with `key`. */
+/** Returns the parameters of an API call that signs `message` with `key`. */
 export const signing = (key: string, message: Buffer | string, quorum = ['alice', 'bob']): object => ({
   key,
   items: [{ message: Buffer.from(message).toString('base64') }],
@@ -81,8 +85,8 @@ export class OldCluster implements Disposable {
   }
 
   /**
-   * Creates and starts a 2-of-3 cluster under an approval policy. `more` has further fields of cluster.json
-   * and of each party's settings.
+   * Creates and starts a 2-of-3 cluster with an approval policy. `more` adds fields to cluster.json and to
+   * each party's settings.
    */
   async install(policy: object, more: Partial<Record<Party | 'cluster', object>> = {}): Promise<void> {
     const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
@@ -126,7 +130,10 @@ export class OldCluster implements Disposable {
     writeFileSync(join(fixture, 'README.md'), readme);
   }
 
-  /** Takes over the files and the date of a fixture. Only ports and TLS certificates are new. */
+  /**
+   * Restores the files of a fixture, and sets the clock back to the fixture's date. Only the ports and the
+   * TLS certificates are new.
+   */
   async restore(fixture: string): Promise<void> {
     const { product } = this;
     for (const self of PARTIES) restoreState(join(fixture, self), this.stateOf(self));
@@ -155,7 +162,7 @@ export class OldCluster implements Disposable {
     await this.interrupt();
   }
 
-  /** Stops the daemons as systemd does, whatever requests are open. */
+  /** Stops the daemons as systemd does, without waiting for open requests. */
   async interrupt(): Promise<void> {
     for (const { child, status } of this.#daemons.splice(0)) {
       child.kill('SIGTERM');
@@ -163,7 +170,7 @@ export class OldCluster implements Disposable {
     }
   }
 
-  /** The result or the error that the control socket of `self` gives. */
+  /** Makes a call on the control socket of `self`, and returns the result or the error. */
   async try(self: Party, name: string, params: object = {}): Promise<Answer> {
     return (await this.product.ask(self, { do: name, ...params })).findLast(({ event }) => event !== 'end');
   }
@@ -174,7 +181,7 @@ export class OldCluster implements Disposable {
     return answer;
   }
 
-  /** Waits until the answer of each party to the command `name` is as `isWanted` says. */
+  /** Waits until every party's answer to the command `name` satisfies `isWanted`. */
   async untilAll(name: string, isWanted: (answer: Answer) => boolean): Promise<void> {
     for (const self of PARTIES)
       await until(async () => isWanted(await this.order(self, name)), `${isWanted} at ${self}`, 300);
@@ -184,7 +191,7 @@ export class OldCluster implements Disposable {
     return this.untilAll('requests', ({ requests }) => requests.length === 0);
   }
 
-  /** The answer that a client of alice gets over HTTPS to an order to sign. */
+  /** Requests a signature from alice over HTTPS as a client, and returns the response. */
   async askAsClient(token: string, body: object, waits = true): Promise<Answer> {
     const port = Number(JSON.parse(this.product.read('state/alice/settings.json')).api.address.split(':')[1]);
     const way = { headers: { authorization: `Bearer ${token}` }, ca: this.product.read('certs/ca.pem') };
@@ -195,8 +202,8 @@ export class OldCluster implements Disposable {
   }
 
   /**
-   * `person` approves the request `wanted`, or the only open one, at the console of `self`. Returns the
-   * answer of the daemon.
+   * Approves a request as `person`, at the console of `self`. The request is `wanted`, or by default the only
+   * open one. Returns the daemon's answer.
    */
   async approve(self: Party, person: string, authenticator: Authenticator, wanted?: string): Promise<Answer> {
     const { hash: policy } = await this.order(self, 'approval-policy');
@@ -206,14 +213,14 @@ export class OldCluster implements Disposable {
       const id = wanted ?? requests.find(({ state }: Answer) => state === 'waiting')?.id;
       const approval = id && authenticator.approve(id, decided, { origin: CONSOLES[self] });
       const answer = id && (await this.try(self, 'give-approval', { id, approval }));
-      // The request is listed a moment before its party takes decisions on it.
+      // Retry, because the daemon lists a request shortly before it accepts decisions on that request.
       return answer?.message !== 'there is no open request of that id' && answer;
     }, `a request waits at ${self}`);
   }
 
   /**
-   * Asks for all that rules, sums and rights forbid once 0.8 of the daily ether is paid. Returns the error
-   * code of each order.
+   * Makes a series of API calls that the rules, the spend totals or the client permissions must reject.
+   * Assumes that 0.8 ETH of the daily limit has been spent. Returns the error code of each call.
    */
   async refusals({ shop, removed }: Outside['tokens']): Promise<Record<string, string>> {
     const pay = (message: Buffer) => () => this.askAsClient(shop, signing('treasury', message));

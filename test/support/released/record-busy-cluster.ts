@@ -1,6 +1,7 @@
 /**
- * Has a built checkout of 9091e883 write test/fixtures/cluster-9091e883: `node
- * dist/test/support/released/record-busy-cluster.js CHECKOUT`.
+ * Records test/fixtures/cluster-9091e883 with a built checkout of commit 9091e883:
+ *
+ *     node dist/test/support/released/record-busy-cluster.js CHECKOUT
  */
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync } from 'node:fs';
@@ -40,7 +41,8 @@ if (checkout === undefined) throw new Error('name the folder of a built checkout
 using cluster = new OldCluster(resolve(checkout));
 const safe = join(cluster.product.folder, 'safe');
 
-// The three backup settings of 0.3: a recovery key with a folder, one without, and none.
+// Cover the three backup configurations of version 0.3: a recovery key with a folder, a recovery key without
+// a folder, and no backups.
 for (const self of PARTIES) {
   mkdirSync(join(safe, self), { recursive: true, mode: 0o700 });
   await cluster.run(`backup keygen --type p256 --out safe/recovery-${self}`);

@@ -1,6 +1,7 @@
 /**
- * Has a built checkout of 674ad75 write test/fixtures/cluster-674ad75: `node
- * dist/test/support/released/record-old-cluster.js CHECKOUT`.
+ * Records test/fixtures/cluster-674ad75 with a built checkout of commit 674ad75:
+ *
+ *     node dist/test/support/released/record-old-cluster.js CHECKOUT
  */
 import { resolve } from 'node:path';
 import { enrolmentId } from '#src/approvals/enrolments.js';
@@ -38,7 +39,10 @@ const [checkout] = process.argv.slice(2);
 if (checkout === undefined) throw new Error('name the folder of a built checkout');
 using cluster = new OldCluster(resolve(checkout));
 
-/** Alice asks. The first of `people` approves at the console of alice, the second at that of bob. */
+/**
+ * Makes a request at alice. The first approver in `people` approves it at alice's console, and the second at
+ * bob's.
+ */
 async function approved(name: string, params: object, ...people: (keyof typeof PEOPLE)[]): Promise<Answer> {
   await cluster.atRest();
   const result = cluster.order('alice', name, params);
@@ -46,7 +50,7 @@ async function approved(name: string, params: object, ...people: (keyof typeof P
   return await result;
 }
 
-/** Makes a passkey at the console of alice, and confirms it at that of bob. */
+/** Creates a passkey at alice's console, and confirms it at bob's. */
 async function enrol(person: string): Promise<Authenticator> {
   const authenticator = new Authenticator();
   const { passkey } = authenticator;

@@ -1,7 +1,7 @@
 /**
- * What a release leaves behind for all later ones to read: the state folders of three parties in which
- * everything has happened that leaves traces there, and backups of every kind. test/fixtures/release-VERSION
- * has it.
+ * Records the files of a release, which all later versions must be able to read. These are backups of every
+ * kind, and the state folders of three parties after every operation that changes a state folder. The
+ * recording is in test/fixtures/release-VERSION.
  */
 import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -26,8 +26,8 @@ export const PARTIES = ['alice', 'bob', 'charlie'] as const;
 export const TRUSTEES = ['ann', 'ben'];
 
 /**
- * Further keys, so that all curves have one. A key on a test network has backups of format 3. Bob's backups
- * are KEY.backup.
+ * Extra keys, so that every curve is covered. A key for a test network has backups of format 3. bob's backups
+ * of these keys are saved as KEY.backup.
  */
 const FURTHER_KEYS = {
   edwards: { curve: 'Ed25519', kinds: ['text'] },
@@ -67,7 +67,10 @@ const payment = hexToBytes(
   }),
 );
 
-/** Makes recovery keys and trustees, `NAME.to` for each party. Returns the settings of its daemon. */
+/**
+ * Creates the recovery keys and trustees, and a file `NAME.to` with each party's backup recipient. Returns a
+ * function that gives the settings of a party's daemon.
+ */
 async function makeRecoveryKeys(folder: string): Promise<(self: string) => object> {
   const types = { alice: 'rsa-3072', bob: 'p256', ann: 'p256', ben: 'rsa-3072' } as const;
   for (const [name, type] of Object.entries(types)) {
@@ -89,13 +92,14 @@ Every later version must read them: never make them anew. The passphrase is "${P
 keys protect nothing else.
 `;
 
-/** Has the daemons do everything that leaves traces, and writes what they leave to `folder`. */
+/** Runs every operation that changes a state folder, and writes the resulting files to `folder`. */
 export async function recordRelease(daemons: DaemonProcesses, folder: string): Promise<void> {
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder);
   writeFileSync(join(folder, 'README.md'), README);
   const settings = await makeRecoveryKeys(folder);
-  // A key's file remembers the paths of its backups, which must not point into the checkout.
+  // Write the backup elsewhere and then copy it. A key's file stores the paths of its backups, and they must
+  // not point into the checkout.
   const backUp = async (self: string, key: string, name: string): Promise<void> => {
     const backup = { to: readRecipientText(join(folder, `${self}.to`)), file: join(daemons.cwd, name) };
     await daemons.order(self, 'backup', { key, backup });
@@ -108,7 +112,7 @@ export async function recordRelease(daemons: DaemonProcesses, folder: string): P
 
   await daemons.request('alice', 'keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
   await daemons.request('bob', 'refresh', { key: 'treasury' });
-  // What people decide on is then the only request.
+  // Wait, so that the payment is the only open request when the approvers decide.
   await daemons.atRest();
   const items = [{ message: payment }];
   const paid = daemons.request('alice', 'sign', { key: 'treasury', items, quorum: LEFT });
@@ -147,14 +151,14 @@ export async function recordRelease(daemons: DaemonProcesses, folder: string): P
   await daemons.atRest();
   await daemons.stopAll();
 
-  // The automatic backups of a quorum, with their manifests.
+  // Copy the automatic backups of a quorum, with their manifests.
   for (const self of LEFT)
     cpSync(join(daemons.cwd, 'backups', self), join(folder, 'backups', self), { recursive: true });
   for (const self of PARTIES) {
     const state = daemons.stateOf(self);
     {
       using keystore = await openKeystore(state, { party: self });
-      // As after a change of the holders that was cut off.
+      // Simulate a resharing to other holders that was interrupted.
       const [others] = allShares('P-256', parsePolicy({ and: LEFT }, LEFT), { secret, epoch: 2 });
       if (self === 'charlie') keystore.addSuccessor(others!.subject);
       writeFileSync(join(folder, `${self}.json`), `${JSON.stringify(everythingIn(keystore), null, 2)}\n`);
@@ -163,7 +167,7 @@ export async function recordRelease(daemons: DaemonProcesses, folder: string): P
   }
 }
 
-/** All that a state folder holds of keys, secrets included, as JSON. */
+/** Returns all key data in a state folder as JSON, including the secrets. */
 export function everythingIn(keystore: Keystore): object {
   const keys = keystore
     .keys()
@@ -181,7 +185,7 @@ export function everythingIn(keystore: Keystore): object {
   return JSON.parse(JSON.stringify({ contents: contents(keystore), keys, certified: proved }, asText));
 }
 
-/** Long values by their hashes. */
+/** A JSON replacer that writes bytes as hex, and replaces long values with their hashes. */
 function asText(_: string, value: unknown): unknown {
   const text = value instanceof Uint8Array ? toHex(value) : value;
   return typeof text === 'string' && text.length > 500 ? toHex(hash('test', [text])) : text;

@@ -1,7 +1,7 @@
 /**
- * Formats that are part of a release may change only together with their version. test/fixtures/NAME-N.txt
- * describes version N of a format, one line for each field. While no release has a version of a format, it
- * may change.
+ * Checks that a released format changes only together with its version number. test/fixtures/NAME-N.txt
+ * describes version N of a format, with one line for each field. A format version may still change as long as
+ * no release includes it.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -11,19 +11,14 @@ import { REPOSITORY } from '../processes/command.js';
 const read = (...path: string[]): string => readFileSync(join(REPOSITORY, ...path), 'utf8');
 export const FIXTURES = join(REPOSITORY, 'test', 'fixtures');
 
-/** The version that this program has, and whether it is released: then it has a date in CHANGELOG.md. */
+/** The current version of ecdsa-mpc. It counts as released once it has a date in CHANGELOG.md. */
 export const RELEASE: string = JSON.parse(read('package.json')).version;
 const isReleased = /^## (\S+) - \d{4}-\d\d-\d\d$/m.exec(read('CHANGELOG.md'))?.[1] === RELEASE;
 
-/**
- * Before a release, `RECORD_FORMATS=1 node scripts/test.js released` writes the fixtures that are new in it.
- */
+/** Before a release, `RECORD_FORMATS=1 node scripts/test.js released` writes that release's new fixtures. */
 export const IS_RECORDING = process.env.RECORD_FORMATS === '1' && !isReleased;
 
-/**
- * Throws when the format `name`, as `description` has it, differs from the last release and its version does
- * not.
- */
+/** Throws if `description` differs from the released description of this version of the format `name`. */
 export function checkFormat(name: string, version: number, description: string): void {
   const path = join(FIXTURES, `${name}-${version}.txt`);
   const title = `Version ${version} of ${name}, first released in version ${RELEASE}`;

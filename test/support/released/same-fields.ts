@@ -1,6 +1,6 @@
-/** Compares today's values with those of a release. */
+/** Helps to compare the current version's values with those that a release has recorded. */
 
-/** `value` without the fields that `like` does not have: later versions may add some. */
+/** Returns `value` with only the fields that `like` has, because later versions are allowed to add fields. */
 export function fieldsOf(like: unknown, value: unknown): unknown {
   if (Array.isArray(like) && Array.isArray(value)) return value.map((item, at) => fieldsOf(like[at], item));
   if (typeof like !== 'object' || like === null || typeof value !== 'object' || value === null) return value;

@@ -1,12 +1,12 @@
 /**
- * Schemas of messages as text, one line for each field: a reader and a comparison see what a message may
- * hold.
+ * Describes message schemas as text, with one line for each field. The text shows what a message may contain,
+ * and can be compared between versions.
  */
 import type { z } from 'zod';
 
 type Schema = z.core.$ZodType;
 
-/** What is used here of zod's own description of a schema. */
+/** The parts of zod's internal schema definition that this file uses. */
 interface Definition {
   readonly type: string;
   readonly shape?: Readonly<Record<string, Schema>>;
@@ -17,7 +17,7 @@ interface Definition {
   readonly valueType?: Schema;
   readonly values?: readonly unknown[];
   readonly entries?: Readonly<Record<string, string>>;
-  /** Of a codec: its type on the wire and its type in the program. */
+  /** For a codec: `in` is its type on the wire, and `out` its decoded type. */
   readonly in?: Schema;
   readonly out?: Schema;
   readonly catchall?: Schema;
@@ -37,11 +37,14 @@ interface Check {
 
 const definitionOf = (schema: Schema): Definition => schema._zod.def as unknown as Definition;
 
-/** What a function checks, known by its error message: "not 32 bytes long" stands for "32 bytes long". */
+/**
+ * Describes a custom check by its error message. For example, the message "not 32 bytes long" becomes "32
+ * bytes long".
+ */
 function describeFunction(error: Check['error']): string[] {
   const message = error?.({});
   if (typeof message !== 'string') return [];
-  // The released formats know this check by its earlier message.
+  // The fixtures of released formats describe this check with its earlier error message.
   if (message === 'is not a message type') return ['refused if is not a kind of content'];
   return [message.startsWith('not ') ? message.slice(4) : `refused if ${message}`];
 }
@@ -65,10 +68,10 @@ function describeLeaf(schema: Schema): string {
   return [...(type === 'custom' ? describeFunction(error) : [name]), ...conditions].join(', ');
 }
 
-/** Lines that belong to the one before them. */
+/** Indents lines, to show that they belong to the line before them. */
 export const indented = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`);
 
-/** The lines of `schema`, the first of which begins with `name`. */
+/** Returns the lines that describe `schema`. The first line begins with `name`. */
 export function describeSchema(name: string, schema: Schema): string[] {
   const {
     type,

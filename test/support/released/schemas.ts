@@ -1,20 +1,22 @@
 /**
- * The fields of a message, read off its schema: what a message can hold is known before any has been sent.
+ * Lists the fields of a message from its schema, so that tests know all fields before any message has been
+ * sent.
  */
 import type { z } from 'zod';
 
 export type FieldPath = readonly (string | number)[];
 
-/** A place in a message of which a case is made. */
+/** A field of a message, for which test cases are generated. */
 export interface SchemaField {
   readonly path: FieldPath;
   /**
-   * A leaf has no fields of its own; of a list, the first and the last item are fields; of a record, none.
+   * A leaf has no subfields. For a list, only the first and the last item count as subfields. The entries of
+   * a record do not count as subfields.
    */
   readonly kind: 'leaf' | 'list' | 'object' | 'record';
 }
 
-/** What is used here of zod's own description of a schema. */
+/** The parts of zod's internal schema definition that this file uses. */
 interface Definition {
   readonly type: string;
   readonly shape?: Readonly<Record<string, z.core.$ZodType>>;
@@ -27,11 +29,12 @@ interface Definition {
 
 const definitionOf = (schema: z.core.$ZodType): Definition => schema._zod.def as unknown as Definition;
 
-/** Schemas whose value is one thing on the wire. */
+/** The schema types that are a single value on the wire. */
 const LEAVES = new Set(['custom', 'pipe', 'literal', 'string', 'number', 'boolean', 'union']);
 
 /**
- * A list whose length the schema does not fix counts as one item: where that is missing, the table says so.
+ * Returns the fixed length of a list. If the schema does not fix the length, assumes one item. The test of
+ * the attack table notices if a real message does not match this assumption.
  */
 function lengthOf({ checks = [] }: Definition): number {
   const fixed = checks.find(({ _zod }) => _zod.def.check === 'length_equals');
@@ -39,8 +42,8 @@ function lengthOf({ checks = [] }: Definition): number {
 }
 
 /**
- * Every field of `schema`, outermost first. Throws for a kind of schema that the cases do not know how to
- * change.
+ * Returns every field of `schema`, outermost first. Throws for a schema type that the test cases cannot
+ * mutate.
  */
 export function fieldsOf(schema: z.core.$ZodType, path: FieldPath = []): readonly SchemaField[] {
   const definition = definitionOf(schema);

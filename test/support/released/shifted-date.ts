@@ -1,6 +1,6 @@
 /**
- * Shifts the date of a process by the milliseconds in its environment. `--import` loads this file into
- * daemons and commands.
+ * Shifts the date of a process by the number of milliseconds in an environment variable. Tests load this file
+ * into daemons and commands with `--import`.
  */
 export const SHIFT = 'ECDSA_MPC_TEST_DATE_SHIFT';
 

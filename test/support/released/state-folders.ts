@@ -2,17 +2,17 @@
 import { chmodSync, cpSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
-/**
- * Copies the state folder of a daemon that has ended, without its lock and sockets, and without the files
- * `leftOut`.
- */
+/** Copies the state folder of a stopped daemon. It skips the lock, the sockets and the files in `leftOut`. */
 export function saveState(state: string, copy: string, ...leftOut: readonly string[]): void {
   const filter = (path: string): boolean =>
     !/\/lock[^/]*$|\.sock$/.test(path) && !leftOut.some((name) => path.endsWith(name));
   cpSync(state, copy, { recursive: true, filter });
 }
 
-/** Puts a copy in the place of a state folder. Git keeps no modes that matter here. */
+/**
+ * Replaces a state folder with a saved copy. It sets the file modes again, because Git does not preserve
+ * them.
+ */
 export function restoreState(copy: string, state: string): void {
   rmSync(state, { recursive: true, force: true });
   cpSync(copy, state, { recursive: true });

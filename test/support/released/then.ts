@@ -1,6 +1,6 @@
 /**
- * Takes a test back to the day of its fixture. Sums, results and open requests end with time, and a test must
- * pass on any day.
+ * Sets a test's date back to the day on which its fixture was recorded. Spend totals, results and open
+ * requests expire, but the test must pass on any day.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -13,9 +13,9 @@ const MONTH = 30 * 24 * 60 * MINUTE;
 const PRELOAD = `--import=${import.meta.resolve('./shifted-date.js')}`;
 
 /**
- * Sets the date of this process, and of those that it starts, to ten minutes after the last record of the
- * audit log `log`. Gives the cluster in `cwd` certificates that hold on both days, because TLS goes by the
- * real date.
+ * Sets the date of this process and of its child processes to ten minutes after the last record in the audit
+ * log `log`. Also gives the cluster in `cwd` new certificates that are valid both then and today, because TLS
+ * uses the real date.
  */
 export async function goBackTo(log: string, cwd: string): Promise<void> {
   const { time } = JSON.parse(readFileSync(log, 'utf8').trimEnd().split('\n').at(-1)!);

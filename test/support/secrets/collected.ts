@@ -1,4 +1,4 @@
-/** Whether anything still holds an object. */
+/** Checks whether objects are still reachable after a garbage collection. */
 import { setImmediate as turn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -6,15 +6,16 @@ import { runInNewContext } from 'node:vm';
 setFlagsFromString('--expose-gc');
 const collect: () => void = runInNewContext('gc');
 
-/** How many of these objects are left after the garbage has been collected. */
+/** Collects garbage, and returns how many of these objects are still alive. */
 export async function countHeld(references: readonly WeakRef<object>[]): Promise<number> {
-  // A weak reference holds its object until the end of the turn in which it was used.
+  // Wait first, because a weak reference keeps its object alive until the end of the event loop turn in which
+  // it was used.
   await turn();
   collect();
   return references.filter((reference) => reference.deref() !== undefined).length;
 }
 
-/** The bytes that JavaScript's objects take after the garbage has been collected. */
+/** Collects garbage, and returns the number of bytes in use on the JavaScript heap. */
 export async function heapBytes(): Promise<number> {
   await turn();
   collect();

@@ -1,8 +1,10 @@
 /**
- * Writes down every secret of a process and of its threads, for a test that searches what the process has put
- * out. Loaded before the program with `--import`, it watches the places that every secret passes: the
- * system's generator, the making of a {@link Secret}, and the wiping of an array. Some of what it records is
- * public all the same, such as the salt of a backup.
+ * Records every secret of a process and its threads in a file, so that a test can search the process's output
+ * for them.
+ *
+ * Load this module with `--import`, before ecdsa-mpc. It hooks the functions that secrets pass through: the
+ * system's random generator, the creation of a {@link Secret}, and the wiping of an array. Some of the
+ * recorded values are in fact public, such as the salt of a backup.
  */
 import crypto from 'node:crypto';
 import { appendFileSync } from 'node:fs';
@@ -10,7 +12,8 @@ import { syncBuiltinESMExports } from 'node:module';
 import { Secret } from '#src/core/bytes.js';
 
 /**
- * Shorter values are too likely to turn up by chance; longer ones are files and tables, not single values.
+ * The lengths of the values to record. Shorter values are too likely to appear by chance. Longer ones are
+ * files or tables, not single values.
  */
 const LENGTHS = { least: 16, most: 4096 };
 

@@ -1,14 +1,17 @@
-/** Searches texts and files for secrets, however they may have been written. */
+/** Searches texts and files for secrets, in several encodings. */
 import { bytesToBigint } from '#src/core/bytes.js';
 
-/** Characters of a form that are looked for: no random value has as many in common with another. */
+/**
+ * For each encoding, the length of the substring to search for. These are long enough that two random values
+ * do not match by chance.
+ */
 const HEX = 20;
 const DECIMAL = 24;
 const NUMBERS = 28;
 const BASE64 = 14;
 const RAW = 10;
 
-/** All pieces of `text` of that length. */
+/** Returns all substrings of `text` with this length. */
 function piecesOf(text: string, length: number): ReadonlySet<string> {
   const pieces = new Set<string>();
   for (let at = 0; at + length <= text.length; at += 1) pieces.add(text.slice(at, at + length));
@@ -16,8 +19,9 @@ function piecesOf(text: string, length: number): ReadonlySet<string> {
 }
 
 /**
- * A piece of `text` from its middle, because its ends depend on what stands beside it, or on leading zeros;
- * none of what is too short or too plain to be told from other text.
+ * Returns a substring from the middle of `text`. The ends are unreliable, because their encoding depends on
+ * neighbouring data or on leading zeros. Returns undefined if the text is too short, or too repetitive to be
+ * distinguished from other text.
  */
 function middle(text: string, length: number): string | undefined {
   const start = Math.floor((text.length - length) / 2);
@@ -25,10 +29,13 @@ function middle(text: string, length: number): string | undefined {
   return start < 0 || new Set(piece).size < length / 4 ? undefined : piece;
 }
 
-/** A number drawn with a few bits too many is used without them. */
+/**
+ * A random number may be drawn with a few extra high bits, which are then masked off. So the search also
+ * tries the number without those bits.
+ */
 const MASKED_BITS = 8;
 
-/** Base64 of bytes that stand at the beginning of a longer text, or one or two bytes further on. */
+/** Returns the base64 of `bytes` at each of the three alignments that they can have inside longer data. */
 const base64Forms = (bytes: Uint8Array): string[] =>
   [0, 1, 2].map((shift) =>
     Buffer.concat([Buffer.alloc(shift), bytes])
@@ -46,7 +53,7 @@ function decimalForms(bytes: Uint8Array): string[] {
 
 type Form = 'hex' | 'bytes' | 'base64' | 'decimal' | 'numbers';
 
-/** A secret in every form that is looked for: a piece of each. */
+/** The search patterns for one secret: a substring of each of its encodings. */
 export type Sought = readonly (readonly [form: Form, piece: string])[];
 
 export function soughtOf(secret: Uint8Array): Sought {
@@ -64,25 +71,27 @@ export function soughtOf(secret: Uint8Array): Sought {
   });
 }
 
-/** Something that was put out, to be searched for any number of secrets. */
+/** A piece of output, indexed so that it can be searched for any number of secrets. */
 export class Searched {
   readonly #pieces: Readonly<Record<Form, ReadonlySet<string>>>;
 
   constructor(contents: Uint8Array | string) {
     const text = Buffer.from(contents as Uint8Array).toString('latin1');
-    // Lines may be broken anywhere, in PEM for one, and line breaks written out in JSON.
+    // Remove white space and JSON's `\n` escapes, because a value can be split across lines, for example in
+    // PEM.
     const joined = text.replace(/\s|\\n/g, '');
     this.#pieces = {
       hex: piecesOf(joined.toLowerCase(), HEX),
       bytes: piecesOf(text, RAW),
       base64: piecesOf(joined.replaceAll('-', '+').replaceAll('_', '/'), BASE64),
       decimal: piecesOf(joined, DECIMAL),
-      // [12, 34, …] as inspect prints an array, and {"0":12,"1":34,…} as JSON does.
+      // Matches both [12, 34, …], as `inspect` prints a byte array, and {"0":12,"1":34,…}, as JSON encodes
+      // it.
       numbers: piecesOf(joined.replace(/"\d+":/g, ''), NUMBERS),
     };
   }
 
-  /** In which form the secret stands here, if it does. */
+  /** Returns the encoding in which the secret appears in this output, or undefined if it does not appear. */
   find(sought: Sought): Form | undefined {
     return sought.find(([form, piece]) => this.#pieces[form].has(piece))?.[0];
   }

@@ -1,6 +1,6 @@
 /**
- * Audit logs for tests: what three parties record of what they do together, and logs forged as a daemon never
- * would.
+ * Audit logs for tests: the records that three parties write about their joint operations, and forged logs
+ * that no daemon would write.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ import {
 export const KEY = '00112233445566778899aabbccddeeff';
 export const QUORUM = ['alice', 'bob'];
 
-/** An id of a request, or of a session, of which the test needs only that it differs from others. */
+/** A request id for tests that only need distinct ids. {@link sessionId} is the same for sessions. */
 export const requestId = (number: number): string => number.toString(16).padStart(32, '0');
 export const sessionId = (number: number): string => `aa${number.toString(16).padStart(62, '0')}`;
 
@@ -28,7 +28,7 @@ export const opened = (party: PartyName): AuditEvent => ({
   format: FORMAT_VERSION,
 });
 
-/** That alice asks for a signature. */
+/** The record of alice's request for a signature. */
 export const asksToSign = (number: number): AuditEventOf<'requested'> => ({
   ...{ event: 'requested', id: requestId(number), from: 'alice', operation: 'sign' },
   ...{ key: KEY, quorum: QUORUM, receivers: ['alice'], items: [`bytes ${sessionId(number)} 11`] },
@@ -43,7 +43,10 @@ export const signing = (number: number): AuditEventOf<'signing'> => ({
   ...{ digests: [sessionId(number)], presignatures: [sessionId(1000 + number)] },
 });
 
-/** That the request for a signature has ended well; alice alone receives the signature. */
+/**
+ * The record that a signing has succeeded. Only alice's record has the signature, because she is the only
+ * receiver.
+ */
 export const signed = (number: number, party: PartyName): AuditEventOf<'done'> => ({
   event: 'done',
   id: requestId(number),
@@ -52,7 +55,7 @@ export const signed = (number: number, party: PartyName): AuditEventOf<'done'> =
   ...(party === 'alice' && { signatures: [`3006020101${number.toString(16).padStart(6, '0')}`] }),
 });
 
-/** All that `party` records of a signature. */
+/** All records that `party` writes for one successful signing. */
 export const signature = (number: number, party: PartyName): AuditEvent[] => [
   ...[asksToSign(number), approved(number), signing(number), signed(number, party)],
 ];
@@ -75,7 +78,7 @@ export const everything = (party: PartyName): AuditEvent[] => [
   { event: 'closed' },
 ];
 
-/** Writes `events` to the log in `folder` as a daemon does; returns its lines without their newlines. */
+/** Writes `events` to the log in `folder`, as a daemon does. Returns the log's lines, without newlines. */
 export function writeLog(
   folder: string,
   party: PartyName,
@@ -91,7 +94,7 @@ export function writeLog(
 export const linesIn = (folder: string): string[] =>
   readFileSync(join(folder, AUDIT_FILE), 'utf8').split('\n').slice(0, -1);
 
-/** The lines of a log whose chain is sound, whatever its records say. */
+/** Returns the lines of a log with a valid hash chain, without checking that the events make sense. */
 export function forgedLines(party: PartyName, events: readonly AuditEvent[]): string[] {
   let head = startOf(party);
   return events.map((event) => {
@@ -103,7 +106,7 @@ export function forgedLines(party: PartyName, events: readonly AuditEvent[]): st
 
 export const textOf = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
 
-/** Writes those lines as the log in `folder`, or as the file `name` in it. */
+/** Writes the lines as the audit log in `folder`, or to the file `name` in that folder. */
 export function putLog(folder: string, lines: readonly string[], name = AUDIT_FILE): string {
   const path = join(folder, name);
   writeFileSync(path, textOf(lines), { mode: 0o600 });

@@ -1,11 +1,11 @@
-/** Key stores whose machine fails at one moment, for commands of test parties. */
+/** Keystores that simulate a machine failure at a chosen moment of a test party's command. */
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import type { Keystore } from '#src/storage/keystore/keystore.js';
 import type { CommandOptions } from './stores.js';
 
 /**
- * A store of `victim` that fails at a call of `method`, the first one unless told, before or after it takes
- * effect.
+ * Wraps the keystore of `victim` so that the `nth` call of `method` throws, either before or after the call
+ * takes effect.
  */
 export const failing =
   (

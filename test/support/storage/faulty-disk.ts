@@ -1,13 +1,16 @@
 /**
- * A disk that fails, or a process that dies, at a chosen call of node:fs. The functions of the module itself
- * are replaced for the time of an action, so the code under test needs no hook.
+ * Simulates a disk failure or a process crash at a chosen node:fs call. It temporarily replaces the functions
+ * of node:fs itself, so the code under test needs no hook.
  */
 import { createRequire, syncBuiltinESMExports } from 'node:module';
 
 type Functions = Record<string, (...args: unknown[]) => unknown>;
 const fs = createRequire(import.meta.url)('node:fs') as Functions;
 
-/** Calls that change the disk, or make a change durable; `openSync` only where it creates or writes. */
+/**
+ * The calls that change the disk or make a change durable. `openSync` counts only if it opens a file for
+ * writing.
+ */
 const CHANGES = [
   'openSync',
   'writeFileSync',
@@ -25,17 +28,22 @@ const CHANGES = [
 export interface Call {
   readonly name: (typeof CHANGES)[number];
   readonly args: readonly unknown[];
-  /** The path that its first argument is, or is open at. */
+  /**
+   * The path in the first argument. If that argument is a file descriptor, this is the path of the open file.
+   */
   readonly path: string;
 }
 
-/** What the disk does at the call of that number, counted from 0. */
+/** A failure of the call with the number `at`, counted from 0. */
 export interface Fault {
   readonly at: number;
   /**
-   * `dies`: the call does nothing, and so does every later one; `dies writing`: likewise, but half of what
-   * the call was to write is written; `fails`: this call alone fails; `fails writing`: likewise, and half of
-   * it is written.
+   * The kind of failure:
+   *
+   * - `dies`: this call and all later calls fail without any effect.
+   * - `dies writing`: like `dies`, but this call first writes half of its data.
+   * - `fails`: only this call fails.
+   * - `fails writing`: like `fails`, but this call first writes half of its data.
    */
   readonly kind: 'dies' | 'dies writing' | 'fails' | 'fails writing';
 }
@@ -48,8 +56,8 @@ const isChange = (name: string, args: readonly unknown[]): boolean =>
   name !== 'openSync' || (args[1] !== 'r' && (typeof args[1] !== 'number' || (args[1] & 3) !== 0));
 
 /**
- * Puts `handle` in the place of every call that changes the disk, until the returned function is called. The
- * call happens when `handle` performs it, as it was meant or with other arguments.
+ * Routes every call that changes the disk to `handle`, until the returned function is called. The real call
+ * happens only if `handle` calls `perform`, with the original arguments or with others.
  */
 export function interceptChanges(
   handle: (call: Call, perform: (...args: readonly unknown[]) => unknown) => unknown,
@@ -75,12 +83,12 @@ export function interceptChanges(
   };
 }
 
-/** What is left of what was to be written when half of it is. */
+/** Returns the first half of `bytes`, which an interrupted write leaves on the disk. */
 export const halfOf = (bytes: Uint8Array): Uint8Array => bytes.subarray(0, bytes.length / 2);
 
 /**
- * Runs `action` on a disk with that fault; returns the calls that succeeded, and what the action threw, if it
- * did.
+ * Runs `action` with the given disk failure. Returns the calls that succeeded, and the error if the action
+ * threw one.
  */
 export function onFaultyDisk(
   action: () => void,

@@ -1,9 +1,12 @@
-/** The folder of a journal in memory, on a machine whose power can be cut. */
+/** An in-memory folder for a journal, on a simulated machine whose power can be cut. */
 import assert from 'node:assert/strict';
 import type { GrowingFile, GrowingFolder } from '#src/storage/files/growing-folder.js';
 
 export interface MachineOfFolder {
-  /** Makes one change of the disk. Throws if the machine ends, before or after the change. */
+  /**
+   * Applies one change to the disk. Throws if the machine crashes, which can happen before or after the
+   * change.
+   */
   readonly write: (change: () => void) => void;
   /** Called before each read. Throws if the disk fails. */
   readonly read?: () => void;
@@ -12,14 +15,15 @@ export interface MachineOfFolder {
 }
 
 export class FolderInMemory {
-  /** How many bytes a power cut leaves for sure, of each file that has more. */
+  /** For each file with unsynced data: the number of bytes that are synced, and so survive a power cut. */
   readonly #durable = new Map<string, number>();
 
-  /** No array in `files` is ever changed, so a copy of the map is an image of the disk. */
+  /** The arrays in `files` are never modified in place, so a copy of the map is a snapshot of the disk. */
   constructor(readonly files = new Map<string, Uint8Array>()) {}
 
   /**
-   * Takes away some of the bytes that were not synced: as many as `below` says, of one more than there are.
+   * Simulates a power cut, which loses the end of each file's unsynced data. `below(n)` must return a number
+   * from 0 to n − 1, and chooses how many bytes are lost: from none to all unsynced bytes.
    */
   cutPower(below: (bound: number) => number): void {
     for (const [name, durable] of this.#durable) {
@@ -29,7 +33,7 @@ export class FolderInMemory {
     this.#durable.clear();
   }
 
-  /** The folder, as one process sees it. */
+  /** Returns the view of the folder for one process on `machine`. */
   on(machine: MachineOfFolder): GrowingFolder {
     const { files } = this;
     const create = (name: string, contents: Uint8Array): void =>

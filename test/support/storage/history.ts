@@ -1,4 +1,4 @@
-/** Audit logs with payments, and their history. */
+/** Builds audit logs with payments, and reads the history that is derived from them. */
 import { appendFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,7 +22,10 @@ import { approved, asksToSign, opened, requestId, signed, signing } from './audi
 export const PAYEE = '0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed';
 export const OTHER_PAYEE = '1BvBMSEYstWetqTFn5Au4m4GFg7xJaNVN2';
 
-/** Makes empty state folders, which are removed after the tests of a file. */
+/**
+ * Returns a function that creates an empty state folder. The folders are removed after the last test of the
+ * file.
+ */
 export function stateFolders(): () => string {
   const root = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-history-'));
   after(() => rmSync(root, { recursive: true }));
@@ -33,7 +36,7 @@ export function stateFolders(): () => string {
   };
 }
 
-/** The start of a daemon that records facts. */
+/** The startup records of a daemon that logs decoded fields. */
 export const STARTED: readonly AuditEvent[] = [
   opened('alice'),
   { event: 'settings', approval: 'policy', facts: true },
@@ -81,7 +84,10 @@ export const payment = (number: number, to?: string, note?: string): AuditEvent[
   ...signs(number),
 ];
 
-/** Appends records to alice's log in `folder` at times of the test's choice, whatever they say. */
+/**
+ * Returns a function that appends records with a chosen timestamp to alice's log in `folder`. It does not
+ * check the records.
+ */
 export function logAt(folder: string): (time: string, ...events: readonly AuditEvent[]) => void {
   let head: LogHead = startOf('alice');
   return (time, ...events) => {
@@ -94,7 +100,7 @@ export function logAt(folder: string): (time: string, ...events: readonly AuditE
   };
 }
 
-/** A writer that acts only when the test tells it to. */
+/** Returns a history writer whose timers never fire, so it acts only when the test calls it. */
 export const writerIn = (folder: string, more: Partial<HistoryOptions> = {}): HistoryWriter =>
   new HistoryWriter({
     folder,
@@ -114,7 +120,7 @@ export async function found(folder: string, filter: RawHistoryFilter = {}) {
   return { entries, warnings, numbers: entries.map(({ id }) => Number.parseInt(id, 16)) };
 }
 
-/** The numbers of the requests in the files of the history, from the oldest month on. */
+/** Returns the numbers of the requests in the history files, starting with the oldest month. */
 export const numbersWritten = (folder: string): number[] =>
   readdirSync(historyFolder(folder))
     .sort()

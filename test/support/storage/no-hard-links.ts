@@ -1,6 +1,6 @@
 /**
- * Imported first, it makes node:fs behave as on a file system without hard links, such as FAT and many
- * network mounts.
+ * Import this module first to make node:fs behave as on a file system without hard links, such as FAT and
+ * many network mounts.
  */
 import { createRequire, syncBuiltinESMExports } from 'node:module';
 

@@ -1,6 +1,6 @@
 /**
- * Keys to store: sharings with their shares, set-ups with random secrets, and keystores in a folder of their
- * own.
+ * Test data for keystores: sharings with their shares, pairwise setups with random secrets, and keystores in
+ * temporary folders.
  */
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,19 +20,19 @@ import {
   type StoredKey,
 } from '#src/storage/keystore/keystore.js';
 
-/** In an order other than the policy's. */
+/** The parties, deliberately in a different order than in the signing policy. */
 export const PARTIES: readonly PartyName[] = ['charlie', 'alice', 'bob'];
 export const POLICY: Policy = parsePolicy(
   { threshold: 2, of: ['alice', { or: ['bob', 'charlie'] }] },
   PARTIES,
 );
 export const PASSPHRASE = 'correct horse battery staple';
-/** The least that is accepted: tests derive a key for each opening. */
+/** The lowest scrypt cost that is accepted. Tests derive a key every time they open a keystore. */
 export const COST = { N: 2 ** 14, r: 8, p: 1 };
 
 export const secretOf = (text: string): Secret => Secret.own(new Uint8Array(Buffer.from(text)));
 
-/** How a sharing could have come about. */
+/** Returns a plausible history for a sharing, with random values. */
 export const testHistory = (random = randomBytes): SharingHistory => ({
   sid: random(32),
   chainCode: random(32),
@@ -40,11 +40,14 @@ export const testHistory = (random = randomBytes): SharingHistory => ({
 });
 
 export interface TestKey {
-  /** A share of another sharing of the same key, by default with its first policy. The caller disposes it. */
+  /**
+   * Creates a new sharing of this key, and returns the share of `self`. The default policy is the key's first
+   * one. The caller must dispose of the share.
+   */
   share(epoch: number, self?: PartyName, policy?: Policy): KeyShare;
 }
 
-/** A fresh key, or the one with that private key. */
+/** Creates a random key. */
 export function testKey(curveName: CurveName = 'P-256', firstPolicy = POLICY): TestKey {
   const curve = curveByName(curveName);
   const secret = curve.randomScalar(randomBytes);
@@ -66,7 +69,10 @@ export function testKey(curveName: CurveName = 'P-256', firstPolicy = POLICY): T
   };
 }
 
-/** A set-up with random secrets; the multiplication's state is opaque here. */
+/**
+ * Returns a pairwise setup with random secrets. The multiplication's state is random too, because the
+ * keystore treats it as opaque.
+ */
 export function testSetup(
   parties: readonly PartyName[] = PARTIES,
   self: PartyName = 'alice',
@@ -89,14 +95,14 @@ export const testBackup = (share: KeyShare, label = 'backup-alice-1'): BackupRec
   ...{ file: `${label}.hex`, recipient: 'ab'.repeat(32), madeAt: '2026-01-02T03:04:05.678Z' },
 });
 
-/** A folder for this test file, private, removed by `remove`. */
+/** Creates a temporary folder that only the current user can access. `remove` deletes it. */
 export function temporaryFolder(): { readonly folder: string; readonly remove: () => void } {
   const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-keystore-'));
   chmodSync(folder, 0o700);
   return { folder, remove: () => rmSync(folder, { recursive: true, force: true }) };
 }
 
-/** Opens alice's folder, made if there is none. */
+/** Opens alice's keystore in `folder`, and creates it if necessary. */
 export async function openKeystore(
   folder: string,
   options: Partial<KeystoreOptions> = {},

@@ -1,4 +1,7 @@
-/** Parties in memory with key stores on disk: their commands run one after another, as processes would. */
+/**
+ * In-memory parties with keystores on disk. Each party runs one command after another, as separate processes
+ * would.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -34,27 +37,27 @@ import {
 import { type MultiplicationName, testMultiplication } from '../protocol/protocols.js';
 import { copyFolder } from './copy-folder.js';
 
-/** The least that is accepted; only for tests. */
+/** The lowest scrypt cost that is accepted. For tests only. */
 const SCRYPT = { N: 2 ** 14, r: 8, p: 1 };
 
 export interface KeyKind {
   readonly curve: Curve;
   readonly policy: Policy;
-  /** Default: `paillier`. */
+  /** The multiplication to use. The default is `paillier`. */
   readonly by?: MultiplicationName;
 }
 
-/** What the operations of one command have in common. */
+/** The context that all operations of one command share. */
 export type Work = Pick<RunContext, 'session' | 'emit' | 'gate' | 'backupTarget'>;
 
-/** What is signed, by whom and for whom. */
+/** The message to sign, the parties that sign it, and the parties that receive the signature. */
 export interface SigningRequest {
   readonly message: Uint8Array;
   readonly quorum: readonly PartyName[];
   readonly receivers: readonly PartyName[];
 }
 
-/** The operations on the keys of one store. The sessions of each begin with its `name`. */
+/** Runs operations on the keys of one keystore. Each method's `name` is the prefix of its session names. */
 export class TestKeys {
   readonly ring: KeyRing;
 
@@ -74,7 +77,7 @@ export class TestKeys {
     return (await refresh.run(this.#context(work, name), request)).sharing;
   }
 
-  /** The DER of the signature, on receivers. */
+  /** Signs a message. Returns the DER signature if this party is a receiver. */
   async sign(
     work: Work,
     name: string,
@@ -118,10 +121,10 @@ export class TestKeys {
   }
 }
 
-/** A message that the key itself signs as it is. */
+/** A request item of the type `bytes`, to be signed with the root key. */
 export const itemOf = (message: Uint8Array): RequestItem => ({ kind: 'bytes', path: [], message });
 
-/** A request for a key of the kind that the cluster file names. */
+/** A keygen request with the curve and the signing policy of the cluster file. */
 export const keygenContent = ({ curve, policy }: ClusterConfig): KeygenRequest => ({
   operation: 'keygen',
   nonce: newNonce({ clock: systemClock, random: randomBytes }),
@@ -145,7 +148,7 @@ export const signRequestOf = (
   items: [itemOf(message)],
 });
 
-/** What one party's command works with. */
+/** The context of one party's command. */
 export interface Home {
   readonly self: PartyName;
   readonly keystore: Keystore;
@@ -154,9 +157,9 @@ export interface Home {
 }
 
 export interface CommandOptions extends TestOptions {
-  /** Who runs the command; default: all. */
+  /** The parties that run the command. The default is all parties. */
   readonly parties?: readonly PartyName[];
-  /** The store that a party's command sees, instead of its own: one that fails. */
+  /** Wraps a party's keystore for this command, for example to inject a failure. */
   readonly store?: (self: PartyName, keystore: Keystore) => Keystore;
 }
 
@@ -170,14 +173,14 @@ export class Homes {
     this.#kind = kind;
   }
 
-  /** The same parties once more, with a copy of all that these have stored. */
+  /** Returns a new set of the same parties, with copies of their state folders. */
   copy(): Homes {
     const copy = new Homes(this.parties, this.#kind);
     copyFolder(this.#folder, copy.#folder);
     return copy;
   }
 
-  /** From now on the cluster files say so. */
+  /** Changes the multiplication for all later commands, as an edit of the cluster file would. */
   multiplyBy(by: MultiplicationName): void {
     this.#kind = { ...this.#kind, by };
   }
@@ -197,7 +200,10 @@ export class Homes {
     });
   }
 
-  /** Runs one command at every party, each with its store opened for it and closed after it. */
+  /**
+   * Runs one command at every party. Each party's keystore is opened before the command and closed
+   * afterwards.
+   */
   async command<T>(
     act: (home: Home) => Promise<T>,
     options: CommandOptions = {},
@@ -216,7 +222,8 @@ export class Homes {
           }),
         );
         if ('error' in outcome) {
-          // Its process ends here. The others learn of it after all that it has sent.
+          // Simulate the exit of the party's process. The others notice it only after they have received all
+          // its messages.
           await new Promise(setImmediate);
           cluster.lose(party.self, { forGood: true });
         }
@@ -226,7 +233,7 @@ export class Homes {
     return new Map(running.map((self, at) => [self, outcomes[at]!]));
   }
 
-  /** What the sessions of `self` work with. */
+  /** Returns the session context of `self`. */
   session(self: PartyName, { router, compute, random }: ReturnType<typeof testParty>): SessionContext {
     const cluster = {
       path: this.folderOf('cluster.json'),
