@@ -92,7 +92,7 @@ test('every file that declares rounds has its place in the table', () => {
     .filter((name) =>
       /\b(broadcast|direct|mixed|confirm)Round\(/.test(readFileSync(join(src, name), 'utf8')),
     );
-  assert.deepEqual(declaring.sort(), [
+  const expected = [
     'cli/ceremony/ceremony.ts',
     // Its round has no secret and no proof: test/daemon/freezes/resharing.test.ts falsifies it.
     'party/freezes/carry.ts',
@@ -115,7 +115,8 @@ test('every file that declares rounds has its place in the table', () => {
     'protocol/share-proof.ts',
     'protocol/sign-schnorr.ts',
     'protocol/sign.ts',
-  ]);
+  ];
+  assert.deepEqual(declaring.toSorted(), expected.toSorted());
 });
 
 test('what was done', (t) => {

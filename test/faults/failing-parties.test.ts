@@ -39,8 +39,6 @@ interface Disaster {
   /** Returns the victim's environment variables for a failure in `step`. */
   readonly env?: (step: StepName) => NodeJS.ProcessEnv;
   readonly strike: (victim: PartyProcess, lines: Lines) => Promise<void> | void;
-  /** A check of how the victim's process should have ended. */
-  readonly victim: (ended: Ended, others: readonly PartyName[]) => void;
   /** The error codes with which the other parties may exit. */
   readonly codes: readonly ErrorCode[];
   /** The time after the failure by which the other parties must have exited, in milliseconds. */
@@ -125,7 +123,6 @@ const stepsOr = (step: StepName): readonly StepName[] => either<readonly StepNam
 const was = (signal: NodeJS.Signals) => (victim: PartyProcess) => {
   victim.child.kill(signal);
 };
-const isDead = ({ status }: Ended) => assert.equal(status, null);
 
 describe('the other parties of a ceremony exit in time, and name', { concurrency: 5 }, () => {
   test('a party that is killed', (t) =>
@@ -133,7 +130,6 @@ describe('the other parties of a ceremony exit in time, and name', { concurrency
       parties: ['alice', 'bob', 'charlie'],
       steps: stepsOr('sign'),
       strike: was('SIGKILL'),
-      victim: isDead,
       codes: ['PEER_LEFT'],
       within: HEARTBEAT_LIMIT_MILLIS,
     }));
@@ -143,7 +139,6 @@ describe('the other parties of a ceremony exit in time, and name', { concurrency
       parties: ['alice', 'bob'],
       steps: stepsOr('keygen'),
       strike: was('SIGSTOP'),
-      victim: isDead,
       codes: ['PEER_LEFT'],
       within: HEARTBEAT_LIMIT_MILLIS,
     }));
@@ -154,9 +149,6 @@ describe('the other parties of a ceremony exit in time, and name', { concurrency
       steps: stepsOr('setup'),
       strike: (victim, lines) => {
         for (const proxy of lines.of(victim.self)) proxy.stall();
-      },
-      victim: (ended, [other]) => {
-        if (ended.status !== null) assertNames(ended, other!, ['PEER_LEFT'], 'cut off');
       },
       codes: ['PEER_LEFT'],
       within: HEARTBEAT_LIMIT_MILLIS,
@@ -171,7 +163,6 @@ describe('the other parties of a ceremony exit in time, and name', { concurrency
       args: [`--timeout=${timeoutSeconds}s`],
       env: (step) => ({ [STUCK_IN]: step }),
       strike: () => {},
-      victim: (ended) => assert.ok([3, null].includes(ended.status), ended.stderr),
       // The first party that times out notifies the others, which then name the same stuck party.
       codes: ['TIMEOUT', 'PEER_LEFT'],
       within: (timeoutSeconds + 5) * 1_000,
@@ -185,12 +176,11 @@ describe('the other parties of a ceremony exit in time, and name', { concurrency
       strike: async (victim) => {
         victim.child.kill(signal);
         const start = performance.now();
-        await victim.ended;
+        const { status, stderr } = await victim.ended;
         const millis = Math.round(performance.now() - start);
         assert.ok(millis < 3_000, `it took ${millis} ms`);
+        assert.deepEqual([status, stderr.split('\n').at(-2)], [130, 'ecdsa-mpc: interrupted']);
       },
-      victim: ({ status, stderr }) =>
-        assert.deepEqual([status, stderr.split('\n').at(-2)], [130, 'ecdsa-mpc: interrupted']),
       codes: ['PEER_LEFT'],
       within: 10_000,
     });

@@ -96,7 +96,7 @@ export const askAlice =
 export async function decidingByHand(daemons: Daemons): Promise<void> {
   const { product } = daemons;
   const run = (line: string) => product.run(`${line} --self alice`);
-  const params = (fields: object, name?: string) => product.order('alice', fields, name);
+  const callAlice = (fields: object, name?: string) => product.order('alice', fields, name);
   await daemons.deciding(askAlice(daemons, 'approved by a command'), async (id) => {
     // Drop the field `event`. The comparison matches lines by that field, and the recorded releases did not
     // send it.
@@ -104,13 +104,13 @@ export async function decidingByHand(daemons: Daemons): Promise<void> {
     product.note('notify program', [told]);
     await run('requests');
     await run(`requests ${id}`);
-    await params({ do: 'requests', from: 'bob' });
-    await params({ do: 'request', id });
+    await callAlice({ do: 'requests', from: 'bob' });
+    await callAlice({ do: 'request', id });
     await run(`approve ${id}`);
   });
-  await daemons.deciding(askAlice(daemons, 'approved by an order'), (id) => params({ do: 'approve', id }));
+  await daemons.deciding(askAlice(daemons, 'approved by an order'), (id) => callAlice({ do: 'approve', id }));
   await daemons.deciding(askAlice(daemons, 'rejected by a command'), (id) => run(`reject ${id} --reason no`));
-  await daemons.deciding(askAlice(daemons, 'rejected by an order'), (id) => params({ do: 'reject', id }));
+  await daemons.deciding(askAlice(daemons, 'rejected by an order'), (id) => callAlice({ do: 'reject', id }));
   await daemons.deciding(askAlice(daemons, 'rejected with all'), () => run('reject --from bob'));
   await run(`approve ${'0'.repeat(64)}`);
 }

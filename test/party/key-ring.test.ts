@@ -454,7 +454,10 @@ const lying =
     return new Proxy(keystore, {
       get(target, name) {
         const value = Reflect.get(target, name);
-        if (name === 'keys') return () => target.keys().map(lies);
+        if (name === 'key') return (keyId: Uint8Array) => lies(target.key(keyId));
+        if (name === 'list')
+          return (only?: readonly Uint8Array[]) =>
+            target.list(only).map(({ keyId }) => lies(target.key(keyId)));
         return typeof value === 'function' ? value.bind(target) : value;
       },
     });

@@ -28,11 +28,11 @@ test("seals each party's passphrase, verifies it before shredding its file, and 
     for party in alice bob; do
       systemd-creds decrypt --name=ecdsa-mpc-passphrase /etc/credstore.encrypted/ecdsa-mpc-$party - | grep -x "of $party"
     done
-    ! ${service} carol
+    if ${service} carol; then exit 1; fi
 
     cp /etc/shadow /root/before
     as_user ln -s /etc/shadow passphrase
-    ! ${service} dave
+    if ${service} dave; then exit 1; fi
     cmp /etc/shadow /root/before
     [ ! -e /etc/credstore.encrypted/ecdsa-mpc-dave ]
     rm passphrase

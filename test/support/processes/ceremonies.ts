@@ -42,11 +42,9 @@ export function startParty(
 ): PartyProcess {
   const all = [`--self=${self}`, '--json', '--timeout=10m', ...args];
   const running = startCommand(all, { cwd, storedPrimes: true, ...options });
-  return {
-    ...running,
-    self,
-    begins: (step) => running.prints(beginOf(step)),
-  };
+  const party: PartyProcess = { ...running, self, begins: (step) => running.prints(beginOf(step)) };
+  started.add(party);
+  return party;
 }
 
 const lastEvent = ({ stdout }: Ended): PrintedEvent | undefined => eventsIn(stdout).at(-1);

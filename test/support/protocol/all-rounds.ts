@@ -1,7 +1,7 @@
 /** The rounds of all protocols. protocol/released-protocol.test.ts checks that none is missing. */
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { round as lotRound } from '#src/party/batch-operations/one-shot.js';
+import { round as batchRound } from '#src/party/batch-operations/one-shot.js';
 import { round as freezesRound } from '#src/party/freezes/carry.js';
 import { numberRound, storedRound } from '#src/party/operations/attributes.js';
 import { agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
@@ -27,7 +27,7 @@ export const rounds: readonly AnyRound[] = [
   numberRound,
   storedRound,
   freezesRound,
-  lotRound,
+  batchRound,
   ...agreeOnSharingRounds(curve),
   ...pendingRounds(curve),
   ...dkgRounds({ curve, policy }),
