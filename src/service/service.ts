@@ -120,8 +120,8 @@ export class Service implements PublicParts {
   }
 
   /**
-   * Starts the request, and resolves once it is recorded on disk. If `asker.lasting` is set, only the `id` of
-   * the return value is meaningful.
+   * Starts the request, and resolves once it is recorded on disk. If `requester.durable` is set, only the
+   * `id` of the return value is meaningful.
    */
   #ask<N extends OperationName>(name: N, params: object, requester: Requester): Promise<SubmittedRequest<N>> {
     return new Promise((resolve, reject) => {

@@ -9,9 +9,9 @@ import { entriesIn, fieldsIn } from '#src/core/json-parts.js';
 import { errorAnswer, MAX_BATCH, parseCalls, resultAnswer } from '#src/endpoints/http/ethereum/calls.js';
 import {
   parseEthSign,
+  parsePersonalSign,
   parseTransactionParams,
   parseTypedDataParams,
-  passkeySignIn,
 } from '#src/endpoints/http/ethereum/parameters.js';
 import { feesOf } from '#src/service/ethereum/fill.js';
 import { anythingFor, cases } from '../support/input/fuzz.js';
@@ -50,7 +50,7 @@ async function readers(params: readonly string[]): Promise<number> {
     });
   };
   let taken = 0;
-  for (const read of [transaction, parseEthSign, passkeySignIn, () => parseTypedDataParams(params, 1)])
+  for (const read of [transaction, parseEthSign, parsePersonalSign, () => parseTypedDataParams(params, 1)])
     try {
       await read(params);
       taken += 1;

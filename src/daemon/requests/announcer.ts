@@ -53,7 +53,7 @@ class PeerQuota {
 
   /**
    * Counts the request towards the quota, unless it is already counted. Returns `full` if the whole quota is
-   * used, and `sendApprovals` if only the part that is available to its requester is used.
+   * used, and `share` if only the part that is available to its requester is used.
    */
   take(request: OwnRequest): 'taken' | 'full' | 'share' {
     const { id, bytes, facts } = request.request;
@@ -86,7 +86,7 @@ class PeerQuota {
     );
   }
 
-  makeDurable(own: OwnRequest): void {
+  holdBack(own: OwnRequest): void {
     const requester = requesterOf(own);
     this.kept.set(requester, (this.kept.get(requester) ?? new Set()).add(own));
   }
@@ -126,7 +126,7 @@ export class Announcer {
     const isNext = this.#context.isUp(peer) && (!quota.isFull || own.notified.has(peer));
     const found = isNext ? quota.take(own) : undefined;
     if (found === 'taken') this.#send(own, peer, quota);
-    else quota.makeDurable(own);
+    else quota.holdBack(own);
     if (found === 'full') quota.isFull = true;
   }
 
@@ -150,7 +150,7 @@ export class Announcer {
     this.#quotas.get(peer)?.nextSlice?.[Symbol.dispose]();
     this.#quotas.delete(peer);
     const quota = this.#quotaAt(peer);
-    for (const own of asked) quota.makeDurable(own);
+    for (const own of asked) quota.holdBack(own);
   }
 
   /**

@@ -27,9 +27,9 @@ import {
   type AccountMessage,
   checkSwitch,
   parseEthSign,
+  parsePersonalSign,
   parseTransactionParams,
   parseTypedDataParams,
-  passkeySignIn,
   withExactIntegers,
 } from './parameters.js';
 
@@ -98,7 +98,10 @@ const METHODS: ReadonlyMap<string, JsonRpcMethod> = new Map<string, JsonRpcMetho
   ['eth_accounts', listAccounts],
   ['eth_requestAccounts', listAccounts],
   ['eth_sign', (params, callContext) => sign('ethereum-message', parseEthSign(params), callContext)],
-  ['personal_sign', (params, callContext) => sign('ethereum-message', passkeySignIn(params), callContext)],
+  [
+    'personal_sign',
+    (params, callContext) => sign('ethereum-message', parsePersonalSign(params), callContext),
+  ],
   ['eth_signTypedData', (params, callContext) => signTypedData(params.map(withExactIntegers), callContext)],
   ['eth_signTypedData_v4', signTypedData],
   ['eth_signTransaction', signTransaction],

@@ -255,7 +255,7 @@ export function parseEthSign(params: readonly string[]): AccountMessage {
  * Parses the parameters `[message, account]` of `personal_sign`. Some tools swap the two or append an empty
  * password, and both are accepted.
  */
-export function passkeySignIn(params: readonly string[]): AccountMessage {
+export function parsePersonalSign(params: readonly string[]): AccountMessage {
   const given = params.length === 3 && ['""', 'null'].includes(params[2]!) ? params.slice(0, 2) : params;
   const [first, second] = valuesOf(given, 'message', 'account');
   return isAddress(first) && !isAddress(second) ? messageOf(first, second) : messageOf(second, first);
