@@ -3,8 +3,9 @@
  * words, and omits epochs and internal steps.
  */
 import type { PartyName } from '../core/errors.js';
+import { policyWords } from '../crypto/access/policy-words.js';
 import type { PartyEvent } from '../party/events.js';
-import { briefSummary, policyWords, shortId } from './brief.js';
+import { briefSummary, shortId } from './brief.js';
 import {
   type CommandEvent,
   type DoneEvent,

@@ -16,8 +16,6 @@ export const keyLabel = ({
 /** Returns the first digits of a request id. Read-only commands accept this short form. */
 export const shortId = (id: string): string => id.slice(0, 16);
 
-export { policyWords };
-
 /** Replaces each signing policy formula in `text` with its description from {@link policyWords}. */
 export function withPolicyWords(text: string): string {
   let [done, from, depth] = ['', 0, 0];

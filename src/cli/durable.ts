@@ -16,9 +16,10 @@ import { MAX_UNREACHABLE_MILLIS } from '../endpoints/poll.js';
 import type { EventSink } from '../party/events.js';
 import type { OperationName, ParamsOf } from '../party/operations/table.js';
 import type { OperationResult } from '../service/schemas.js';
+import { supersededBackupsLine } from './narrator.js';
 import type { SharedOptions } from './options.js';
 import type { PartyAccess } from './party-keys.js';
-import { printJson, printLine, printResult, supersededBackupsLine } from './ui.js';
+import { printJson, printLine, printResult } from './ui.js';
 
 /** An API call that starts an operation, and the connection to the daemon that receives it. */
 export interface OperationSubmission<N extends OperationName> {

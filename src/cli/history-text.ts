@@ -19,7 +19,7 @@ import {
 } from '../storage/history/describe-message.js';
 import type { StoredHistoryEntry } from '../storage/history/entry.js';
 import type { PartyComparison } from '../storage/history/merged-entry.js';
-import { requesterOf } from './ui.js';
+import { requesterOf } from './narrator.js';
 
 const WIDTH = 120;
 const WHOLE = Number.POSITIVE_INFINITY;

@@ -1,6 +1,7 @@
 /** Formats a long list of keys as a table, with one line for each key. */
+
+import { policyWords } from '../crypto/access/policy-words.js';
 import type { KeyDescription } from '../service/schemas.js';
-import { policyWords } from './brief.js';
 
 /**
  * Up to this many keys are listed individually. With more keys, `keys` prints a table and `status` prints a

@@ -3,9 +3,9 @@
  * healthy.
  */
 
+import { policyWords } from '../crypto/access/policy-words.js';
 import type { Status } from '../service/schemas.js';
 import { backupStatusLines } from './backup-warnings.js';
-import { policyWords } from './brief.js';
 import { byName, FEW_KEYS, remarksOf } from './keys-table.js';
 
 export type StatusLine = readonly [name: string, text: string];

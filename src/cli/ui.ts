@@ -9,15 +9,6 @@ import { type DoneEvent, Narrator } from './narrator.js';
 import { printToStandardError } from './standard-error.js';
 import { withSelf } from './with-self.js';
 
-export {
-  type DoneEvent,
-  Narrator,
-  noteLines,
-  requesterOf,
-  STEP_TITLES,
-  supersededBackupsLine,
-} from './narrator.js';
-
 /** Prints one line on standard output, made safe for terminals. */
 export const printLine = (line: string): void => {
   process.stdout.write(`${terminalSafe(line)}\n`);

@@ -110,6 +110,9 @@ export const asMpcError = (cause: unknown): MpcError =>
     ? cause
     : new MpcError('BUG', cause instanceof Error ? cause.message : String(cause), { cause });
 
+/** The message that a client gets for a bug in ecdsa-mpc. The details are only in the daemon's log. */
+export const INTERNAL_ERROR_MESSAGE = 'the daemon has failed: its log says more';
+
 /** An error as plain data: printed with `--json`, and sent by a daemon to its clients. */
 export interface ErrorDescription {
   readonly code: ErrorCode;

@@ -3,7 +3,7 @@
  * `lasting-requests`.
  */
 
-import { describeError, MpcError, type PartyName } from '../core/errors.js';
+import { describeError, INTERNAL_ERROR_MESSAGE, MpcError, type PartyName } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
 import {
   contentOf,
@@ -15,7 +15,6 @@ import { afterStorageFailure } from '../daemon/requests/request-errors.js';
 import type { RequestState } from '../daemon/requests/states.js';
 import { chooseKey } from '../party/choose-key.js';
 import { printId } from '../protocol/key-share.js';
-import { INTERNAL_ERROR_MESSAGE } from './clients/client-errors.js';
 import { REMEMBERED_MILLIS } from './clients/requests.js';
 import { type DurableDescription, MAX_LISTED } from './durable-schemas.js';
 import { transactionsOf } from './ethereum/transaction-store.js';

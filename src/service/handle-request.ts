@@ -1,12 +1,15 @@
 /**
- * Runs an operation from the call to the result, in the same way for every endpoint. `src/README.md` has a
- * diagram of the steps.
+ * Runs an operation from the call to the result, in the same way for every endpoint. "The way of a payment"
+ * in CONTRIBUTING.md follows these steps through the source.
  */
 import { compiled } from '../core/codec.js';
+import type { Daemon } from '../daemon/daemon.js';
+import type { DurableOptions } from '../daemon/requests/durable/durable-requests.js';
+import type { OwnRequest } from '../daemon/requests/own-request.js';
 import { commandEvent } from '../party/one-shot.js';
 import type { RequesterContext } from '../party/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
-import { durableOptionsOf, openCall, splitParams } from './call-fields.js';
+import { type CommonCallFields, splitParams } from './call-fields.js';
 import { describeOutcome } from './describe.js';
 import { parse } from './parse.js';
 import type { OpenCall, Requester, ServiceParts } from './parts.js';
@@ -78,6 +81,27 @@ export async function handleRequest<N extends OperationName>(
   // exception is a private key, which `using` must not wipe before the request ends.
   return privateKey === undefined ? answer : await answer;
 }
+
+/**
+ * Returns the options that are stored with a durable request. `params` is the call after the operation's
+ * schema has parsed it.
+ */
+const durableOptionsOf = (
+  { owner, repetition, durable }: Requester,
+  { timeout }: CommonCallFields,
+  params: object,
+): DurableOptions => ({
+  owner,
+  repetition,
+  orders: durable?.orders,
+  timeout,
+  backup: (params as Pick<DurableOptions, 'backup'>).backup,
+});
+
+const openCall = ({ durable }: Daemon, own: OwnRequest, durableOptions: DurableOptions): OpenCall => ({
+  progress: own,
+  makeDurable: () => durable.makeDurable(own, durableOptions),
+});
 
 /** Collects the data that an operation needs to build its request and choose a quorum. */
 export function requesterContextOf(

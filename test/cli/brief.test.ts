@@ -1,11 +1,12 @@
 /** Tests the wording of the default, short output. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { briefSummary, policyWords, withPolicyWords } from '#src/cli/brief.js';
+import { briefSummary, withPolicyWords } from '#src/cli/brief.js';
 import { waitingLines } from '#src/cli/waiting.js';
 import { similarNames } from '#src/core/similar.js';
 import { printable } from '#src/core/untrusted.js';
 import { formatPolicy, parseTrusteePolicy } from '#src/crypto/access/policy.js';
+import { policyWords } from '#src/crypto/access/policy-words.js';
 
 test('describes a signing policy in words, with nested groups in brackets', () => {
   for (const [policy, words] of [

@@ -5,7 +5,7 @@ import { readdirSync, rmSync, statSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { DoneEvent } from '#src/cli/ui.js';
+import type { DoneEvent } from '#src/cli/narrator.js';
 import { STEPS } from '#src/party/events.js';
 import { HOST } from '../network/node.js';
 import { clusterFolders, eventsIn } from '../support/processes/cluster-folder.js';

@@ -10,7 +10,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { after, before, test } from 'node:test';
-import type { DoneEvent } from '#src/cli/ui.js';
+import type { DoneEvent } from '#src/cli/narrator.js';
 import { bigintToBytes, bytesToBigint, concatBytes } from '#src/core/bytes.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { recoverShare } from '#src/protocol/backup/backup.js';

@@ -17,9 +17,10 @@ import type { PartyEvent } from '../../party/events.js';
 import { resolveQuorum } from '../../party/quorum.js';
 import { createDisplay, type DemoDisplay, summary } from '../ceremony/demo-display.js';
 import { certifyExample, temporaryExample } from '../example-cluster.js';
+import type { DoneEvent } from '../narrator.js';
 import { type CeremonyOptions, type CommandContext, isForDevelopers } from '../options.js';
 import { printToStandardError } from '../standard-error.js';
-import { type DoneEvent, printLine } from '../ui.js';
+import { printLine } from '../ui.js';
 
 /** After one party has failed, the other parties have this many milliseconds to exit by themselves. */
 const GRACE_MILLIS = 2_000;

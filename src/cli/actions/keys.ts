@@ -4,9 +4,9 @@
 
 import { MAIN_NETWORK } from '../../core/bitcoin-networks.js';
 import type { PartyName } from '../../core/errors.js';
+import { policyWords } from '../../crypto/access/policy-words.js';
 import type { CommandParams, CommandResult, KeyDescription } from '../../service/schemas.js';
 import { displayPath, PUBLIC, writeNewFile } from '../../storage/files/files.js';
-import { policyWords } from '../brief.js';
 import { withDaemonOrStore } from '../daemon-or-store.js';
 import { frozenLines } from '../frozen-text.js';
 import { byName, FEW_KEYS, keysTable } from '../keys-table.js';

@@ -11,8 +11,9 @@ import type { DurableDescription } from '../../service/durable-schemas.js';
 import type { CommandResult } from '../../service/schemas.js';
 import { briefSummary } from '../brief.js';
 import { askDaemon, fullRequestId } from '../daemon.js';
+import { noteLines, requesterOf } from '../narrator.js';
 import type { CommandContext, SharedOptions } from '../options.js';
-import { noteLines, printJson, printLine, requesterOf } from '../ui.js';
+import { printJson, printLine } from '../ui.js';
 
 interface DurableListOptions extends SharedOptions {
   readonly key?: string;

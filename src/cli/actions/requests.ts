@@ -15,8 +15,9 @@ import { briefSummary } from '../brief.js';
 import { askDaemon } from '../daemon.js';
 import { earlierRejectionLines } from '../earlier-rejections.js';
 import { findRequest, printEnded } from '../find-request.js';
+import { noteLines, requesterOf } from '../narrator.js';
 import { type CommandContext, LISTED_REQUESTS, type SharedOptions } from '../options.js';
-import { noteLines, printJson, printLine, requesterOf } from '../ui.js';
+import { printJson, printLine } from '../ui.js';
 import { findDurable, printDurable } from './requests-durable.js';
 
 interface FromOptions extends SharedOptions {

@@ -6,8 +6,9 @@ import { formatDuration } from '../../core/duration.js';
 import type { PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import type { PartyEvent, StepMillis } from '../../party/events.js';
+import { type DoneEvent, Narrator, STEP_TITLES } from '../narrator.js';
 import type { CeremonyOptions } from '../options.js';
-import { type DoneEvent, Narrator, printLine, progressText, STEP_TITLES } from '../ui.js';
+import { printLine, progressText } from '../ui.js';
 
 export interface DemoDisplay {
   /** Shows an event of a party. `json` is the line from which the event was parsed. */

@@ -1,8 +1,7 @@
 /** Builds the REST API's responses about requests, and maps each error to an HTTP status. */
 
-import { asMpcError, type ErrorCode } from '../../core/errors.js';
+import { asMpcError, type ErrorCode, INTERNAL_ERROR_MESSAGE } from '../../core/errors.js';
 import { isEnd } from '../../daemon/requests/states.js';
-import { INTERNAL_ERROR_MESSAGE } from '../../service/clients/client-errors.js';
 import type { ClientRequest } from '../../service/clients/requests.js';
 import { AuthenticationError } from './authenticate.js';
 import { type ApiCall, type EndedRequest, fail } from './call.js';

@@ -12,9 +12,6 @@ import * as reading from './kms/read.js';
 import type { KmsAttempt } from './kms/retries.js';
 import { Sign, Verify } from './kms/sign.js';
 
-export { describeKmsError } from './kms/errors.js';
-export { attemptOf } from './kms/retries.js';
-
 /** The header that names the command. */
 export const TARGET_HEADER = 'x-amz-target';
 const SERVICE = 'TrentService.';

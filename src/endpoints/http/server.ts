@@ -37,7 +37,9 @@ import {
 import { EthereumEndpoint } from './ethereum.js';
 import { HttpServer, type TlsIdentity } from './http-server.js';
 import { jwksOf, publishedJwks } from './jwks.js';
-import { answerKms, attemptOf, describeKmsError, TARGET_HEADER } from './kms.js';
+import { describeKmsError } from './kms/errors.js';
+import { attemptOf } from './kms/retries.js';
+import { answerKms, TARGET_HEADER } from './kms.js';
 import { openApi } from './openapi.js';
 import { ReplayGuard } from './replay.js';
 

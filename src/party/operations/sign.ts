@@ -14,8 +14,10 @@ import {
 } from '../../content/content.js';
 import { toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import type { Curve } from '../../crypto/curve/curve.js';
 import { MAX_PATH_LENGTH, parsePath } from '../../crypto/curve/derivation.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
+import { type SchemeName, schemeOf } from '../../crypto/curve/names.js';
 import { describeSignature } from '../../crypto/signatures/described.js';
 import { printId } from '../../protocol/key-share.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
@@ -38,13 +40,18 @@ import {
 } from '../request-fields.js';
 import { describeSharing } from '../sharing-facts.js';
 import { inForce, newestOf } from '../sharings.js';
+import { ecdsa } from '../signing/ecdsa.js';
 import { decodeItem, decodeItems, type RequestItem } from '../signing/messages.js';
 import { signersOf } from '../signing/presign.js';
-import type { SignOutcome } from '../signing/scheme.js';
-import { schemeFor } from '../signing/schemes.js';
+import type { SignatureScheme, SignOutcome } from '../signing/scheme.js';
+import { schnorr } from '../signing/schnorr.js';
 import { signStored } from '../signing/stored.js';
 import { resultOf } from './results.js';
 import { itemParams, signParams as order, signedFields } from './sign-schemas.js';
+
+const SCHEMES: Readonly<Record<SchemeName, SignatureScheme>> = { ecdsa, schnorr };
+
+const schemeFor = ({ name }: Curve): SignatureScheme => SCHEMES[schemeOf(name)];
 
 const itemField = z.strictObject({
   kind: kindField,

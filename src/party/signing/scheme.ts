@@ -3,8 +3,9 @@
  * messages.ts decodes the messages to sign, presign.ts creates presignatures, and stored.ts finishes a
  * signing with stored partial signatures.
  *
- * A new scheme needs a file in this folder, a line in schemes.ts, and its curves in crypto/curve/names.ts.
- * Key generation, refresh, resharing, backups and requests are the same for all schemes.
+ * A new scheme needs a file in this folder, an entry in `SCHEMES` of operations/sign.ts, and its curves in
+ * crypto/curve/names.ts. Key generation, refresh, resharing, backups and requests are the same for all
+ * schemes.
  */
 import { concatBytes, toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';

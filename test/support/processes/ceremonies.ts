@@ -7,7 +7,7 @@ import { createPublicKey, verify } from 'node:crypto';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after } from 'node:test';
-import type { DoneEvent } from '#src/cli/ui.js';
+import type { DoneEvent } from '#src/cli/narrator.js';
 import { fromHex } from '#src/core/bytes.js';
 import type { PartyName } from '#src/core/errors.js';
 import { curveByName } from '#src/crypto/curve/curve.js';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
 import { makeCertificates } from '#src/certificates/trial-ca.js';
-import type { DoneEvent } from '#src/cli/ui.js';
+import type { DoneEvent } from '#src/cli/narrator.js';
 import { loadCluster } from '#src/config/cluster.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { describeSharing } from '#src/party/sharing-facts.js';

@@ -3,11 +3,10 @@
  * their original JSON text.
  */
 import { isUtf8 } from 'node:buffer';
-import { asMpcError, type ErrorCode, MpcError } from '../../../core/errors.js';
+import { asMpcError, type ErrorCode, INTERNAL_ERROR_MESSAGE, MpcError } from '../../../core/errors.js';
 import { jsonOf } from '../../../core/json.js';
 import { entriesIn, fieldsIn, valueIn } from '../../../core/json-parts.js';
 import { quoted } from '../../../core/untrusted.js';
-import { INTERNAL_ERROR_MESSAGE } from '../../../service/clients/client-errors.js';
 import { NodeRefusal } from '../../../service/ethereum/chain-node.js';
 import { RequestError } from '../../../service/ethereum/signing.js';
 

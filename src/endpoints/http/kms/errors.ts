@@ -3,8 +3,7 @@
  * and after a throttling error.
  */
 import { HTTPException } from 'hono/http-exception';
-import { asMpcError, type ErrorCode } from '../../../core/errors.js';
-import { INTERNAL_ERROR_MESSAGE } from '../../../service/clients/client-errors.js';
+import { asMpcError, type ErrorCode, INTERNAL_ERROR_MESSAGE } from '../../../core/errors.js';
 
 export class KmsError extends Error {
   constructor(
