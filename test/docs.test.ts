@@ -17,7 +17,6 @@ const DOCUMENTS = [
   'README.md',
   'CONTRIBUTING.md',
   'CHANGELOG.md',
-  'src/README.md',
   'test/README.md',
   ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.md'))
@@ -314,5 +313,35 @@ test('docs/security/auditors.md names a function, a test and a mutant for every 
     const mutant = mutants.find((each) => each.name === name);
     assert.deepEqual([file, tests], [`src/${mutant?.file}.ts`, `test/${mutant?.test}.test.ts`], name);
     assert.match(read(file), new RegExp(`(function|const|async|get|^ ) ${declared}\\b`, 'm'), name);
+  }
+});
+
+/** Whether the file `path` declares `name`: a function, a constant or a method, or `Class.method`. */
+function declares(path: string, name: string): boolean {
+  const [, owner, member] = /^(?:(\w+)\.)?(#?\w+)$/.exec(name) ?? [];
+  const method = `^ {2}(?:async |readonly )?${member}(?:[(<]|: )`;
+  if (owner === undefined)
+    return new RegExp(`^(?:export )?(?:async )?(?:function|const) ${member}\\b|${method}`, 'm').test(
+      read(path),
+    );
+  const [body = ''] = new RegExp(`^export class ${owner}\\b.*?^\\}`, 'ms').exec(read(path)) ?? [];
+  return new RegExp(method, 'm').test(body);
+}
+
+test('each function in "The way of a payment" is declared in the file that it links to', () => {
+  const way = section('CONTRIBUTING.md', '## The way of a payment');
+  const link = /\[`([^`]+)`\]\((src\/[^)]+)\)/g;
+  for (const [, name, path] of way.matchAll(link)) assert.ok(declares(path!, name!), `${path}: ${name}`);
+
+  const steps = rows(way).filter(([number]) => /^\d+$/.test(number!));
+  assert.ok(steps.length > 30);
+  for (const [index, [number, first = '', text = '']] of steps.entries()) {
+    assert.equal(Number(number), index + 1);
+    const [, , path] = [...first.matchAll(link)][0] ?? [];
+    assert.ok(path, `step ${number} links to no function`);
+    // A function without a link is in the file of its row. Its `#` or a capital letter tells it from the names
+    // of messages and records.
+    for (const name of matches(text.replace(link, ''), /`(#\w+|[a-z]*[A-Z][A-Za-z]*)`/g))
+      assert.ok(declares(path, name), `${path}: ${name}`);
   }
 });
