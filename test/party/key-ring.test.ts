@@ -454,10 +454,10 @@ const lying =
     return new Proxy(keystore, {
       get(target, name) {
         const value = Reflect.get(target, name);
-        if (name === 'key') return (keyId: Uint8Array) => lies(target.key(keyId));
+        if (name === 'key') return (keyId: Uint8Array) => [target.key(keyId) ?? []].flat().map(lies)[0];
         if (name === 'list')
           return (only?: readonly Uint8Array[]) =>
-            target.list(only).map(({ keyId }) => lies(target.key(keyId)));
+            target.list(only).map(({ keyId }) => lies(target.key(keyId)!));
         return typeof value === 'function' ? value.bind(target) : value;
       },
     });
