@@ -157,7 +157,7 @@ const setsBack = ({ plan }: Run, party?: PartyName): boolean =>
  * every restart, and the audit log must have that result, too.
  */
 function* storedEnds(run: Run): Iterable<string> {
-  for (const { party, id, lasts: isDurable, ends } of run.users.asked) {
+  for (const { party, id, isDurable, ends } of run.users.asked) {
     if (!isDurable || party === run.plan.liar || setsBack(run, party)) continue;
     const { life, disk } = run.machines.get(party)!;
     const stored = life?.daemon.durable.find(id!);

@@ -29,7 +29,7 @@ export interface Asked {
   error?: MpcError | undefined;
   hasDied: boolean;
   /** Whether the user was told that the request is durable. */
-  lasts: boolean;
+  isDurable: boolean;
   /** The stored results that were reported to the user, one for each run of the daemon. */
   readonly ends: DurableRequest[];
   /** Whether the user has left or has tried to cancel. */
@@ -63,7 +63,7 @@ export class Users {
       operation,
       isAmongHonest,
       hasDied: false,
-      lasts: false,
+      isDurable: false,
       ends: [],
       isGivenUp: false,
     };
@@ -116,7 +116,7 @@ export class Users {
   }
 
   comeBack({ self }: Machine, life: Life): void {
-    for (const asked of this.asked) if (asked.party === self && asked.lasts) this.#follow(life, asked);
+    for (const asked of this.asked) if (asked.party === self && asked.isDurable) this.#follow(life, asked);
   }
 
   async #carryOut(life: Life, asked: Asked, options: AskOptions): Promise<OperationOutcome> {
@@ -156,7 +156,7 @@ export class Users {
     const { daemon, context, end } = life;
     const told = (): void => {
       if (end.signal.aborted) return;
-      asked.lasts = true;
+      asked.isDurable = true;
       this.#follow(life, asked);
     };
     unlessEnded(end, () => {

@@ -8,7 +8,7 @@ import { systemClock } from '#src/core/clock.js';
 import type { PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import type { RequestEnd } from '#src/daemon/requests/own-request.js';
+import type { RequestCaller, RequestEnd } from '#src/daemon/requests/own-request.js';
 import { describeRequest } from '#src/daemon/validate-request.js';
 import type { SignRequest } from '#src/party/operations/sign.js';
 import { newNonce } from '#src/party/request-fields.js';
@@ -132,7 +132,7 @@ export class Payments implements Disposable {
 
   async pay(receiver?: string, isDurable = true): Promise<Payment> {
     const payment = this.payment(receiver);
-    await this.#ask(payment, { lasts: isDurable });
+    await this.#ask(payment, { isDurable });
     return payment;
   }
 
@@ -227,7 +227,7 @@ export class Payments implements Disposable {
     this.daemons.dispose();
   }
 
-  async #ask({ content, ends }: Payment, how: { lasts?: boolean; isResumed?: boolean }): Promise<void> {
+  async #ask({ content, ends }: Payment, how: Pick<RequestCaller, 'isDurable' | 'isResumed'>): Promise<void> {
     const { daemon, end } = this.daemons.at('alice');
     const request = await daemon.validate(content);
     const caller = {
