@@ -1,7 +1,12 @@
 /**
- * Decides which newly enrolled passkeys a command adds to the approval policy, and which first policies
- * offered by peers may be shown to the operator. Two parties must vouch for each passkey, so that no single
- * party can enrol its own passkey under an approver's name.
+ * Decides which newly enrolled passkeys a command adds to the approval policy. During the first setup, peers
+ * offer their approval policies to this party, and this file also decides which of these the operator may
+ * adopt.
+ *
+ * Two parties must vouch for each passkey, so that no single party can enrol its own passkey under an
+ * approver's name. The approver therefore creates the passkey at the console of one party (`offeredAt`), and
+ * confirms it at the console of another (`confirmedAt`). A passkey is `invited` if the operators of these
+ * parties have invited the approver to enrol it.
  */
 import { MpcError, type PartyName } from '../core/errors.js';
 import { enrolmentId } from './enrolments.js';
@@ -24,17 +29,20 @@ const confirmedOf = (name: string, enrolments: readonly EnrolledPasskey[]): read
   enrolments.filter((each) => each.person === name && isConfirmed(each));
 
 /**
- * Whether the approver's name alone identifies the passkey: the name has at most one new passkey, and
- * operators have invited that passkey.
+ * Whether the approver's name alone is enough to choose a passkey. This is the case if the approver has at
+ * most one new passkey, and that passkey is invited.
  */
 const isUnambiguous = (ofOneName: readonly EnrolledPasskey[]): boolean =>
   ofOneName.length < 2 && ofOneName.every(({ invited }) => invited);
 
 /**
- * Selects among the new passkeys of the approver `name` that two parties have seen. Returns those whose
- * fingerprints start with one of the prefixes in `chosen`. If no prefix matches, returns the approver's only
- * new passkey, or an empty list if there is none. Throws `USAGE` if that choice is not safe, because there
- * are several new passkeys or the only one was not invited.
+ * Selects among the new, confirmed passkeys of the approver `name`. `chosen` holds the fingerprint prefixes
+ * that the operator has given.
+ *
+ * - If some passkeys match a prefix, returns those passkeys.
+ * - Otherwise returns the approver's only new passkey, or an empty list if there is none.
+ * - Throws `USAGE` if that second choice is not safe: there are several new passkeys, or the only one is not
+ *   invited.
  */
 export function passkeysOf(
   name: string,
@@ -55,8 +63,9 @@ export function passkeysOf(
 }
 
 /**
- * Returns the passkeys that a draft includes automatically: those that operators have invited for the first
- * approvers. Returns an empty list if the policy in force already has `approvers`.
+ * Returns the passkeys that a draft of the policy includes automatically while there are no approvers yet.
+ * Each such passkey is confirmed, invited, and the only new passkey of its approver. Returns an empty list if
+ * the policy in force already has `approvers`.
  */
 export function firstApprovers(
   approvers: readonly unknown[],
@@ -109,9 +118,9 @@ export function classifyOffers(
     if (text === undefined) continue;
     try {
       const policy = readApprovalPolicy(text, `the approval policy of ${peer}`);
-      // A daemon deletes an enrolment once its policy contains the passkey, so the enrolments may be gone. A
-      // policy is therefore also accepted if it is in force at two peers: their operators have vouched for
-      // its passkeys.
+      // Accept a policy that is in force at two peers, even if `enrolments` lacks its passkeys. The operators
+      // of these two peers have vouched for the passkeys. The enrolments may be gone, because a daemon
+      // deletes an enrolment once its policy contains the passkey.
       const isVouched = offers.filter(({ hash }) => hash === policy.hash).length >= 2;
       const [, unknown] = [...fingerprintsIn(policy)].find(([each]) => !seen.has(each)) ?? [];
       if (policy.people.size === 0) doubts.push(`the approval policy of ${peer} has no approvers`);

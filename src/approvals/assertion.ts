@@ -1,7 +1,7 @@
 /**
- * Verifies personal approvals. A personal approval is an approver's decision on one request, signed with
- * their passkey (WebAuthn Level 3, §7.2). It is self-contained: anyone who has the approval policy can verify
- * it, no matter where and when it was given.
+ * Verifies approvals. An approval is an approver's decision on one request, signed with their passkey
+ * (WebAuthn Level 3, §7.2). It is self-contained: anyone who has the approval policy can verify it, no matter
+ * where and when it was given.
  */
 import { createPublicKey, verify } from 'node:crypto';
 import { z } from 'zod';
@@ -36,8 +36,8 @@ export interface PasskeyApproval {
 }
 
 /**
- * The schema of an approval. It uses the fields of the audit log, so that every accepted approval can be
- * recorded.
+ * The schema of an approval. It reuses the field schemas of the audit log, so that the log can record every
+ * approval that this schema accepts.
  */
 export const passkeyApprovalSchema: z.ZodType<PasskeyApproval> = z.strictObject(passkeyApproval);
 
@@ -45,8 +45,8 @@ export const passkeyApprovalSchema: z.ZodType<PasskeyApproval> = z.strictObject(
 export const passkeyDecisionSchema: z.ZodType<PasskeyApproval> = z.strictObject(passkeyDecision);
 
 /**
- * This schema and the next are for approvals and decisions received from peers and consoles. They also limit
- * `until` to the year 9999, while stored values may be later.
+ * This schema and the next are for approvals and rejections that arrive from peers and consoles. They refuse
+ * an `until` after the year 9999. The schemas above accept it, because version 0.3.0 stored such times.
  */
 export const receivedApprovalSchema: z.ZodType<PasskeyApproval> = z.strictObject({
   ...passkeyApproval,
@@ -58,15 +58,18 @@ export const receivedDecisionSchema: z.ZodType<PasskeyApproval> = z.strictObject
 });
 
 /**
- * A challenge lists the liftings of the approver's suspensions. These constants are the length of one lifting
- * id in bytes, and the maximum number of ids that fit into the client data.
+ * An operator can suspend an approver, and can later end the suspension. Ending it is called a *lifting*. The
+ * challenge of an approval lists the ids of liftings, which proves that the approval was given after them.
+ *
+ * `LIFTING_ID_BYTES` is the length of one id. `MAX_LIFTINGS` is the maximum number of ids, because the
+ * challenge must fit into `clientData`.
  */
 export const LIFTING_ID_BYTES = 6;
 export const MAX_LIFTINGS = 64;
 
 /**
- * Returns the challenge that the passkey signs: a 32-byte digest, followed by the ids of the suspension
- * liftings that the approval covers. All ids are passed in hex.
+ * Returns the challenge that the passkey signs for the request `id`: a 32-byte digest, followed by the ids in
+ * `liftings`. All ids are passed in hex.
  */
 export function approvalChallenge(
   id: string,
@@ -143,9 +146,9 @@ export function checkAssertion(
 }
 
 /**
- * Verifies a rejection of the request `id` against the passkeys in `policy`. A rejection is final. It is
- * valid whichever policy hash it contains, because the parties activate a new policy at different moments.
- * Returns and throws like {@link checkPasskeyApproval}.
+ * Verifies a rejection of the request `id` against the passkeys in `policy`. Unlike an approval, a rejection
+ * may contain the hash of any policy. A rejection is final, so it must count at every party, even though the
+ * parties activate a new policy at different moments. Returns and throws like {@link checkPasskeyApproval}.
  */
 export const checkRejection = (policy: ApprovalPolicy, id: string, rejection: PasskeyApproval): PartyName =>
   checkPasskeyApproval({ ...policy, hash: rejection.policy }, id, rejection);
@@ -201,7 +204,7 @@ function readClientData(person: string, bytes: Uint8Array): JsonObject {
   }
 }
 
-/** Whether an assertion was made for the domain `rpId`. The signature is not verified. */
+/** Whether the passkey has signed this assertion for the domain `rpId`. The signature is not verified. */
 export const isForDomain = ({ authenticatorData }: Assertion, rpId: string): boolean =>
   Buffer.from(authenticatorData, 'base64url')
     .subarray(0, 32)

@@ -1,4 +1,7 @@
-/** Warns about rules for certificates, CRLs or JWTs that allow a requester more than they appear to. */
+/**
+ * Warns about approval rules that allow more than they appear to. This file covers rules for certificates,
+ * certificate revocation lists (CRLs) and JWTs.
+ */
 import { isPattern } from './name-patterns.js';
 import type { Rule } from './policy.js';
 
@@ -16,7 +19,10 @@ function kindsOf(rule: Rule): readonly string[] {
   return (names ?? purposes ?? rule.days ?? rule.minutes) === undefined ? [] : ['certificate'];
 }
 
-/** Yields the warnings for a rule. Each warning is worded to follow the rule's name. */
+/**
+ * Yields the warnings for a rule. Each warning is a sentence without a subject: the caller puts the rule's
+ * name in front.
+ */
 export function* warningsOfAuthority(rule: Rule): Generator<string> {
   const { approvals, ca, names, purposes, days, minutes, forceCommand, extensions } = rule;
   const has = (...kinds: string[]): boolean => kindsOf(rule).some((kind) => kinds.includes(kind));

@@ -1,7 +1,11 @@
 /**
- * Assigns the inner calls of a request to rules, so that each call matches one rule and no rule exceeds its
- * limits. Only rules with `allow` take part. A wrapper, such as a Safe transaction, needs no rule of its own,
- * and a rule cannot allow a call by naming its wrapper.
+ * Assigns the *parts* of a request to approval rules. A part is one contract call inside a message (such as a
+ * batch), or a whole message that has no inner calls. Each part must match one rule, and no rule may exceed
+ * its limits.
+ *
+ * Only rules that have the field `allow` are considered, because other rules do not see inner calls. The
+ * message around the calls, such as a Safe transaction, needs no rule of its own. A rule that matches only
+ * this outer message allows none of the calls inside it.
  */
 import type { ConditionContext } from './condition.js';
 import { CONTENT_ROWS } from './conditions.js';
@@ -9,14 +13,15 @@ import { PartTally, type PartTotals, partsOf, type RequestPart, totalsOf } from 
 import type { Rule } from './policy.js';
 import { type ConditionFailure, contentRefusals, isEmpty } from './refusals.js';
 
-/** The input of an evaluation that is the same for all rules. */
+/** The input that is needed to evaluate a request, without the fields that differ from rule to rule. */
 export type EvaluationContext = Omit<ConditionContext, 'rule' | 'parts' | 'totals'>;
 
 export interface CallAssignment {
   /** The parts that are assigned to each rule. */
   readonly shares: ReadonlyMap<Rule, readonly RequestPart[]>;
   /**
-   * The first part that could not be assigned to any rule, with a function that returns each rule's reasons.
+   * Set if some part could not be assigned to any rule. `part` is the first such part, and `reasons` returns
+   * why a given rule refuses it.
    */
   readonly left?:
     | { readonly part: RequestPart; readonly reasons: (rule: Rule) => Iterable<ConditionFailure> }
@@ -36,28 +41,31 @@ const hasLimit = (rule: Rule): boolean =>
   hasDailyLimit(rule) || (rule.amount ?? rule.fee ?? rule.value) !== undefined;
 
 /**
- * Assigns the parts of one request to rules. It finds the rules that match each part once, and can then try
- * different subsets of the rules.
+ * Assigns the parts of one request to rules. The constructor finds the matching rules of each part.
+ * {@link assignTo} reuses that result, so it can be called several times, with different subsets of the
+ * rules.
  */
 export class CallAssigner {
   readonly #parts: readonly RequestPart[];
   /** For each part, the rules that would allow it if it were the only part. */
   readonly #matchingRules: ReadonlyMap<RequestPart, readonly Rule[]>;
   /**
-   * For each rule, the conditions that fail for all parts together. Only these must be checked again, because
-   * the other conditions also hold for any subset of the parts.
+   * For each rule, the conditions that fail when all parts are evaluated together. Only these conditions are
+   * checked again for single parts. A condition that holds for all parts together also holds for any subset
+   * of them.
    */
   readonly #unmet = new Map<Rule, typeof CONTENT_ROWS>();
 
   /**
-   * The caller must already have checked the conditions of `rules` on the requester, the key and the time.
+   * The caller must already have checked that each of `rules` allows the requester, the key and the time of
+   * the request.
    */
   constructor(
     rules: readonly Rule[],
     private readonly setting: EvaluationContext,
   ) {
-    // Prefer rules without limits, so that the limits of other rules are not used up. Ties are broken by
-    // name, because the order of rules in the file must not matter.
+    // Prefer rules without limits, so that the limits of other rules are not used up. Rules with a daily
+    // limit come last. Ties are broken by name, because the order of rules in the file must not matter.
     const rank = (rule: Rule): number => Number(hasLimit(rule)) + Number(hasDailyLimit(rule));
     const sorted = rules.toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
     this.#parts = partsOf(setting.request.messages, { allow: [] });

@@ -1,6 +1,10 @@
 /**
- * The rule conditions for contract calls: the allowed risk flags, the paying account, the function and its
- * arguments.
+ * The conditions that an approval rule can put on contract calls: the allowed risk flags, the paying account,
+ * the function and its arguments. A risk flag marks a message that can do more than its recipient and amount
+ * suggest.
+ *
+ * In each condition, `refusals` yields the reasons why a request fails the condition. `covers` says whether
+ * one rule's value (`wide`) allows everything that another rule's value (`narrow`) allows.
  */
 import { z } from 'zod';
 import { rule } from '../config/json-file.js';
@@ -27,8 +31,8 @@ export const allow = condition({
     ofEach(judged, function* ({ riskFlags }) {
       const others = riskFlags.filter((name) => !allowed?.includes(name));
       if (others.length > 0) yield `the rule does not allow ${others.join(', ')}`;
-      // A delegate can do everything that the key can do, with no time limit, so the rule must name the
-      // delegate's contract.
+      // A delegation gives the account the code of another contract. That contract can then do everything
+      // that the key can do, with no time limit. The rule must therefore name it in `contract`.
       else if (riskFlags.includes('delegations') && judged.rule.contract === undefined)
         yield 'the rule does not name the contract of the delegation';
     }),
@@ -43,8 +47,9 @@ export const allow = condition({
 export const ANY = '*';
 
 /**
- * The types of typed data that an owner signs on behalf of a smart account. For these types the key is not
- * the payer, even if the rule cannot see the inner calls.
+ * The types of EIP-712 typed data that the key signs as an owner of a smart account, such as a Safe. The
+ * smart account pays for such a message. The key must not count as the payer, even if the rule does not see
+ * the calls inside the message.
  */
 const FOR_SMART_ACCOUNTS: ReadonlySet<unknown> = new Set(['SafeTx', 'SafeMessage', 'PackedUserOperation']);
 
@@ -82,7 +87,7 @@ export const account = {
   }),
 };
 
-/** The functions that a rule without `allow` can match. */
+/** The only functions that a rule can match if it has no `allow` field. */
 export const BASIC_FUNCTIONS: readonly string[] = ['transfer', 'transferFrom', 'approve', 'permit'];
 
 const functionName = textField(
@@ -202,11 +207,13 @@ const byPlainName = memoized((given: Arguments): ReadonlyMap<string, readonly st
 });
 
 /**
- * Returns the values of the argument with exactly this name. If there is no such argument, returns the values
- * of all arguments that the name can refer to.
+ * Returns the values of the argument `name`. An argument with exactly this name takes precedence. Otherwise
+ * the result has the values of all arguments whose {@link plainName} or {@link shortName} matches.
  *
- * An exact match is not enough if `permitted` has a member of the same name. The requester chooses the name
- * of the witness in a Permit2 transfer, and a witness called `amount` must not hide `permitted.amount`.
+ * There is one exception: the exact name takes no precedence if the struct `permitted` has a member of that
+ * name. A Permit2 transfer has its real amount in `permitted.amount`. It can also have an extra field (the
+ * witness), whose name the requester chooses. Without the exception, a witness called `amount` would hide the
+ * real amount from the rule.
  */
 function valuesOf(given: Arguments, name: string): readonly string[] {
   const isExact = Object.hasOwn(given, name) && !Object.hasOwn(given, `permitted.${plainName(name)}`);
@@ -214,8 +221,8 @@ function valuesOf(given: Arguments, name: string): readonly string[] {
 }
 
 /**
- * Returns the values that suffice to check whether all values lie in a range: the first value that is not an
- * integer if there is one, and otherwise the minimum and the maximum.
+ * Reduces a list to the values that a range check needs: the minimum and the maximum. If some value is not an
+ * integer, returns only the first such value, so that the check fails.
  */
 const extremesOf = memoized((all: readonly string[]): readonly string[] => {
   const other = all.find((value) => !INTEGER.test(value));

@@ -1,4 +1,9 @@
-/** Warns about rules for contract calls that allow more or less than their authors probably intended. */
+/**
+ * Warns about approval rules for contract calls that allow more or less than their authors probably intended.
+ *
+ * The section `contracts` of the approval policy lists contracts, with an *entry* for each function that can
+ * be decoded. An entry can also say which asset the function moves, and which argument is the recipient.
+ */
 import type { ChainId, Contract, ListedFunction } from '../content/catalog.js';
 import { signatureOf } from '../content/ethereum/function-entry.js';
 import { APPROVE_HASH, SAFE_FUNCTIONS } from '../content/ethereum/safe.js';
@@ -10,7 +15,10 @@ import { hasCoin, isForCoin } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import { some } from './wording.js';
 
-/** Yields the warnings for a rule. Each warning is worded to follow the rule's name. */
+/**
+ * Yields the warnings for a rule. Each warning is a sentence without a subject: the caller puts the rule's
+ * name in front.
+ */
 export function* warningsOfCalls(rule: Rule, policy: ApprovalPolicy): Generator<string> {
   const { allow, account, codeHash, contract, kind, asset, value, approvals } = rule;
   const isOfOthers = account?.some((text) => !meansOwn(text, policy.lists));
@@ -59,7 +67,7 @@ const argumentsOf = memoized((entry: ListedFunction): readonly string[] =>
   Array.from(plainTypesOf(signatureOf(entry).parameters), ([path]) => shortName(path)),
 );
 
-/** A function that the policy lists, together with its contract. */
+/** The entry of a function (`listed`), together with the function's name and its contract. */
 export interface ListedContractFunction {
   readonly name: string;
   readonly listed: ListedFunction;
@@ -78,7 +86,7 @@ function namedBy<T extends { readonly chain: ChainId; readonly address: string }
   );
 }
 
-/** Returns the listed functions that match the rule's `allow`, `chain`, `contract` and `function`. */
+/** Returns the entries that match the rule's fields `allow`, `chain`, `contract` and `function`. */
 export function entriesOf(rule: Rule, policy: ApprovalPolicy): readonly ListedContractFunction[] {
   if (!rule.allow?.includes('calls') || rule.codeHash !== undefined) return [];
   const wanted = rule.function && new Set(rule.function);
@@ -88,8 +96,8 @@ export function entriesOf(rule: Rule, policy: ApprovalPolicy): readonly ListedCo
 }
 
 /**
- * Returns the address arguments of a function, except the recipient. Each argument is given as the names by
- * which a rule can restrict it.
+ * Returns the arguments of a function that have the type `address`, except the recipient. For each argument,
+ * the result has both names that a rule can use for it, such as `params.token` and `token`.
  */
 const addressesOf = memoized((entry: ListedFunction): readonly (readonly string[])[] =>
   [...plainTypesOf(signatureOf(entry).parameters)]
@@ -98,8 +106,9 @@ const addressesOf = memoized((entry: ListedFunction): readonly (readonly string[
 );
 
 /**
- * Warns if the rule leaves address arguments of these functions unrestricted. All `entries` declare a fixed
- * asset, but such an argument could select a different token.
+ * Warns if the rule allows any value for an address argument of these functions. Each of `entries` says that
+ * its function always moves the same asset. But an address argument could select a different token, which the
+ * rule's limits would not count.
  */
 export function* openAddresses(rule: Rule, entries: readonly ListedContractFunction[]): Generator<string> {
   const restricted = new Set(Object.keys(rule.arguments ?? {}).map(plainName));
@@ -128,7 +137,8 @@ function* warningsOfEntries(rule: Rule, policy: ApprovalPolicy): Generator<strin
   if (kind !== undefined && !kind.includes('ethereum') && rule.account === undefined) return;
   const lacks = (field: 'asset' | 'to'): boolean =>
     rule[field] !== undefined && entries.every((entry) => entry[field] === undefined);
-  // For rules on the native coin, start-warnings.ts already gives this warning.
+  // start-warnings.ts already gives this warning for a rule that names a contract and whose asset is the
+  // native coin.
   if (lacks('asset') && !(isForCoin(rule, policy) && contract !== undefined))
     yield 'names an asset, and no entry of its functions does: add asset and amount to the entry in contracts';
   if (
@@ -137,8 +147,8 @@ function* warningsOfEntries(rule: Rule, policy: ApprovalPolicy): Generator<strin
   )
     yield 'names recipients, and no entry of its functions does: name their argument as "to" in contracts';
   const known = new Set(entries.flatMap(argumentsOf));
-  // For `createProxyWithNonce`, the decoder adds the arguments of the new Safe's `setup` call, so names
-  // outside the ABI are valid.
+  // `createProxyWithNonce` creates a Safe. For this function, the decoder also adds the arguments of the new
+  // Safe's `setup` call. A rule may therefore name arguments that are not in the function's declaration.
   const unknownArgument = Object.keys(rule.arguments ?? {}).find(
     (name) => !known.has(shortName(name)) && !listed.has('createProxyWithNonce'),
   );

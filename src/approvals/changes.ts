@@ -33,8 +33,9 @@ const ofItems =
     itemDifferences(plural, itemsOf(before), itemsOf(after));
 
 /**
- * Returns a function that describes which rules use a given group or list. `textsOf` returns the values of a
- * rule that may refer to a group or list.
+ * Returns a function that takes the name of a group or list, and says in words which rules refer to it. A
+ * rule refers to a group or list as `@name`. `textsOf` returns the values of a rule in which to look for such
+ * references.
  */
 function usedBy(
   rules: readonly Rule[],
@@ -216,9 +217,11 @@ export const stillSuspended = (person: string): string =>
   `${person} is still suspended, and cannot approve until an operator runs: ecdsa-mpc approvals suspend ${person} --off`;
 
 /**
- * Returns the warnings for a policy change: the dangers of the change itself, and the warnings about `after`
- * that did not already apply to `before`. `suspended` lists the suspended approvers who are not in the policy
- * in force.
+ * Returns the warnings for a policy change. These are the dangers of the change itself, and the warnings that
+ * apply to `after` but not to `before`.
+ *
+ * `suspended` lists approvers who are still suspended although they are not in the policy in force. A change
+ * that adds one of them gets a warning.
  */
 export function newWarnings(
   before: ApprovalPolicy,
@@ -249,8 +252,8 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
   const removed = before.rules.filter((old) => !after.rules.some(({ name }) => name === old.name));
   for (const rule of after.rules) {
     const same = before.rules.find(({ name }) => name === rule.name);
-    // A new rule may be a removed rule under another name, so compare it with the removed rules for the same
-    // operation.
+    // If no old rule has this name, the rule may have been renamed. Compare it with all removed rules for the
+    // same operation.
     const olds = same ? [same] : removed.filter(({ operation }) => operation === rule.operation);
     const old = olds.find((each) => fewerIn(rule, each) !== undefined);
     if (old !== undefined)
@@ -265,8 +268,11 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
 }
 
 /**
- * Presents a policy change as the decoded message of a request: a one-line summary for lists, and fields with
- * all details. The warnings come first.
+ * Formats a policy change like the decoded message of any other request, so that approvers can read it.
+ *
+ * - `summary` is one line, for lists of requests.
+ * - `fields` has the warnings, and then all changes in detail.
+ * - `marks` says which headlines in `fields` are additions, and which are removals.
  */
 export function describeChange(
   changes: readonly PolicySectionChange[],

@@ -21,17 +21,19 @@ export const approversOf = ({ of }: Pick<Rule, 'of'>, policy: ApprovalPolicy): r
   of === undefined ? [...policy.people.keys()] : membersOf(policy, ...of);
 
 /**
- * Expands groups into their members. The result is cached, because every test in a policy needs the approvers
- * of every rule.
+ * Replaces each group (`@name`) with its members. The result is cached, because a policy can contain many
+ * tests (sample requests), and each test needs the approvers of every rule.
  */
 const membersOf = memoized(({ groups }: ApprovalPolicy, ...of: string[]) => [
   ...new Set(itemsOf(of, groups)),
 ]);
 
 /**
- * Returns the number of different consoles at which a rule needs approvals. The default is two (or
- * `approvals`, if that is less), because a compromised console can show approvers one request while they sign
- * another, and its party can submit that other request itself.
+ * Returns the number of different consoles at which a rule needs approvals. The default is two, or
+ * `approvals` if that is less.
+ *
+ * With only one console, a single compromised party would be enough. It could submit a harmful request, and
+ * its console could show the approvers a harmless request while their passkeys sign the harmful one.
  */
 export const consolesOf = ({ approvals, consoles }: Pick<Rule, 'approvals' | 'consoles'>): number =>
   consoles ?? Math.min(2, approvals);
@@ -159,7 +161,8 @@ export function keyOf({ algorithm, key }: Passkey): KeyObject | undefined {
 }
 
 const FITS: Readonly<Record<Passkey['algorithm'], (key: KeyObject, der: Uint8Array) => boolean>> = {
-  // The length excludes a compressed point, which would be a second encoding of the same key.
+  // 91 bytes is the length of a key with an uncompressed point. A compressed point is refused, because the
+  // same key could otherwise be listed twice, in two encodings.
   '-7': ({ asymmetricKeyDetails }, der) =>
     asymmetricKeyDetails?.namedCurve === 'prime256v1' && der.length === 91,
   '-257': ({ asymmetricKeyType, asymmetricKeyDetails: { modulusLength = 0, publicExponent } = {} }) =>
@@ -243,7 +246,7 @@ function* fieldCombinationProblems(rule: Rule, field: string): Generator<ConfigP
 const LISTED = CONTENT_ROWS.filter(({ lists }) => lists !== undefined).map(({ field }) => field);
 const ADDRESSES = CONTENT_ROWS.filter(({ lists }) => lists === 'addresses').map(({ field }) => field);
 
-/** The conditions in which `@own` can be used. */
+/** The conditions that accept the placeholder `@own`, which stands for the sender's own address. */
 const WITH_OWN: readonly ConditionName[] = [...ADDRESSES, 'arguments'];
 
 type ConditionFields = { readonly [K in ConditionName]?: unknown };
@@ -333,7 +336,7 @@ function* referenceProblems(rule: Rule, field: string, policy: ApprovalPolicy): 
   }
 }
 
-/** The operations whose tests can give the key a new name. */
+/** The operations that can give a key a new name. Only tests of these operations may have `request.name`. */
 const NAMING = OPERATION_NAMES.filter((name) => OPERATION_ROWS[name].keyName === 'set');
 
 function* testProblems({ people, consoles, tests }: ApprovalPolicy): Generator<ConfigProblem> {
@@ -363,8 +366,9 @@ export function* checksumProblems({ lists, tokens, rules, tests }: ApprovalPolic
     new Set(rules.flatMap((rule) => fields.flatMap((name) => textsOf(rule, name))));
   const [named, namedForAddresses] = [namedBy(LISTED), namedBy(ADDRESSES)];
   for (const [list, items] of lists) {
-    // Base58 addresses have no distinctive prefix, so an id in a list of users or subjects may look like one.
-    // In a list that rules use only for such values, check only the items that start with `0x` or `bc1`.
+    // If the rules never use this list for addresses, it holds other values, such as user names or JWT
+    // subjects. Such a value can look like a Base58 address by chance. In such a list, check only the items
+    // that are clearly addresses: those that start with `0x` or `bc1`.
     const isOfTexts = named.has(`@${list}`) && !namedForAddresses.has(`@${list}`);
     for (const [index, item] of items.entries())
       if (!(isOfTexts && !/^(0x|bc1)/i.test(item)) && hasWrongChecksum(item))

@@ -1,6 +1,6 @@
 /**
- * Compares the values that a condition allows with the values of a request: strings, addresses, names and
- * times of day.
+ * Compares the values that a condition of an approval rule allows with the values in a request: strings,
+ * addresses, names and times of day.
  */
 import { normalizedAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
@@ -11,7 +11,7 @@ import { quoted } from '../core/untrusted.js';
 import type { Hours } from './fields.js';
 import { NamePatterns } from './name-patterns.js';
 
-/** The lists of a policy, or its groups, by name. */
+/** The named lists of an approval policy, or its named groups of approvers. */
 export type NamedLists = ReadonlyMap<string, readonly string[]>;
 
 /** Returns the items of the list if `text` has the form `@name`, and otherwise `text` itself. */
@@ -33,8 +33,9 @@ export function isSubset(some: readonly string[] | undefined, all: readonly stri
 }
 
 /**
- * A way to compare a condition with a decoded field. `allowed` normalises a value of the condition, and
- * `forms` normalises the value of the field. The two match if the results have a string in common.
+ * Defines how to compare a value in a rule with a value in a request. `allowed` converts the rule's value
+ * into a list of normalised strings, and `forms` does the same for the request's value. The two values match
+ * if the two lists have a string in common.
  */
 export interface ValueComparison {
   readonly allowed: (text: string, lists: NamedLists) => readonly string[];
@@ -44,8 +45,9 @@ export interface ValueComparison {
 }
 export const exactly: ValueComparison = { allowed: (text) => [text], forms: (value) => [value] };
 /**
- * Compares addresses. An address with a wrong checksum matches nothing, because it is probably mistyped. A
- * policy that is already in force may contain such an address.
+ * Compares addresses. If an address in a rule has a wrong checksum, it matches nothing, because it is
+ * probably mistyped. A new policy with such an address is refused, but a policy that is already in force may
+ * contain one.
  */
 export const asAddress: ValueComparison = {
   allowed: (text, lists) => (isMistyped(lists, text) ? [] : [normalizedAddress(text) ?? text]),
@@ -67,15 +69,16 @@ function asNames(caseless?: RegExp): ValueComparison {
 const asName = asNames();
 const asServerName = asNames(/^[\w*.-]+$/);
 /**
- * Compares the names in a client certificate. A name without a dot may be a user name, so it stays
- * case-sensitive.
+ * Compares the names in a certificate that is not just for a TLS server, such as a client certificate. Domain
+ * names are case-insensitive. A name without a dot may be a user name, so it stays case-sensitive.
  */
 const asHolderName = asNames(/^[\w*-]+\.[\w*.-]+$/);
 /**
- * Compares the names or fingerprints of SSH servers. Only fingerprints and hashed names are case-sensitive.
+ * Compares the names or fingerprints of SSH servers. Only fingerprints (`SHA256:…`) and the hashed names of a
+ * `known_hosts` file (`|…`) are case-sensitive.
  */
 export const asHost: ValueComparison = asNames(/^(?!SHA256:|\|)/);
-/** Compares the domains of sign-in messages, case-insensitively. */
+/** Compares the domains in Sign-In with Ethereum messages (EIP-4361), case-insensitively. */
 export const asSite: ValueComparison = asNames(/^/);
 
 /**
@@ -97,9 +100,10 @@ export const asValue: ValueComparison = {
 };
 const isHex = (text: string): boolean => /^0x[0-9a-fA-F]*$/.test(text);
 /**
- * Compares certificate purposes. A rule that allows "any purpose" also allows the TLS purposes, because such
- * a certificate works for TLS. Other purposes must be listed explicitly: for example, such a certificate
- * cannot sign OCSP responses.
+ * Compares the purposes (extended key usages) of certificates. A rule that allows `ANY_PURPOSE` also allows
+ * the TLS purposes, because a certificate with `ANY_PURPOSE` works for TLS anyway. Such a certificate does
+ * not work for everything: for example, it cannot sign OCSP responses. A rule must therefore list all other
+ * purposes explicitly.
  */
 export const asPurpose: ValueComparison = {
   allowed: (text) =>
@@ -108,9 +112,9 @@ export const asPurpose: ValueComparison = {
 };
 
 /**
- * A cache of the values that each condition allows, with lists expanded. Each set is built only once, because
- * a list can be long, and a request that nobody has approved yet can have many recipients to check against
- * it.
+ * A cache of the values that each condition allows, with lists expanded. A list can be long, and a request
+ * can have many recipients to check against it. Without the cache, even a request that nobody has approved
+ * could cause a lot of work.
  */
 const allowedValuesCache = memoized(
   (_: ValueComparison) => new WeakMap<readonly string[], ReadonlySet<string>>(),
@@ -235,7 +239,8 @@ export const shownAll = (texts: readonly string[]): string =>
 const formatters = new Map<string, Intl.DateTimeFormat>();
 
 function formatterOf(zone: string): Intl.DateTimeFormat {
-  // Normalise the case. Otherwise a peer could fill the cache by proposing one zone in millions of spellings.
+  // Time zone names are case-insensitive, so use one spelling as the cache key. Otherwise a peer could fill
+  // the cache, by proposing policies that spell one zone in millions of ways.
   const timeZone = zone.toLowerCase();
   const clock =
     formatters.get(timeZone) ??

@@ -1,6 +1,7 @@
 /**
- * Defines what a rule condition is: a schema for its field, and functions that evaluate the field. The table
- * of all conditions is in conditions.ts.
+ * Defines what a condition of an approval rule is. A condition is one field of the rule, such as `amount`.
+ * Its definition consists of a schema for that field, and functions that evaluate the field. The table of all
+ * conditions is in conditions.ts.
  */
 import type { z } from 'zod';
 import type { Catalog } from '../content/catalog.js';
@@ -25,14 +26,17 @@ import type {
   TotalName,
 } from './parts.js';
 
-/** The parts of a request that conditions evaluate. */
+/** The properties of a request that conditions evaluate. */
 export interface ConditionRequest {
   readonly from: PartyName;
   readonly client?: string | undefined;
   readonly operation: string;
   /** The key id, in hex. */
   readonly key?: string | undefined;
-  /** The key name against which this party matches rules. See `namesOf`. */
+  /**
+   * The name of the key, which is compared with a rule's `key` field. `namesOf` in key-names.ts determines
+   * it.
+   */
   readonly keyName?: string | undefined;
   readonly messages: readonly RuleMessage[];
 }
@@ -59,17 +63,28 @@ export type { TotalName };
 export interface ConditionContext {
   readonly rule: RelatedRuleFields;
   readonly request: ConditionRequest;
-  /** The parts of the request (messages or inner calls) that the rule must allow. */
+  /**
+   * The parts of the request that the rule must allow. A part is a message, or one contract call inside a
+   * message.
+   */
   readonly parts: readonly RequestPart[];
-  /** Returns the total amount, fee and attached coin of all parts that count for the rule. */
+  /**
+   * Returns the totals of the parts that this rule is asked to allow: their amounts, their fees, and the
+   * native coin that is sent with their calls.
+   */
   readonly totals: () => PartTotals;
   readonly lists: NamedLists;
   readonly chains: Catalog['chains'];
   /** The current time. If it is undefined, rules with `hours` do not match. */
   readonly now: Date | undefined;
-  /** Returns the spend total of a rule over the last 24 hours, as a decimal number. */
+  /**
+   * Returns the total amount or fee that was signed under a rule in the last 24 hours, as a decimal number.
+   */
   readonly spent: (rule: string, sum: TotalName) => string;
-  /** For each message, the amounts that are already counted for the transactions that it replaces. */
+  /**
+   * A transaction can replace earlier ones that use the same nonce or input. For each message, this list
+   * gives the amounts of those earlier transactions, which already count towards the daily limits.
+   */
   readonly replaced?: readonly (ReplacedTotals | undefined)[] | undefined;
 }
 
@@ -81,8 +96,8 @@ export interface RuleCondition<V, S extends z.ZodType = z.ZodType> {
   /** The schema of the field. Its description appears in docs/approvals/rules.md. */
   readonly schema: S;
   /**
-   * Returns the reasons why the request does not meet the condition. If the condition holds for a set of
-   * parts, it must also hold for every subset of them.
+   * Returns the reasons why the request does not meet the condition. `wanted` is the value of the field in
+   * the rule. If the condition holds for a set of parts, it must also hold for every subset of these parts.
    */
   refusals(wanted: V, judged: ConditionContext): Iterable<string>;
   /** Whether the value `wide` allows everything that the value `narrow` allows. */
@@ -91,11 +106,15 @@ export interface RuleCondition<V, S extends z.ZodType = z.ZodType> {
     narrow: V,
     rules: { readonly wide: RelatedRuleFields; readonly narrow: RelatedRuleFields },
   ): boolean;
-  /** Set if the value may refer to lists. It says whether those lists hold addresses or other strings. */
+  /**
+   * Set if the field may refer to the named lists of the approval policy, as in `@payees`. The value says
+   * whether those lists hold addresses or other strings.
+   */
   readonly lists?: 'texts' | 'addresses';
   /**
-   * True if the condition limits what a signature can be used for. A message type or a contract is not such a
-   * limit, because the message may still move any amount.
+   * True if the condition limits what a signature can be used for, as `names` does for a certificate. A
+   * condition on the message type or the contract is not such a limit, because the message may still move any
+   * amount. warnings.ts uses this flag to find rules that have neither approvers nor a limit.
    */
   readonly narrowsUse?: true;
 }
@@ -127,8 +146,10 @@ type FactOf<T> = {
 }[keyof DecodedFields];
 
 /**
- * Builds conditions that compare a decoded field with a list of strings in the rule. `mustBe` does the
- * comparison, and `title` is the name of the field in the reasons.
+ * Returns a function that defines a condition on one decoded field (`fact`) of a message. In a rule, such a
+ * condition is a list of allowed strings. `mustBe` compares the decoded field with that list. `title` is the
+ * name of the decoded field in the reasons for a refusal. `example` is the schema of the decoded field in a
+ * policy's tests.
  */
 const onTexts =
   <T>(

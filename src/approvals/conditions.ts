@@ -1,7 +1,11 @@
 /**
- * The table of all rule conditions, with one row for each. Schemas, checks, warnings and the evaluation of
- * rules are all derived from this table, so a rule cannot have a condition that is never evaluated. Each row
- * also needs a wording in sentences.ts. A condition fails if the decoded field that it checks is unknown.
+ * The table of all conditions that an approval rule can have, with one row for each. Schemas, checks,
+ * warnings and the evaluation of rules are all derived from this table, so a rule cannot have a condition
+ * that is never evaluated. Each condition also needs an English description in sentences.ts.
+ *
+ * In each row, `refusals` yields the reasons why a request fails the condition. A condition fails if the
+ * decoded field that it checks is unknown. `covers` says whether one rule's value (`wide`) allows everything
+ * that another rule's value (`narrow`) allows.
  */
 
 import { z } from 'zod';
@@ -76,10 +80,12 @@ export const REQUEST_CONDITIONS = {
 };
 
 /**
- * Requires a row for every decoded field. The row has the field's name, and its `example` is the schema for
- * that field in a policy test. Three fields have no row of their own: `expires` is checked by `days`,
- * `revokedFrom` by `statuses`, and `servers` by `host`. The conditions in the final record do not belong to a
- * single decoded field.
+ * Makes the compiler check that every decoded field of a message has a row with the same name. The row's
+ * `example` is the schema of that field in the sample requests (`tests`) of a policy.
+ *
+ * Three decoded fields have no row of their own: `expires` is checked by `days`, `revokedFrom` by `statuses`,
+ * and `servers` by `host`. The `Record` at the end adds the conditions that do not belong to a single decoded
+ * field.
  */
 export type ContentConditions = {
   readonly [K in Exclude<
@@ -150,8 +156,8 @@ export const CONTENT_CONDITIONS = {
             yield* facts.asset === undefined && facts.function !== undefined && facts.contract !== undefined
               ? [`the asset is not known: the entry of ${shown(facts.function)} in contracts names none`]
               : mustBeOne('asset', facts.asset, [wanted]);
-          // A rule without a chain is for Bitcoin. It must not match a token that is called BTC on an
-          // Ethereum-like chain.
+          // A rule with an asset but no chain is for Bitcoin. It must not match a token that is called BTC on
+          // an Ethereum-like chain.
           if (judged.rule.chain === undefined && facts.chain !== undefined)
             yield `the asset is on chain ${facts.chain}, and the rule names none`;
         }),
@@ -259,8 +265,9 @@ export const CONTENT_CONDITIONS = {
       covers: (wide, narrow) => wide || !narrow,
     }),
   },
-  // Anyone who breaks a weak key can use its certificate. Only rules without approvers need this field,
-  // because approvers see a warning in the summary of the request.
+  // Anyone who breaks a weak key can use its certificate, so a rule without approvers must allow weak keys
+  // explicitly. A rule with approvers does not need this field, because the approvers see a warning in the
+  // summary of the request.
   weakKey: {
     fact: 'weakKey',
     example: z.boolean().optional(),

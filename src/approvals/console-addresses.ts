@@ -1,6 +1,7 @@
 /**
- * Checks that one passkey can work at all consoles (WebAuthn Level 3, §5.1.3). These checks apply only to new
- * addresses, so that a policy that is already in force always loads.
+ * Checks that one passkey can work at all consoles (WebAuthn Level 3, §5.1.3). These checks run only when a
+ * console gets a new address. They do not run when an approval policy is loaded, because the policy in force
+ * must always load.
  */
 import { MpcError, type PartyName } from '../core/errors.js';
 import { quoted } from '../core/untrusted.js';
@@ -22,6 +23,8 @@ const USUAL_SUFFIXES = [
 
 function isPublicSuffix(domain: string): boolean {
   const listed = new Set(exists(SYSTEM_SUFFIXES) ? readText(SYSTEM_SUFFIXES).split('\n') : []);
+  // The list can name the domain directly or through a wildcard. A line `!domain` is an exception to a
+  // wildcard.
   const rules = [domain, `*.${domain}`, domain.replace(/^[^.]+/, '*')];
   if (rules.some((rule) => listed.has(rule))) return !listed.has(`!${domain}`);
   return USUAL_SUFFIXES.some((pattern) => pattern.test(domain));

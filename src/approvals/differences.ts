@@ -22,7 +22,10 @@ export interface PolicyItem {
   readonly value: unknown;
   /** Returns one phrase for each property of the item. */
   readonly phrases: () => readonly string[];
-  /** Returns a description of the whole item, for items where this reads better than the phrases. */
+  /**
+   * Returns a description of the whole item. If it is defined, an added or removed item is described with it
+   * instead of with `phrases`.
+   */
   readonly whole?: () => string;
   /** Returns the consequences of adding the item. */
   readonly effects?: () => readonly string[];
@@ -44,7 +47,10 @@ export function without(all: readonly string[], others: readonly string[]): stri
   });
 }
 
-/** Indexes items by their keys. Items with the same key are distinguished by their order. */
+/**
+ * Indexes items by their keys. If several items have the same key, they are numbered in the order in which
+ * they appear.
+ */
 function byKey(items: readonly PolicyItem[]): ReadonlyMap<string, PolicyItem> {
   const counts = new Map<string, number>();
   return new Map(
@@ -95,8 +101,8 @@ function detailsOf(was: PolicyItem, item: PolicyItem): string[] {
     ...without(old, next).map((phrase) => `no longer: ${phrase}`),
     ...without(next, old).map((phrase) => `new: ${phrase}`),
   ];
-  // The phrases can be identical if only an order or a default value has changed. No change may be hidden
-  // from approvers, so show the raw data in that case.
+  // The data can change while the phrases stay the same, for example if only the order of some values has
+  // changed. No change may be hidden from approvers, so show the raw data in that case.
   if (lines.length === 0)
     lines.push(`written before: ${inQuotes(was.value)}`, `written anew: ${inQuotes(item.value)}`);
   return item.whole === undefined ? lines : [...lines, `in full: ${item.whole()}`];

@@ -17,14 +17,16 @@ export interface NewPasskey {
 const DEFAULT_APPROVALS = 2;
 
 /**
- * The conditions that both payment rules share. `@own` is allowed because a payment to the key itself is the
- * way to replace a stuck transaction.
+ * The conditions that the two payment rules below share. They allow the recipients in the list `payees`, and
+ * the key's own address (`@own`). The own address is needed because a stuck transaction is replaced by a
+ * payment from the key to itself.
  */
 const PAYMENT = { operation: 'sign', to: ['@payees', '@own'] };
 
 /**
- * The default rules for signing. There is deliberately no general rule, because it would also allow payments
- * without limits. The default rules for managing keys and the policy need as many approvers as these rules.
+ * The default rules for signing. There is deliberately no rule that allows every message, because such a rule
+ * would also allow payments without limits. The default rules for managing keys and the policy (see
+ * config/operations.ts) need as many approvers as these rules.
  */
 const SIGN_RULES = [
   { name: 'texts and files', operation: 'sign', kind: ['text', 'bytes'] },
@@ -49,8 +51,8 @@ const headOf = (consoles: ReadonlyMap<PartyName, string>) => ({
 });
 
 /**
- * Returns the text of a policy that allows nothing, under which the first approvers enrol. Every party
- * computes the same text.
+ * Returns the text of a temporary policy that names the consoles and allows nothing. It is in force while the
+ * first approvers enrol their passkeys. Every party computes the same text.
  */
 export const enrolmentDraft = (consoles: ReadonlyMap<PartyName, string>): string =>
   textOf({ ...headOf(consoles), rules: [] });
@@ -95,8 +97,8 @@ export const nextDraft = ({ text, hash }: ApprovalPolicy, passkeys: readonly New
   withPasskeys(setAt(text, ['previous'], hash), passkeys);
 
 /**
- * Adds new passkeys and their approvers to the text of a draft. The result is not validated, because its
- * authors are still editing it.
+ * Adds new passkeys and their approvers to the text of a draft. The result is not validated, because users
+ * are still editing the draft.
  */
 export function withPasskeys(draft: string, passkeys: readonly NewPasskey[]): string {
   const { people } = JSON.parse(draft) as { people: Record<string, { passkeys?: Passkey[] }> };
@@ -107,7 +109,10 @@ export function withPasskeys(draft: string, passkeys: readonly NewPasskey[]): st
 
 const fileOf = (file: object): string => `${textOf(file, '  ')}\n`;
 
-/** Returns the longest domain that contains all `hosts`. */
+/**
+ * Returns the longest domain that all `hosts` belong to, such as `example.com` for `a.example.com` and
+ * `b.example.com`.
+ */
 export function commonDomain(hosts: readonly string[]): string {
   const [first = [], ...others] = hosts.map((host) => host.split('.').reverse());
   const different = first.findIndex((label, index) => others.some((labels) => labels[index] !== label));

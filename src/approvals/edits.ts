@@ -22,8 +22,9 @@ import type { ApprovalPolicy, Passkey, Rule } from './policy.js';
 import { titled } from './wording.js';
 
 /**
- * Whether the text to edit is the policy in force or a draft. Editing a draft leaves its `previous` field
- * unchanged. When you apply several changes in a row, pass `'draft'` for all but the first.
+ * Whether the text to edit is the policy in force or a draft. An edit of the policy in force sets the field
+ * `previous` to that policy's hash. An edit of a draft leaves `previous` unchanged. When you apply several
+ * changes in a row, pass `'draft'` for all but the first.
  */
 export type EditBase = 'in force' | 'draft';
 
@@ -37,8 +38,8 @@ function listing(what: string, names: Iterable<string>): string {
 }
 
 /**
- * Turns a function that changes a policy's text into an {@link PolicyTextEdit}, which also sets `previous`
- * and validates the result.
+ * Wraps `apply`, which returns the changed text of a policy. The resulting {@link PolicyTextEdit} also sets
+ * the field `previous` and validates the new policy.
  */
 export const edit =
   <Change>(apply: (policy: ApprovalPolicy, change: Change) => string): PolicyTextEdit<Change> =>
@@ -97,7 +98,7 @@ export interface NewApprover {
   /** The passkeys that the approver has enrolled. */
   readonly passkeys: readonly Passkey[];
   readonly groups?: readonly string[] | undefined;
-  /** The parties that the approver operates. */
+  /** The parties that the approver operates. The approver cannot approve the requests of these parties. */
   readonly asks?: readonly PartyName[] | undefined;
 }
 
@@ -130,8 +131,9 @@ export const addApprover: PolicyTextEdit<NewApprover> = edit(
 );
 
 /**
- * Removes an approver, also from groups and rules. In each test that names the approver, another approver
- * with the same permissions is substituted. If there is no such approver, the test is removed.
+ * Removes an approver from the policy, including its groups and rules. The policy's tests (sample requests)
+ * may also name the approver. Such a test gets another approver with the same permissions instead. If there
+ * is no such approver, the test is removed.
  */
 export const removeApprover: PolicyTextEdit<{ readonly name: string }> = edit((policy, { name }) => {
   if (!policy.people.has(name))
@@ -175,8 +177,8 @@ export interface NewPayee {
 }
 
 /**
- * Returns the lists that can hold recipients: all lists, except those that rules use only in fields other
- * than `to`.
+ * Returns the names of the lists that can hold recipients. A list qualifies if some rule uses it in the
+ * recipient field `to`, or if no rule uses it at all.
  */
 export function payeeLists({ lists, rules }: ApprovalPolicy): readonly string[] {
   const uses = rules.flatMap(listedOf);
@@ -238,7 +240,10 @@ export const addPayee: PolicyTextEdit<NewPayee> = edit((policy, { address, name,
 const isSameName = (one?: string, other?: string): boolean =>
   one !== undefined && other !== undefined && normalName(one) === normalName(other);
 
-/** Removes a recipient, given by address or name, from `list` or by default from all {@link payeeLists}. */
+/**
+ * Removes a recipient, which is given by its address or name. If `list` is omitted, the recipient is removed
+ * from all {@link payeeLists}.
+ */
 export const removePayee: PolicyTextEdit<{ readonly payee: string; readonly list?: string | undefined }> =
   edit((policy, { payee, list: named }) => {
     const isGone = (item: string): boolean =>

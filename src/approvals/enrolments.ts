@@ -2,13 +2,14 @@
  * Tracks the enrolment of new passkeys that are not yet in the approval policy. The daemons exchange this
  * information, and each stores it in `people.json`.
  *
- * The party at whose console a passkey was created offers the passkey to all parties. The approver then uses
- * it at the console of a second party, which confirms it to all. So no single party can enrol its own passkey
- * under an approver's name.
+ * An approver creates a passkey at the console of one party, and then uses it at the console of a second
+ * party. Each of the two parties reports this *first use* to all parties. Two reports are needed, so that no
+ * single party can enrol its own passkey under an approver's name.
  *
- * Anyone who enrols can claim any name. Each party therefore also reports whether its operator has invited
- * the passkey. An invitation can be withdrawn, and a withdrawal is permanent. Commands accept an uninvited
- * passkey only if they are given its fingerprint.
+ * Anyone who enrols can claim any name. Each party therefore also reports whether the passkey is *invited*:
+ * whether the party's operator has invited the approver to enrol it. An invitation can be withdrawn, and a
+ * withdrawal is permanent. A command adds an uninvited passkey to the policy only if the operator gives its
+ * fingerprint.
  */
 import { z } from 'zod';
 import { toHex } from '../core/bytes.js';
@@ -26,8 +27,9 @@ import type { ApprovalPolicy, Passkey } from './policy.js';
 export { approverField, firstUse, passkeyField };
 
 /**
- * A suspension as versions up to 0.3 stored it. `times` counts how often it was repeated. The states `lifted`
- * and `ignored` were set by this party's operator.
+ * The suspension of an approver, as versions up to 0.3 stored it. `by` is the party that issued the
+ * suspension, and `times` counts how often that party did so. The states `lifted` and `ignored` were set by
+ * this party's operator.
  */
 const suspensionSchema = z.strictObject({
   person: approverField,
@@ -42,14 +44,15 @@ const MAX_BYTES = 16 * 1024 * 1024;
 /** The maximum number of first uses of new passkeys that are stored for each party. */
 const MAX_USES = 100;
 /**
- * The maximum total size of one party's first uses. With this limit, 64 parties fill at most half of the
- * file.
+ * The maximum total size of one party's first uses. With this limit, 64 parties use at most half of
+ * `MAX_BYTES`.
  */
 const MAX_USES_BYTES = 128 * 1024;
 
 /**
- * Returns the fingerprint of a new passkey, as 64 hex digits. The approver proves possession of the passkey
- * by signing an approval of this id. Approvers and operators also compare the fingerprint by eye.
+ * Returns the fingerprint of a new passkey, as 64 hex digits. To prove possession of the passkey, the
+ * approver signs an approval that has the fingerprint in place of a request id. Approvers and operators also
+ * compare the fingerprint by eye.
  */
 export const enrolmentId = (person: string, { id, algorithm, key }: Passkey): string =>
   toHex(hash('enrolment', [person, id, BigInt(-algorithm), key]));
@@ -77,8 +80,8 @@ const secondVersion = peopleSchema
   .transform((file): PeopleFile => ({ ...file, version: 3 }));
 
 /**
- * Converts a file of version 1, which lists the approvers that each party has suspended, and those whose
- * suspension the operator has lifted.
+ * Converts a file of version 1. There, `suspended` lists the approvers that each party has suspended.
+ * `trusted` lists the approvers whose suspension this party's operator has lifted.
  */
 const firstVersion = z
   .strictObject({
@@ -114,8 +117,8 @@ export interface Enrolment {
   /** The parties at whose consoles the approver has used the passkey, starting with the first. */
   readonly seenAt: readonly PartyName[];
   /**
-   * Whether the operators of all these parties have invited the passkey, and no proposal that contained it
-   * has been rejected.
+   * Whether the operators of all parties in `seenAt` have invited the passkey. It becomes false if a proposed
+   * policy that contains the passkey is rejected.
    */
   readonly invited: boolean;
 }
@@ -169,16 +172,18 @@ export class Enrolments {
     const fingerprint = enrolmentId(person, passkey);
     const before = this.#uses.get(party) ?? [];
     if (before.some((each) => enrolmentId(each.person, each.passkey) === fingerprint)) {
-      // The use is already known, but the sender may have withdrawn the invitation after a rejection that
-      // this party missed.
+      // The first use is already known. But `party` may have withdrawn the invitation since then, because a
+      // proposed policy with this passkey was rejected. This party may have missed that rejection.
       if (!use.invited) this.withdrawInvitations(new Set([fingerprint]));
       return fingerprint;
     }
     if (keyOf(passkey) === undefined)
       throw new MpcError('FORBIDDEN', `the new passkey of ${person} has no valid public key`);
     const people = new Map([[person, { passkeys: [passkey], asks: [] }]]);
-    // For a passkey of the consoles' new domain, accept the policy hash in the proof. The policy can change
-    // several times during a move, and every party must still learn the new passkeys.
+    // While the consoles move to a new domain (`policy.next`), approvers enrol passkeys for that domain.
+    // Accept the proof of such a passkey whichever policy hash it contains. The policy can change several
+    // times during a move. If the hash had to match, a party that receives the proof after a change would
+    // never learn the passkey.
     const site =
       policy.next && !isForDomain(proof, policy.rpId) ? { ...policy.next, hash: proof.policy } : policy;
     const console = checkPasskeyApproval({ ...policy, ...site, people }, fingerprint, proof);
@@ -189,8 +194,8 @@ export class Enrolments {
   }
 
   /**
-   * Marks the passkeys with these fingerprints as not invited. Returns those changed first uses that took
-   * place at this party's console.
+   * Marks the passkeys with these fingerprints as not invited. Returns the changed first uses of this party's
+   * own console, so that the caller can report them to the peers.
    */
   withdrawInvitations(fingerprints: ReadonlySet<string>): readonly FirstUse[] {
     const isMeant = ({ person, passkey, invited = false }: FirstUse): boolean =>
@@ -198,16 +203,16 @@ export class Enrolments {
     if (![...this.#uses.values()].flat().some(isMeant)) return [];
     const withdrawn = (use: FirstUse): FirstUse => (isMeant(use) ? { ...use, invited: false } : use);
     const own = this.usesHere.filter(isMeant).map(withdrawn);
-    // Update the memory first, so that the withdrawal takes effect in this daemon even if the file cannot be
-    // written.
+    // Update `#uses` before writing the file, so that the withdrawal takes effect in this daemon even if the
+    // write fails.
     this.#uses = new Map(Array.from(this.#uses, ([party, uses]) => [party, uses.map(withdrawn)]));
     this.#write();
     return own;
   }
 
   /**
-   * Passes the suspensions that an earlier version stored here to `store`, and then removes them from the
-   * file.
+   * Migrates the suspensions that an earlier version stored in `people.json`. Passes them to `store`, and
+   * then removes them from the file.
    */
   moveSuspensions(store: (suspensions: PeopleFile['suspensions']) => void): void {
     if (this.#suspensions.length === 0) return;
@@ -227,8 +232,9 @@ export class Enrolments {
       !people.get(person)?.passkeys.some(({ id }) => id === passkey.id);
     this.#uses = new Map(Array.from(this.#uses, ([party, uses]) => [party, uses.filter(isNew)]));
     if (count() < before) this.#write();
-    // The policy has lost all its approvers, so the setup is starting over. The first draft includes all
-    // invited passkeys automatically, so withdraw the invitations that were given under other policies.
+    // The previous policy had approvers and this one has none, so the setup is starting over. While there are
+    // no approvers, a draft of the next policy includes all invited passkeys automatically. Withdraw the
+    // invitations that were given under other policies, so that old passkeys do not get into that draft.
     if (this.#hasApprovers && people.size === 0) {
       const stale = [...this.#uses.values()].flat().filter(({ proof }) => proof.policy !== hash);
       this.withdrawInvitations(new Set(stale.map(({ person, passkey }) => enrolmentId(person, passkey))));
@@ -248,8 +254,9 @@ export class Enrolments {
 }
 
 /**
- * Appends a first use, and drops the oldest uses if a limit is exceeded. Uninvited uses are dropped first,
- * because otherwise a signed-in approver could push out the passkeys of others.
+ * Appends a first use, and drops the oldest uses if a limit is exceeded. Uninvited uses are dropped first.
+ * Otherwise a signed-in approver could enrol many uninvited passkeys, and so push out the invited passkeys of
+ * others.
  */
 function withUse(before: readonly FirstUse[], use: FirstUse): readonly FirstUse[] {
   const kept = [...before];

@@ -1,6 +1,7 @@
 /**
- * Finds flaws in an approval policy: addresses with a wrong checksum, and tests that fail. A new policy with
- * a flaw is rejected, but a policy that is already in force may keep its flaws.
+ * Finds flaws in an approval policy: addresses with a wrong checksum, and tests that fail. A test is a sample
+ * request in the policy, with the decision that the rules should reach. A new policy with a flaw is rejected,
+ * but a policy that is already in force may keep its flaws.
  */
 import { type ConfigProblem, invalidFileError } from '../config/json-file.js';
 import { OPERATION_ROWS } from '../config/operations.js';

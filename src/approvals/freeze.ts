@@ -1,6 +1,7 @@
 /**
- * An approver's freeze of a key, and the lifting of that freeze (docs/operate/incidents.md). Both are signed
- * with passkeys, so anyone who has the approval policy can verify them.
+ * The data of an approver's freeze of a key, and of the *lifting* that ends such a freeze
+ * (docs/operate/incidents.md). A lifting is an `unfreeze` request that enough approvers have approved.
+ * Freezes and liftings are signed with passkeys, so anyone who has the approval policy can verify them.
  */
 
 import { z } from 'zod';
@@ -22,8 +23,9 @@ import type { VerifiedApproval } from './rules.js';
 const { person, ...assertion } = passkeyAssertion;
 
 /**
- * The fields that identify a freeze. They include the approver, so that nobody can get another approver's
- * freeze lifted by reusing its id.
+ * The fields that identify a freeze. They include the approver (`person`). Otherwise somebody could make a
+ * freeze with the same `id` as another approver's freeze, and the lifting of the copy would also end the
+ * original.
  */
 export const freezeNameSchema = z.strictObject({ key: shortId, person, id: shortId });
 export type FreezeName = z.output<typeof freezeNameSchema>;
@@ -42,7 +44,10 @@ export const liftingSchema = freezeNameSchema.extend({
   client: request.client.unwrap().nullable(),
   noteHash: assertion.policy.nullable(),
   approvals: z.array(passkeyApprovalSchema).min(1).max(64),
-  /** Liftings from version 0.3 have no gate records. */
+  /**
+   * The signatures with which parties confirm that they have committed to the request (see gate-records.ts).
+   * Liftings from version 0.3 do not have this field.
+   */
   gateRecords: gateRecords.exactOptional(),
 });
 export type FreezeLifting = z.output<typeof liftingSchema>;
@@ -74,7 +79,10 @@ export function checkFreeze(policy: ApprovalPolicy, freeze: ApproverFreeze): voi
   }
 }
 
-/** Returns the item that identifies the freeze in an `unfreeze` request. */
+/**
+ * Returns the line that identifies the freeze in the `items` of an `unfreeze` request. The request id is
+ * computed from these items.
+ */
 export function unfreezeItem(name: FreezeName): string {
   const text = textOfName(name);
   return `unfreeze ${hashOfContent(text)} ${text.length}`;
@@ -99,8 +107,8 @@ export interface VerifiedLiftingApproval extends VerifiedApproval {
 }
 
 /**
- * Returns those approvals of a lifting that were signed with passkeys in `policy`, whichever policy hash they
- * contain.
+ * Returns the approvals of a lifting that were signed with passkeys in `policy`. An approval counts even if
+ * it contains the hash of another policy.
  */
 export function approvalsOf(
   policy: ApprovalPolicy,

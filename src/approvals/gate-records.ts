@@ -1,7 +1,10 @@
 /**
- * A gate record is a party's signature that confirms that a request has passed the gate at that party. A
- * policy change or an `unfreeze` takes effect only with the gate records of a majority that includes the
- * initiator. Approvals alone are not enough, because a request can be cancelled after it was approved.
+ * Verifies gate records. The *gate* is the last check that a party makes before it commits to a request. A
+ * *gate record* is the party's signature that confirms that the request has passed this check.
+ *
+ * A policy change or an `unfreeze` request takes effect only with gate records from a majority of the
+ * parties. That majority must include the initiator. Approvals alone are not enough, because a request can be
+ * cancelled after it was approved.
  */
 import { type ClusterConfig, partiesOf } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
@@ -11,16 +14,17 @@ import type { AuditRecord } from '../storage/audit/record.js';
 
 export { gateRecords as gateRecordsSchema } from '../storage/audit/fields.js';
 
-/** The digest that a gate record signs. */
+/** Returns the digest that a party signs in its gate record for the request `id`. */
 export const gateDigest = (id: string): Uint8Array => hash('gate record', [id]);
 
 /**
  * Whether a majority of the parties has committed to the request. A gate record counts only if it was signed
- * with a current certificate.
+ * with the party's current certificate.
  *
- * `senders` are the peers that have reported directly to this party that the request has taken effect there.
- * A peer's report replaces that peer's gate record, and reports from a majority replace all gate records.
- * This covers renewed certificates, and versions that have no gate records.
+ * `senders` are the peers that have told this party directly that the request has taken effect at their end.
+ * Such a report counts like a gate record of that peer. If a majority has reported, not even the initiator's
+ * gate record is needed. Reports are accepted because valid gate records can be missing: a party may have
+ * renewed its certificate since, or may run an old version that makes no gate records.
  */
 export function isCommittedByMajority(
   { cluster, identity }: { readonly cluster: ClusterConfig; readonly identity: PartyIdentity },
@@ -51,9 +55,9 @@ export const genuineRecords = (
   );
 
 /**
- * Checks the gate records in an audit record, and returns the problem if there is one. An audit log names
- * neither the CA nor all parties, so this function cannot check who issued the certificates, or whether the
- * signers are a majority.
+ * Checks the gate records in one record of the audit log, and returns the problem if there is one. This
+ * function cannot check who issued the certificates, because an audit log does not name the CA. It cannot
+ * check that the signers are a majority, because the log does not list all parties.
  */
 export function problemOfGateRecords(record: AuditRecord): string | undefined {
   if (record.event !== 'approval-policy' && record.event !== 'unfreeze') return undefined;

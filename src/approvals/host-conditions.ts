@@ -1,6 +1,7 @@
 /**
- * The conditions on the server of an SSH login. Several servers may share the login's host key. A rule must
- * name all of them, and may use any one name of each server.
+ * The conditions that an approval rule can put on the server of an SSH login. A login identifies its server
+ * only by the host key, and several servers may share one host key. The login is then valid at all these
+ * servers, so the rule must name all of them. If a server has several names, any one of them is enough.
  */
 import { isHashed, isHashOf, isHostPattern } from '../content/ssh/host-names.js';
 import {
@@ -15,20 +16,22 @@ import {
 import { type ConditionContext, ofEach, oneText } from './condition.js';
 import { some } from './wording.js';
 
+/** Compares like `asHost`, but treats `*` as an ordinary character. */
 const literally: ValueComparison = { allowed: asHost.allowed, forms: asHost.forms };
 
 /** Whether a rule names a server. `server` is a comma-separated list of the server's names. */
 function isNamed(server: string, wanted: readonly string[], lists: NamedLists): boolean {
   const isWanted = (name: string): boolean => {
     if (isHashed(name)) return itemsOf(wanted, lists).some((text) => isHashOf(name, text));
-    // A pattern in known_hosts matches names of any depth, so it can cover more hosts than a pattern of the
-    // rule. The rule must therefore contain such a pattern literally.
+    // A name in `known_hosts` can itself be a pattern. There, `*.example.com` also covers `a.b.example.com`,
+    // while a `*` in a rule matches only one label. So a pattern in the rule must not match a pattern from
+    // `known_hosts`: the rule must contain exactly the same text.
     return allows(wanted, name, lists, isHostPattern(name) ? literally : asHost);
   };
   return allows(wanted, server, lists, literally) || server.split(',').some(isWanted);
 }
 
-/** Returns the server's first name, for use in messages. */
+/** Returns the first of the server's names, for use in the reasons for a refusal. */
 const nameOf = (server: string): string =>
   isHashed(server) ? 'one with a hashed name' : shown(server.split(',')[0]!);
 
@@ -44,10 +47,11 @@ function serverCondition<K extends 'host' | 'claimedHost'>(fact: K, title: strin
           yield `the ${title} is not known`;
           return;
         }
-        // A rule may also contain the whole value literally: all names of a known_hosts line, or the
-        // fingerprint of a key whose names are all hashed.
+        // It is also enough if the rule contains exactly the text of `host`. That text is the full list of
+        // names from `known_hosts`, or the fingerprint of the host key if all its names are hashed.
         if (allows(wanted, host, lists, literally)) return;
-        // Policy tests and older audit logs have no `servers` field.
+        // The sample requests in a policy's `tests`, and older audit logs, have no `servers` field. There,
+        // `host` lists the servers, separated by spaces.
         const servers = facts.servers ?? host.split(' ');
         const other = servers.find((server) => !isNamed(server, wanted, lists));
         if (other === undefined) return;

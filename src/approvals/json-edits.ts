@@ -11,8 +11,8 @@ import { asciiOnly } from '../core/untrusted.js';
 export type JsonEditPath = readonly (string | number)[];
 
 /**
- * The position of a value in the text. `start` and `end` delimit the value. `from` is the start of the
- * member's name, and equals `start` for an array item.
+ * The position of a value in the text. `start` and `end` delimit the value. For an object member, `from` is
+ * where the member's name starts. For an array item, `from` equals `start`.
  */
 interface JsonSpan {
   readonly key: string | number;
@@ -66,8 +66,9 @@ const stepOf = (text: string): string => /\n([ \t]+)\S/.exec(text)?.[1] ?? '';
 
 const STRING = String.raw`"(?:[^"\\]|\\.)*"`;
 /**
- * Matches a `name` member, which holds a display name or a title. The first alternative skips `arguments`
- * objects, because an argument of a call may also be called `name`.
+ * Matches a `"name": "…"` member of an approval policy. Such a member holds a display name, or the title of a
+ * rule or test. The first alternative consumes whole `arguments` objects, so that nothing inside them
+ * matches: there, `name` is an argument of a contract call.
  */
 const NAME = new RegExp(
   String.raw`"arguments"\s*:\s*\{(?:${STRING}|[^{}"]|\{[^{}]*\})*\}|("name"[ \t\n]*:[ \t\n]*)(${STRING})`,
@@ -75,8 +76,8 @@ const NAME = new RegExp(
 );
 
 /**
- * Replaces the display names and titles in the text with spaces. The rest of an approval policy must be
- * ASCII.
+ * Replaces the display names and titles in the text with spaces. Only these may contain non-ASCII characters,
+ * so the result must be pure ASCII for a valid approval policy.
  */
 export const withoutNames = (text: string): string =>
   text.replace(NAME, (all, label?: string, name = '') => (label ? label + ' '.repeat(name.length) : all));
@@ -91,7 +92,10 @@ export function textOf(value: unknown, step = '', indent = ''): string {
   return json.replace(/[^\t\n -~]/g, (unit, at: number) => (rest[at] === unit ? asciiOnly(unit) : unit));
 }
 
-/** Appends a member or item to an object or array, in the same layout as the previous one. */
+/**
+ * Appends a member or item to an object or array, in the same layout as the previous one. `label` is the text
+ * before the value: `"key": ` for a member, and empty for an array item.
+ */
 function withLast(text: string, { start, end }: JsonSpan, label: string, value: unknown): string {
   const last = childrenOf(text, start).at(-1);
   const step = stepOf(text);

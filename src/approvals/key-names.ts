@@ -1,7 +1,8 @@
 /**
- * Determines the key names against which rules are matched. A rule that names a key applies to whichever key
- * has that name. A key that gains or loses such a name therefore comes under different rules, so the
- * approvers who can change the rules must agree.
+ * Determines the key names against which approval rules are matched. A rule that names a key, such as
+ * `treasury`, applies to whichever key has that name. Renaming a key can therefore put it under different
+ * rules, just as a policy change can. So the approvers who can change the policy must also agree to such a
+ * renaming.
  */
 
 import { OPERATION_ROWS, type OperationName } from '../config/operations.js';
@@ -19,12 +20,12 @@ export interface KeyNames {
 
 /**
  * Returns the key names of a request, as this party sees them. `stored` holds this party's attributes of the
- * key. `after` is the name that the request gives the key: `null` for no name, or undefined if the request
- * does not change the name.
+ * key, if it has a share. `after` is the name that the request gives the key: `null` for no name, or
+ * undefined if the request does not change the name.
  *
- * A party that receives a share without already having one takes the name from the request. This is safe
- * because the existing holders would stop a false name: a resharing needs a quorum of them, and each refuses
- * to give new holders a name that differs from the one it has stored.
+ * A party that becomes a new holder has no stored name, so it trusts the name in the request. This is safe,
+ * because a resharing needs a quorum of the existing holders. Each of them refuses the resharing if the name
+ * in the request differs from its own stored name.
  */
 export function namesOf(
   stored: Pick<KeyAttributes, 'name'> | undefined,
@@ -42,16 +43,18 @@ export function namesOf(
 }
 
 /**
- * Whether the rule releases the names of keys that it lists explicitly, as a rule for `delete` can. Such a
- * rule needs no further approvers, because its authors have already agreed that these keys may be deleted and
- * their names reused.
+ * Whether the rule is for deleting keys, and lists these keys in its `key` field. Deleting a key frees its
+ * name for another key, which normally needs the approvers of policy changes too. Under such a rule they are
+ * not needed, because the rule's authors have already agreed that these keys may be deleted and their names
+ * reused.
  */
 export const freesOwnNames = (rule: Rule): boolean =>
   OPERATION_ROWS[rule.operation].keyName === 'freed' && rule.key !== undefined;
 
 /**
- * Returns those of `names` that some rule mentions. Changing such a name must satisfy a rule for `approvals`,
- * in addition to `rule`.
+ * Returns those of `names` that some rule has in its `key` field. A request in which a key gains or loses
+ * such a name must satisfy two rules: `rule`, and a rule for policy changes (the operation `approvals`). The
+ * result is empty if {@link freesOwnNames} is true for `rule`.
  */
 export function guardedNames(
   { rules }: ApprovalPolicy,

@@ -1,14 +1,15 @@
 /**
- * The condition on the message type. It also defines the message types that a rule allows only if it lists
- * them explicitly.
+ * The condition `kind` of an approval rule, which lists the allowed message types. A rule without `kind` does
+ * not allow everything: it never matches `digest`, and in some cases it does not match `dsse`.
  */
 import { isSubset, mustBeOne } from './comparisons.js';
 import { condition, ofEach, type RelatedRuleFields } from './condition.js';
 import { kindName, oneOf } from './fields.js';
 
 /**
- * Whether a rule without `kind` has `names` or `type`. Its authors probably meant certificates or typed data,
- * so the rule must not match attestations (`dsse`).
+ * Whether the rule has `names` or `type`. This matters only for a rule without `kind`. Attestations (`dsse`)
+ * also have names and a type, but the authors of such a rule probably meant certificates or EIP-712 typed
+ * data. The rule must therefore not match attestations.
  */
 const isForOtherMessageTypes = ({ names, type }: RelatedRuleFields): boolean => (names ?? type) !== undefined;
 

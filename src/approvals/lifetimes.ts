@@ -1,6 +1,7 @@
 /**
- * The conditions on how long a certificate, JWT, CRL or OCSP response is valid. They all have the same
- * tolerance for clock differences.
+ * The conditions `days` and `minutes` of an approval rule. They limit how long a certificate, JWT,
+ * certificate revocation list (CRL) or OCSP response is valid. Both conditions allow the same few extra
+ * minutes for clock differences (see `withoutTolerance`).
  */
 import { z } from 'zod';
 import { DAY, MINUTE, withoutTolerance } from '../content/duration.js';
@@ -8,9 +9,9 @@ import { condition, ofEach } from './condition.js';
 import { REVOCATION_KINDS } from './revocation-conditions.js';
 
 /**
- * Returns the seconds until `expires`, or undefined if either time is unknown. An expiry of 1 or less also
- * counts as unknown, because some verifiers treat a JWT whose `exp` rounds down to 0 as one that never
- * expires.
+ * Returns the seconds from `now` until `expires`, which is in seconds since 1970. Returns undefined if either
+ * time is unknown. An `expires` of 1 or less also counts as unknown. Some verifiers round such a JWT `exp`
+ * down to 0, and then treat the JWT as one that never expires.
  */
 const secondsLeft = (expires: number | undefined, now: Date | undefined): number | undefined =>
   expires === undefined || expires <= 1 || now === undefined ? undefined : expires - now.getTime() / 1000;
@@ -35,7 +36,8 @@ export const days = {
       ofEach(judged, function* ({ kind, facts }) {
         if (most === undefined) return;
         const left = secondsLeft(facts.expires, judged.now);
-        // A policy test gives only `days` and no expiry time, so `days` is enough if `expires` is missing.
+        // The sample requests in a policy's `tests` have only `days`, and no expiry time. So `days` is enough
+        // if `expires` is missing.
         if ((facts.expires === undefined ? facts.days : left) === undefined) {
           yield 'the lifetime is not known';
           return;

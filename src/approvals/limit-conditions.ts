@@ -1,4 +1,7 @@
-/** The conditions that limit amounts, fees and attached coin, either per request or per day. */
+/**
+ * The conditions of an approval rule that set limits per request or per day. They limit amounts, fees and the
+ * *attached coin*, which is the native coin (such as ETH) that is sent along with a contract call.
+ */
 import { DIGITS, decimal, unitsOf } from '../content/amount.js';
 import { type ConditionContext, condition, ofEach, type TotalName } from './condition.js';
 import { amount } from './fields.js';
@@ -44,18 +47,21 @@ export const dailySum = (fact: TotalName, description: string) =>
       const { [fact]: sum, counted } = totals();
       if (sum === undefined) yield `the ${fact} is not known`;
       else {
+        // If the request replaces earlier transactions, `counted` is the portion of `sum` that `spent`
+        // already includes.
         const total = sum - counted[fact] + unitsOf(spent(rule.name, fact));
         if (total > unitsOf(most))
           yield `the ${fact} ${decimal(sum, DIGITS)} would make ${decimal(total, DIGITS)} in 24 hours, above ${most}`;
       }
     },
-    // Each rule has its own spend total, so one daily limit never makes another redundant.
+    // A rule with a daily limit never makes another rule redundant. Each rule counts its own spending, so the
+    // other rule still allows more when this limit is used up.
     covers: (wide) => wide === undefined,
   });
 
 /**
- * The `value` condition. The limits of a token rule do not count native coin, so such a rule allows no
- * attached coin unless `value` sets a maximum.
+ * The `value` condition, which limits the attached coin. In a rule for a token, the other limits count only
+ * that token. Such a rule therefore allows no attached coin unless `value` sets a maximum.
  */
 export const attachedCoin = {
   fact: 'value' as const,

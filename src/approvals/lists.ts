@@ -1,7 +1,10 @@
 /**
- * The lists of an approval policy, and the labels that approvers see next to listed addresses. A list item is
- * either a string or an address with a name. The name is shown in brackets within text that ecdsa-mpc
- * generates, so it must not be able to imitate that text.
+ * The named lists of an approval policy, such as allowlists of recipients. A list item is either a string, or
+ * an address with a name.
+ *
+ * Approvers see the name as a label, in brackets after the address. ecdsa-mpc generates the text around the
+ * label. A name must not be able to imitate that text, for example by closing the bracket or by looking like
+ * an address.
  */
 
 import { z } from 'zod';
@@ -15,7 +18,7 @@ const MAX_NAME = 60;
 /** Matches the start of an address, even if the address is shortened. */
 const ADDRESS_START = /0x[0-9a-f]{2}|\b(bc|tb|bcrt)1[0-9a-z]{2}/;
 const LONG_WORD = /[0-9a-z]{26}/i;
-/** Matches the labels that the decoders themselves put next to an address. */
+/** Matches the labels that ecdsa-mpc itself puts next to an address, such as `this key`. */
 const RESERVED_LABELS = /\b(in (any|the|a|no) list|(this|derived) key|not listed)\b|^change$|^warning\b/i;
 
 const itemName = textField(
@@ -64,8 +67,8 @@ export const textsIn = (lists: ListsWithNames): ReadonlyMap<string, readonly str
   new Map(Object.entries(lists).map(([list, items]) => [list, items.map(textOf)]));
 
 /**
- * Yields the list items that are addresses, each normalised by `normalizedAddress` and with its position in
- * the file.
+ * Yields the list items that are addresses. Each address is normalised by `normalizedAddress`. `field` is the
+ * item's position in the file.
  */
 function* addressesIn(lists: ListsWithNames) {
   for (const [list, items] of Object.entries(lists))
@@ -77,8 +80,8 @@ function* addressesIn(lists: ListsWithNames) {
 }
 
 /**
- * Returns the label that approvers see next to each address: the name that any list gives it, or otherwise
- * the name of the first list that contains it.
+ * Returns the label that approvers see next to each address. If some list gives the address a name, that name
+ * is the label. Otherwise the label names the first list that contains the address.
  */
 export function namesIn(lists: ListsWithNames): ReadonlyMap<string, string> {
   const names = new Map<string, string>();

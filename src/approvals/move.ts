@@ -1,8 +1,12 @@
 /**
- * Moves the consoles to new addresses in two policy changes. The first change puts the new addresses into
- * `next`, where approvers can enrol passkeys but do nothing else. The second change replaces all addresses
- * and passkeys at once. As a result, approvals count at exactly one address of each party at any time, and
- * both changes are approved with the old passkeys.
+ * Moves the consoles to new addresses. A move takes two changes of the approval policy:
+ *
+ * - The first change puts the new addresses into the policy's field `next`. Approvers can enrol passkeys at
+ *   these addresses, but can do nothing else there.
+ * - The second change replaces all addresses and passkeys at once.
+ *
+ * As a result, each party always has exactly one address at which approvals count. Both changes are approved
+ * with the old passkeys.
  */
 import type { PartyName } from '../core/errors.js';
 import { isOriginOf } from './checks.js';
@@ -43,7 +47,7 @@ export const cancelMove: PolicyTextEdit<undefined> = edit((policy) => {
 });
 
 export interface MoveReadiness {
-  /** The passkeys that were confirmed at the new addresses. */
+  /** The passkeys that approvers have enrolled and confirmed at the new addresses. */
   readonly passkeys: readonly NewPasskey[];
   /**
    * The console address that each party reports. A wrong report can only block the move; it cannot change an
@@ -52,7 +56,10 @@ export interface MoveReadiness {
   readonly served: ReadonlyMap<PartyName, string | undefined>;
 }
 
-/** Completes the move. Throws `USAGE` if this would lock out an approver or a console. */
+/**
+ * Completes the move. Throws `USAGE` if an approver would be left without a passkey, or if a party does not
+ * serve its new address yet.
+ */
 export const finishMove: PolicyTextEdit<MoveReadiness> = edit((policy, { passkeys, served }) => {
   const { rpId, consoles } = nextOf(policy);
   let text = setAt(removeAt(policy.text, ['next']), ['rpId'], rpId);

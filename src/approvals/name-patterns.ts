@@ -1,14 +1,18 @@
 /**
- * Patterns for names, such as `*.example.com` and `web.*.example.com`. A `*` that forms a whole label matches
- * exactly one label. Any other `*` is a literal character. A pattern that consists only of `*` is also
- * literal, because it would otherwise allow the user `root`.
+ * Patterns for names in approval rules, such as `*.example.com` and `web.*.example.com`. A *label* is one
+ * dot-separated part of a name.
+ *
+ * A `*` that forms a whole label matches exactly one label. Any other `*` is a literal character. The text
+ * `*` alone is also literal. Otherwise it would match every name without a dot, including the user name
+ * `root`.
  */
 
 const ANY = '*';
 
 /**
  * The labels that a `*` can match. They contain no `@`, `/` or `:`, because these characters would change the
- * meaning of the rest of the name.
+ * meaning of the rest of the name. For example, `*.example.com` must not match the email address
+ * `ann@mail.example.com`.
  */
 const LABEL = /^[\w-]+$/;
 
@@ -25,9 +29,9 @@ export const hasLiteralAsterisk = (text: string): boolean =>
   text === ANY || text.split('.').some((label) => label !== ANY && label.includes(ANY));
 
 /**
- * Whether a verifier may treat a name in a message of this type as a wildcard. Some verifiers accept a `*`
- * anywhere in the name, and OpenSSH also accepts a `?`. The name of an organisation (`O` or `OU`) is never a
- * wildcard.
+ * Whether software that verifies the signed message may treat `name` as a wildcard. `kind` is the message
+ * type. Some verifiers accept a `*` anywhere in the name, and OpenSSH also accepts a `?`. The name of an
+ * organisation (`O=…` or `OU=…`) is never a wildcard.
  */
 export const isWildcard = (name: string, kind: string): boolean =>
   kind === 'ssh-certificate' ? /[*?]/.test(name) : name.includes(ANY) && !/^OU?=/.test(name);
@@ -60,8 +64,8 @@ export class NamePatterns {
   }
 
   /**
-   * Whether a pattern matches `name`. A `*` also matches a label that is itself `*`; the `wildcards`
-   * condition decides whether such a name is allowed.
+   * Whether a pattern matches `name`. The pattern `*.example.com` also matches the wildcard name
+   * `*.example.com` itself. The rule's `wildcards` field separately decides whether such a name is allowed.
    */
   match(name: string): boolean {
     let nodes: readonly LabelNode[] = [this.#root];

@@ -4,8 +4,8 @@
  */
 
 /**
- * Returns the network's prefix as a string of bits, preceded by a letter for the IP version. Returns
- * undefined if the text is not a valid network.
+ * Returns the network's prefix as a string of bits, preceded by `a` for IPv4 or `b` for IPv6. For example,
+ * `10.0.0.0/8` becomes `a00001010`. Returns undefined if the text is not a valid network.
  */
 function prefixOf(network: string): string | undefined {
   const [, address = '', length] = /^([\da-f:.]{2,45})(?:\/(0|[1-9]\d{0,2}))?$/i.exec(network) ?? [];

@@ -1,4 +1,9 @@
-/** Compares this party's console settings with what browsers and the approval policy need. */
+/**
+ * Checks this party's console settings against what browsers and the approval policy need.
+ *
+ * The consoles can move to new addresses. During such a move, the policy lists the planned addresses in
+ * `next`. The daemon then serves two addresses: the settings `console` and `formerConsole`.
+ */
 import { X509Certificate } from 'node:crypto';
 import type { ConsoleAddress, Settings } from '../config/settings.js';
 import { MpcError, type PartyName } from '../core/errors.js';
@@ -10,8 +15,8 @@ import type { ApprovalPolicy, PasskeySite } from './policy.js';
 type Consoles = Pick<Settings, 'console' | 'formerConsole'>;
 
 /**
- * Returns the configured console, current or former, whose origin is the one that `site` lists for this
- * party.
+ * Returns the setting, `console` or `formerConsole`, whose origin equals this party's console address in
+ * `site`.
  */
 export const consoleAt = (
   settings: Consoles,
@@ -58,8 +63,9 @@ export function consoleMismatch(
 }
 
 /**
- * Returns the console address that a daemon reports to its peers. While the parties are still agreeing on
- * addresses (during setup or a move), a new address is not reported if browsers would refuse its certificate.
+ * Returns the console address that a daemon reports to its peers. During the first setup or a move, the
+ * parties are still agreeing on addresses, and the daemon reports its new address. It does not report the new
+ * address if browsers would refuse the certificate for that address.
  */
 export function reportedOrigin(
   settings: Consoles,

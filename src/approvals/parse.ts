@@ -95,8 +95,9 @@ export function parseAcceptedPolicy(content: string, shown: string): ApprovalPol
 }
 
 /**
- * Parses the JSON of a policy strictly. It must be unambiguous, and must be ASCII except in names and titles,
- * so that look-alike characters cannot mislead a reviewer.
+ * Parses the JSON of a policy strictly. The JSON must be unambiguous, for example without duplicate fields.
+ * It must also be ASCII, except in display names and titles, so that look-alike characters cannot mislead a
+ * reviewer.
  */
 function readJson(content: string, shown: string): unknown {
   const refuse = (what: string, hint: string) => invalidFileError(shown, { what, hint });

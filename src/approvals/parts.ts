@@ -1,6 +1,10 @@
 /**
- * Splits a request into the parts that a rule evaluates (its messages, or the calls inside them), and adds up
- * their amounts and fees.
+ * Splits a request into the *parts* that an approval rule evaluates, and adds up their amounts and fees. A
+ * part is a message, or one contract call inside a message.
+ *
+ * A transaction *replaces* an earlier one if both use the same nonce or the same Bitcoin input. The chain
+ * accepts only one of them. So a group of such transactions counts only once towards a daily limit, with its
+ * largest amount and its largest fee.
  */
 import { larger, unitsOf } from '../content/amount.js';
 import type { Catalog, ChainId } from '../content/catalog.js';
@@ -28,8 +32,8 @@ export interface RequestPart {
   /** The address of the account that pays. */
   readonly own: string | undefined;
   /**
-   * The derivation paths of all keys that sign the message or receive its change. The list is empty if the
-   * paths are unknown.
+   * The derivation paths of all keys that sign the message, or that receive the change of a Bitcoin
+   * transaction. The list is empty if the paths are unknown.
    */
   readonly paths: readonly Path[];
   /** The index of the message in the request. All parts of one message share one fee. */
@@ -37,8 +41,8 @@ export interface RequestPart {
   /** The index of the call in the message, or undefined if the part is a whole message. */
   readonly call: number | undefined;
   /**
-   * The id of the native coin that is attached to the call. Parts with the same id share that coin, so it
-   * counts only once.
+   * Identifies the native coin that is sent along with the call (its `value`). Several calls can share one
+   * `value`, as in a `multicall`. Such calls have the same `purse`, so that the `value` counts only once.
    */
   readonly purse: string;
 }
@@ -88,8 +92,9 @@ const viewOf = memoized((messages: readonly RuleMessage[], view: 'basic' | 'whol
 );
 
 /**
- * Returns the parts that a rule evaluates. A rule without `allow` sees no inner calls, and only the basic
- * decoded fields of each message, because its authors may not have known that the other fields exist.
+ * Returns the parts that a rule evaluates. A rule without the field `allow` sees no inner calls, and only the
+ * `basicFacts` of each message. Such a rule was written for plain payments and permits, and must not match
+ * other messages by accident.
  */
 export const partsOf = (
   messages: readonly RuleMessage[],
@@ -110,20 +115,21 @@ const daily = (of: (sum: TotalName) => bigint): DailyAmounts => ({ amount: of('a
 const ZERO = daily(() => 0n);
 
 /**
- * The totals of some parts, in the units of `unitsOf`. A total is undefined if one of the parts lacks that
- * field.
+ * The totals of some parts, in units of 10^-78 (see `unitsOf`). A total is undefined if one of the parts
+ * lacks that field.
  */
 export interface PartTotals extends Readonly<Record<SummedField, bigint | undefined>> {
   /**
-   * The portion of each total that must not count towards the daily limit again, because it is already
-   * counted for transactions that these parts replace.
+   * The portion of each total that already counts towards the daily limit, and must not count again. It was
+   * counted for earlier transactions that these parts replace.
    */
   readonly counted: DailyAmounts;
 }
 
 /**
  * Returns the amount or fee that a rule has already counted for a group of transactions that replace each
- * other. All messages of a group share the same function object, so the function also identifies the group.
+ * other. Each group has one such function, which all its messages share. {@link PartTally} therefore uses the
+ * function as the key of the group.
  */
 export type ReplacedTotals = (rule: string, sum: TotalName) => bigint;
 
@@ -193,6 +199,8 @@ export class PartTally {
         ? (earlier ?? ZERO)
         : (this.#largest.get(group) ?? daily((sum) => group(this.rule.name ?? '', sum)));
     const largest = daily((sum) => larger(top[sum], message[sum]));
+    // The part adds `more` to the totals, but only the rise of the group's maximum is new for the daily
+    // limit. The rest of `more` is already counted.
     const counted = daily((sum) => this.#totals.counted[sum] + more[sum] - (largest[sum] - top[sum]));
     return {
       totals: { amount: plus('amount'), fee: plus('fee'), value: plus('value'), counted },
@@ -208,8 +216,8 @@ export class PartTally {
   }
 
   /**
-   * Returns the amount that counts as spent. In a rule for the native coin, this is at least the attached
-   * coin, whatever the call's arguments say.
+   * Returns the amount that counts as spent. In a rule for the native coin, this is at least the `value` that
+   * is sent with the call, even if the call's arguments name a smaller amount.
    */
   #moved({ amount, value }: SharedCoin): bigint {
     return isForCoin(this.rule, this.setting) ? larger(amount, value) : amount;

@@ -1,6 +1,6 @@
 /**
- * Patterns for the paths of derived keys. Rules and client permissions use them to restrict which derived
- * keys may sign.
+ * Patterns for the paths of derived keys, such as `7/*`. A derived key is a BIP-32 child of a stored key.
+ * Approval rules and client permissions use these patterns to restrict which derived keys may sign.
  */
 import { isPath, MAX_PATH_LENGTH, type Path } from '../crypto/curve/derivation.js';
 import { textField } from './fields.js';
@@ -21,8 +21,8 @@ export const pathPattern = textField(
 );
 
 /**
- * Whether `path` matches `pattern`. A `*` matches one step, or one or more steps if it is at the end of the
- * pattern.
+ * Whether `path` matches `pattern`. A `*` at the end of the pattern matches one or more steps. Any other `*`
+ * matches exactly one step.
  */
 function fits(pattern: string, path: Path): boolean {
   const steps = stepsOf(pattern);

@@ -52,8 +52,8 @@ import { pathPattern } from './paths.js';
 export const APPROVALS_FILE = 'approvals.json';
 export const MAX_POLICY_BYTES = 128 * 1024;
 /**
- * The maximum number of rules, and also of tests. The limit bounds the work when a peer proposes a policy,
- * because each test is evaluated against all rules.
+ * The maximum number of rules. The same limit applies to the policy's tests (sample requests). Each test is
+ * evaluated against all rules, so the limit bounds the work that a peer can cause by proposing a policy.
  */
 export const MAX_RULES = 100;
 
@@ -101,8 +101,8 @@ export const ruleSchema = z.strictObject({
 } satisfies Record<ConditionName | NonConditionField, z.ZodType>);
 
 /**
- * The sample request of a test. It has at most one message, whose decoded fields are written next to the
- * general fields of the request.
+ * The sample request of a test. It has at most one message. The decoded fields of that message, such as
+ * `amount`, are written directly in this object, next to `operation` and `from`.
  */
 export const testRequestSchema = z.strictObject({
   operation: z.enum(RULE_OPERATIONS),
@@ -116,7 +116,7 @@ export const testRequestSchema = z.strictObject({
     'use lower-case letters, digits and hyphens',
   ).optional(),
   kind: kindName.optional(),
-  /** The derivation paths of all keys that sign or receive change. */
+  /** The derivation paths of all keys that sign, or that receive the change of a Bitcoin transaction. */
   path: oneOf(
     pathPattern.refine((path) => !path.includes('*'), rule('is a pattern', 'write one path, such as "7/0"')),
   ).optional(),
@@ -205,7 +205,7 @@ export type PasskeySite = Pick<ApprovalPolicy, 'rpId' | 'consoles'>;
 export interface ApprovalPolicy extends Catalog {
   /** The file, byte for byte. */
   readonly text: string;
-  /** The hash H("approval policy"; text), as 64 hex digits. */
+  /** The hash of `text`, with the domain tag `approval policy`, as 64 hex digits. */
   readonly hash: string;
   /** The hash of the policy that this policy replaces. */
   readonly previous: string | null;
@@ -218,7 +218,8 @@ export interface ApprovalPolicy extends Catalog {
   readonly groups: ReadonlyMap<string, readonly string[]>;
   readonly lists: ReadonlyMap<string, readonly string[]>;
   /**
-   * The label that approvers see next to each listed address. The keys are normalised by `normalizedAddress`.
+   * Maps each address in `lists` to the label that approvers see next to it. The addresses are normalised by
+   * `normalizedAddress`.
    */
   readonly names: ReadonlyMap<string, string>;
   /** The recipient addresses that rules contain directly, and not through a list. */

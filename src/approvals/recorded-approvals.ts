@@ -1,8 +1,11 @@
 /**
- * Verifies offline the approvals in a party's audit log. Each approval must be signed with the approver's
- * passkey, for the id of the recorded request. While the approval policy decides, each approved request must
- * match a rule and have enough approvals. docs/operate/audit.md explains what a rewritten log can still
- * claim.
+ * Verifies the approvals in a party's audit log, offline. There are two main checks:
+ *
+ * - Each approval must be signed with the approver's passkey, for the id of the recorded request.
+ * - While the party's setting `approval` is `"policy"`, each approved request must match a rule of the
+ *   approval policy, and must have enough approvals.
+ *
+ * An attacker who rewrites the log can still make some false claims. docs/operate/audit.md lists them.
  */
 
 import { isBatchOperation, isForApproversOnly, ruleOperationOf } from '../config/operations.js';
@@ -40,15 +43,16 @@ interface RecordedDecision extends Pick<AuditEventOf<'decided'>, 'id' | 'by' | '
   readonly approvers?: readonly string[];
 }
 
-/** A request that is open at the current position in the log. */
+/** A request that has arrived but has not ended, at the current position in the log. */
 interface OpenAuditedRequest {
   readonly request: RecordedRequest['request'];
   readonly given: RecordedApproval[];
   keyNames: RecordedRequest['keyNames'];
   read?: AuditEventOf<'facts'> | undefined;
   /**
-   * `needsPolicy` is true if the approval policy has been deciding ever since the request arrived. `hasFacts`
-   * is true if the log has recorded decoded fields for all that time.
+   * `needsPolicy` is true if the approval policy has decided on requests for the whole time since this
+   * request arrived. `hasFacts` is true if the setting `audit.facts` was on for that whole time. This setting
+   * makes the log record the decoded fields of messages.
    */
   needsPolicy: boolean;
   hasFacts: boolean;
@@ -67,8 +71,10 @@ export class RecordedApprovals {
   readonly #ids = new RequestIdChecker();
   readonly #open = new Map<string, OpenAuditedRequest>();
   /**
-   * For each approver and party, the latest lifting of a suspension since the daemon started. Liftings from
-   * before a restart are not used, because a crash may have lost the record of a later lifting.
+   * A *lifting* ends the suspension of an approver, and invalidates that approver's earlier approvals. For
+   * each approver, this map has the id of the latest lifting by each party. It is cleared when the log shows
+   * a restart of the daemon: a crash may have lost the record of a later lifting, so the ids may be out of
+   * date.
    */
   readonly #liftings = new Map<string, Map<PartyName, string>>();
   /**
@@ -111,7 +117,7 @@ export class RecordedApprovals {
   #processRecord(record: AuditRecord, open: OpenAuditedRequest | undefined): string | undefined {
     switch (record.event) {
       case 'continued':
-        // A new file of the log begins. The records that follow repeat the policy in force.
+        // A new file of the log begins. The next records state the policy in force again, so forget it here.
         this.#policy = undefined;
         return undefined;
       case 'opened':
@@ -182,8 +188,8 @@ export class RecordedApprovals {
   }
 
   /**
-   * Whether the approval policy decides on requests. If the log records no approval mode, the policy decides
-   * whenever there is one.
+   * Whether the approval policy decides on requests. If the log does not record the setting `approval`, the
+   * policy is assumed to decide whenever there is a policy.
    */
   #decidesByPolicy(): boolean {
     const { approval } = this.#settings;
@@ -191,9 +197,9 @@ export class RecordedApprovals {
   }
 
   /**
-   * Whether `decided` is a valid rejection under any policy in the log. All policies are tried, because a
-   * daemon verifies a rejection against its own policy, which may differ from the one that the rejection
-   * names.
+   * Whether `decided` is a valid rejection under any policy that the log has shown so far. A rejection
+   * contains a policy hash, but a daemon ignores that hash and verifies the rejection against its own policy.
+   * All policies are therefore tried here.
    */
   #isRejection(id: string, decided: PasskeyApproval): boolean {
     return (
@@ -213,8 +219,9 @@ export class RecordedApprovals {
       return undefined;
     }
     const policy = this.#policies.get(hash);
-    // An unknown policy is an error only if the log is complete. Otherwise the policy may be in an earlier
-    // part of the log that was not provided. That policy has been replaced since, so the approval is ignored.
+    // An approval under an unknown policy is an error only if the log is complete. Otherwise that policy may
+    // be in an earlier log file that was not provided. In that case it is not the policy in force, so the
+    // approval cannot count and is ignored.
     if (policy === undefined)
       return this.#isWhole
         ? `has a decision of ${person} that no approval policy of the log proves`
@@ -232,8 +239,9 @@ export class RecordedApprovals {
   }
 
   /**
-   * Checks a request that relies on the approval of a batch operation. The batch operation must include the
-   * request, and must still be open and approved.
+   * Checks a request that belongs to a batch operation, such as the refresh of all keys. The approval of the
+   * batch operation covers such a request. The batch operation must therefore include the request, must be
+   * approved, and must not have ended.
    */
   #problemOfBatchOperation(open: OpenAuditedRequest | undefined): string | undefined {
     if (open?.request.lot === undefined) return undefined;
@@ -252,8 +260,9 @@ export class RecordedApprovals {
   }
 
   /**
-   * Checks a `signing` or `committed` record, which a party writes at the gate. If the record names a rule,
-   * it is checked like a decision, and only the approvals of the approvers that it lists are counted.
+   * Checks a `signing` or `committed` record. A party writes this record at its last check of a request (the
+   * gate), just before it signs or commits. If the record names a rule, it is checked like a `decided`
+   * record. Only approvals by the record's `approvers` count for this check.
    */
   #problemOfGate(
     record: AuditRecord & { event: 'signing' | 'committed' },
@@ -336,8 +345,9 @@ export class RecordedApprovals {
     if (request === undefined || before === undefined) return undefined;
     if (policy.previous !== before.hash)
       return 'has an approval policy that does not follow the one before it';
-    // An operator may accept a policy without approvals in these cases. The report then lists the policy as
-    // installed.
+    // An operator may accept a policy without approvals in two cases. Either the setting `approval` is
+    // `"manual"`, or the old policy has no approvers and does not decide on requests. The report of `audit
+    // verify` then lists the new policy as `Installed`.
     const isByOperator =
       this.#settings.approval === 'manual' || (!this.#decidesByPolicy() && before.people.size === 0);
     if (isByOperator && approvals.length === 0) return undefined;
@@ -356,12 +366,15 @@ export class RecordedApprovals {
   }
 }
 
-/** Whether the request was recorded in format 4 or later. Earlier formats lack the data for some checks. */
+/**
+ * Whether the request was recorded in version 4 or later of the log format. Only these versions record the
+ * nonce. Earlier versions lack the data for some checks.
+ */
 const hasNonce = ({ request }: OpenAuditedRequest): boolean => request.nonce !== undefined;
 
 /**
- * Collects the recorded data of an open request. A request with neither a note nor decoded fields has no
- * `facts` record, so a missing record counts as an empty one while the log records decoded fields.
+ * Collects the recorded data of an open request. The log has no `facts` record for a request that has neither
+ * a note nor decoded fields. So if `hasFacts` is true, a missing record counts as an empty one.
  */
 const recordedRequestOf = (
   { request, keyNames, hasFacts, read }: OpenAuditedRequest,

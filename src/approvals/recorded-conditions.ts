@@ -1,7 +1,8 @@
 /**
- * Evaluates the conditions of rules again, using the data that an audit log has about the request. This
- * detects a signature that is attributed to a rule which needs fewer approvers but does not match. Daily
- * spend totals are not checked.
+ * Checks that the rules which an audit log names for a request really match that request. It evaluates their
+ * conditions again, with the data in the log. This detects a signature that the log attributes to the wrong
+ * rule, such as a rule that needs fewer approvers. The totals of earlier requests are not checked against
+ * daily limits.
  */
 import type { RiskFlag } from '../content/risk-flags.js';
 import { type RecordedDecoding, unpackCalls } from '../storage/audit/facts.js';
@@ -14,11 +15,11 @@ import type { ApprovalPolicy, Rule } from './policy.js';
 
 /** The data that an audit log has about an open request. */
 export interface RecordedRequest {
-  /** The log format of the record that contains the decision. */
+  /** The version of the log format in which the decision was recorded. */
   readonly format: number;
   /**
-   * The version of ecdsa-mpc that wrote that record. It is undefined if the daemon's start is in a log file
-   * that was not provided.
+   * The version of ecdsa-mpc that recorded the decision. Only the record of the daemon's start names the
+   * version. The field is undefined if that record is in a log file that was not provided.
    */
   readonly version: string | undefined;
   readonly request: AuditEventOf<'requested' | 'carried'>;
@@ -28,15 +29,16 @@ export interface RecordedRequest {
    */
   readonly keyNames: readonly (string | undefined)[] | undefined;
   /**
-   * The fields that this party decoded from the request's messages. The field is undefined if the log did not
-   * record decoded fields during the whole request.
+   * The fields that this party decoded from the request's messages. The log records them only while the
+   * setting `audit.facts` is on. This property is undefined if that setting was off at any time during the
+   * request.
    */
   readonly read: Pick<AuditEventOf<'facts'>, 'facts' | 'readings' | 'omitted' | 'onlyArguments'> | undefined;
 }
 
 /**
- * The maximum delay that is assumed between evaluating a request and recording the decision, because a busy
- * daemon writes the record a little later.
+ * A busy daemon records a decision a little later than it evaluates the request. This is the longest delay
+ * that is assumed. Conditions are therefore tried both at the time of the record, and this much earlier.
  */
 const RECORDING_MILLIS = 60_000;
 
@@ -47,8 +49,9 @@ const RECORDING_MILLIS = 60_000;
 const MAX_REASONS = 20;
 
 /**
- * Returns the reasons why the request did not meet the conditions of `rules` at `time`. These are the rules
- * that, according to the log, allowed it together. The result is empty if the request may have met them.
+ * Returns the reasons why the request did not meet the conditions of `rules` at `time`. According to the log,
+ * `rules` are the rules that together allowed the request. The result is empty if the log's data is
+ * consistent with that claim.
  */
 export function unmetConditions(
   rules: readonly Rule[],
@@ -75,16 +78,22 @@ export function unmetConditions(
   return [...new Set(reasons)].slice(0, MAX_REASONS);
 }
 
-/** Whether the log has all the data that is needed to evaluate the condition `field`. */
+/**
+ * Whether the log has all the data that is needed to evaluate the condition `field`. The log omits decoded
+ * values that exceed its size limit (`omitted`). `onlyArguments` says that it omitted only call arguments.
+ */
 const canEvaluate = (field: string, read: RecordedRequest['read']): boolean =>
   field === 'kind' ||
   (read !== undefined &&
     (read.omitted === undefined || (read.onlyArguments === true && field !== 'arguments')));
 
 /**
- * Evaluates the conditions on the signed content. If several rules allowed the request together, the log does
- * not record which rule allowed which call. Two things can still be checked: each call must match some rule,
- * and each rule's limits must cover the calls that no other rule matches.
+ * Evaluates the conditions on the signed content. A message can contain several contract calls, and a
+ * different rule may have allowed each call. The log does not record which rule allowed which call. Two
+ * things can still be checked:
+ *
+ * - Each call must match some rule.
+ * - The calls that match only one rule must together stay within that rule's limits.
  */
 function unmetByContent(
   rules: readonly Rule[],
@@ -117,8 +126,8 @@ function unmetByContent(
 }
 
 /**
- * Reproduces the behaviour of version 0.3, so that its decisions are not reported as errors. If a rule named
- * the contract, that version treated the attached coin as the asset of the call.
+ * Reproduces the behaviour of version 0.3 (log format 4), so that its decisions are not reported as errors.
+ * If a rule named the contract, that version treated a call that sends native coin as a payment of that coin.
  */
 const asInFormat4 = (part: RequestPart, rule: Rule, setting: EvaluationContext): RequestPart =>
   rule.contract !== undefined && isForCoin(rule, setting) && hasCoin(part.facts)
@@ -138,8 +147,11 @@ const asInVersion04 = (part: RequestPart): RequestPart => ({
 });
 
 /**
- * Rebuilds a message from the log, in the form in which the rules evaluated it. The log may contain any
- * string as a risk flag. Casting it is safe, because no rule allows an unknown flag.
+ * Rebuilds a message from the log, in the form in which the rules evaluated it. `item` is the log's line for
+ * the message: its type, hash, length and optional derivation path.
+ *
+ * The log may contain any string as a risk flag. The cast to `RiskFlag` is safe, because no rule allows an
+ * unknown flag.
  */
 function messageOf(
   item: string,

@@ -1,4 +1,7 @@
-/** Verifies offline the audit records of approvers' freezes and of their liftings. */
+/**
+ * Verifies two types of audit records offline: an approver's freeze of a key, and the *lifting* that ends
+ * such a freeze.
+ */
 import type { AuditRecord } from '../storage/audit/record.js';
 import { approvalsOf, approverFreezeSchema, checkFreeze, liftingSchema, requestIdOf } from './freeze.js';
 import type { ApprovalPolicy } from './policy.js';
@@ -15,8 +18,8 @@ export function problemOfFreeze(
   record: AuditRecordOfEvent<'freeze' | 'unfreeze'>,
 ): string | undefined {
   if (record.by === 'operator') return undefined;
-  // The party could not verify this freeze and accepted it on the reports of peers, so it cannot be verified
-  // here either.
+  // `parties` is set if the party that wrote the log could not verify this freeze, and trusted the reports of
+  // these peers. Such a freeze cannot be verified here either.
   if (record.event === 'freeze' && record.parties !== undefined) return undefined;
   if (policy === undefined) return `is ${record.event} by people, and no approval policy is in force`;
   return record.event === 'freeze' ? problemOfSignature(policy, record) : problemOfLifting(policy, record);

@@ -1,6 +1,7 @@
 /**
- * Explains why a rule does not match a request, and measures how close it is to matching. In a policy with
- * thirty rules, only the reasons of the closest rules help the requester.
+ * Explains why an approval rule does not match a request. It also measures the rule's *distance* from the
+ * request: the smaller the distance, the closer the rule is to matching. In a policy with thirty rules, only
+ * the reasons of the closest rules help the requester.
  */
 
 import { ruleOperationOf } from '../config/operations.js';
@@ -69,8 +70,8 @@ const SUBJECT_FIELDS: ReadonlySet<ConditionFailure['field']> = new Set([
 ]);
 
 /**
- * The fields that set limits. Their failures are not reported if the rule is for another asset or chain,
- * because they would be meaningless.
+ * The fields that set limits. If the rule is for another asset or chain, a comparison with its limits is
+ * meaningless, so failures of these fields are not reported.
  */
 const LIMIT_FIELDS: ReadonlySet<ConditionFailure['field']> = new Set([
   'amount',
@@ -81,12 +82,15 @@ const LIMIT_FIELDS: ReadonlySet<ConditionFailure['field']> = new Set([
 ] as const);
 
 /**
- * Returns how much a failed field adds to a rule's distance from the request. `isAimed` is true if the rule
- * names the request's contract. Such a rule is about this request even if the asset is unknown.
+ * Returns how much a failed field adds to a rule's distance from the request. A field in
+ * {@link SUBJECT_FIELDS} adds `MAX_REASONS`, and most other fields add 1.
+ *
+ * `isAimed` is true if the rule names the contract that the request calls. Such a rule was probably written
+ * for this request, so a failure of `asset` or `allow` adds only 1.
  */
 function weightOf(field: ConditionFailure['field'], isAimed: boolean): number {
-  // An infinite distance hides the rule. Clients see these reasons, and must learn nothing about the rules
-  // for other keys.
+  // A rule with an infinite distance is left out of the explanation. Clients see the explanation, and must
+  // learn nothing about the rules for other keys.
   if (field === 'operation' || field === 'key') return Number.POSITIVE_INFINITY;
   if (field === 'kind') return 2 * MAX_REASONS;
   if (field === 'allow') return isAimed ? 1 : 5;
@@ -94,8 +98,8 @@ function weightOf(field: ConditionFailure['field'], isAimed: boolean): number {
 }
 
 /**
- * Converts a rule's distance into the number of failed {@link SUBJECT_FIELDS} fields. A different message
- * type counts twice.
+ * Converts a rule's distance into the number of {@link SUBJECT_FIELDS} that have failed. A failure of `kind`
+ * counts twice.
  */
 export const remoteness = (distance: number): number => Math.floor(distance / MAX_REASONS);
 

@@ -1,13 +1,18 @@
 /**
  * Tracks groups of transactions that replace each other. All transactions in a group use the same nonce or
- * the same Bitcoin input, so the chain can accept only one of them. For each rule, a group counts once
- * towards the spend totals: with its largest amount and its largest fee, from the time of its newest
- * transaction.
+ * the same Bitcoin input, so the chain can accept only one of them.
  *
- * There may be a million groups in a day, so they are stored in the journal. The spend totals are always
- * written first, so a crash never leaves a group in the journal that the totals do not contain. Until the
- * journal has been synced, a changed group is also written to the file of the spend totals. If a group is
- * lost, the only effect is that a replacement counts in full.
+ * The *spend totals* (spending.ts) are the sums that enforce the daily limits of approval rules. For each
+ * rule, a group counts only once towards these totals, with its largest amount and its largest fee. Its 24
+ * hours start with its newest transaction.
+ *
+ * There may be a million groups in a day. They are therefore stored in the *journal*, the daemon's key-value
+ * store on disk, and not in the file of the totals. Three things make this safe in a crash:
+ *
+ * - The totals are always written first. So the journal never has a group that the totals do not count.
+ * - Until the journal has been synced to disk, the file of the totals also holds a copy of each changed
+ *   group.
+ * - If a group is lost, the only effect is that the next replacement counts with its full amount.
  */
 import { z } from 'zod';
 import { unitsOf } from '../content/amount.js';
@@ -16,8 +21,8 @@ import type { JournalTable } from '../storage/journal/journal.js';
 import { DAY_MILLIS, entrySchema, isSameAccount, type SpendEntry } from './spend-entries.js';
 
 /**
- * The maximum number of members in a group. Beyond it, the oldest members are merged into one, whose amounts
- * cannot be taken back any more.
+ * The maximum number of members (transactions) in a group. Beyond this number, the oldest members are merged
+ * into one. The amount of a merged member cannot be removed from the spend totals any more.
  */
 const MAX_MEMBERS = 64;
 
@@ -28,8 +33,9 @@ export const groupSchema = z.strictObject({
   /** The key under which the journal stores the group. */
   key: z.string(),
   /**
-   * The nonces or inputs that all members use. A new member must use one of these, because conflicts are not
-   * transitive: two transactions that each conflict with a third may both be valid.
+   * The nonces or inputs that all members use. A new member must use one of these, so that it conflicts with
+   * every other member. A conflict with just one member is not enough: if A conflicts with B, and B with C,
+   * the chain may still accept both A and C.
    */
   common: z.array(z.string()),
   /** The transactions of the group, oldest first. */
@@ -45,8 +51,8 @@ export const storedGroupSchema = z.union([groupSchema, z.string()]);
 export type ReplacementGroupTable = Pick<JournalTable<ReplacementGroup | string>, 'get' | 'put'>;
 
 /**
- * Returns the entries that a group adds to the spend totals: for each rule and asset, the largest amount with
- * the latest time.
+ * Returns the entries that a group adds to the spend totals. There is one entry for each rule and asset. It
+ * has the largest amount of any member, and the latest time of any member.
  */
 export function countedOf({ members }: Pick<ReplacementGroup, 'members'>): SpendEntry[] {
   const counted: SpendEntry[] = [];
@@ -78,8 +84,9 @@ export class Replacements {
   }
 
   /**
-   * Returns the group of each transaction, as a copy that the caller may change. Transactions that replace
-   * each other get the same object. A stored group is used only if `isCounted` returns true for it.
+   * Returns the group of each transaction, as a copy that the caller may change. Each transaction is given as
+   * the list of nonces or inputs that it uses. Transactions that replace each other get the same object. A
+   * stored group is used only if `isCounted` confirms that the spend totals still contain it.
    */
   groupsOf(
     transactions: readonly (readonly string[] | undefined)[],
@@ -115,16 +122,17 @@ export class Replacements {
   }
 
   /**
-   * Returns the groups that must be written together with the spend totals: those that the journal has not
-   * synced yet, and the `changed` ones. If two groups have the same key, the later one is valid.
+   * Returns the groups that must be written to the file of the spend totals. These are the groups that the
+   * journal has not synced yet, followed by the groups in `changed`. If two groups in the result have the
+   * same key, the later one overrides the earlier one.
    */
   unsyncedWith(changed: readonly ReplacementGroup[]): ReplacementGroup[] {
     return [...this.#unsynced.values(), ...changed];
   }
 
   /**
-   * Puts groups into the journal. The spend totals on disk must already contain them. Call the returned
-   * function after the journal's next sync.
+   * Puts groups into the journal. The spend totals on disk must already contain these groups. Call the
+   * returned function after the journal's next sync: it drops the copies in memory.
    */
   store(groups: readonly ReplacementGroup[]): () => void {
     for (const group of groups) this.#unsynced.set(group.key, group);

@@ -1,19 +1,23 @@
-/** The condition on the certificate statuses in CRLs and OCSP responses. */
+/**
+ * The condition `statuses` of an approval rule. It restricts the certificate statuses that a certificate
+ * revocation list (CRL) or an OCSP response may state.
+ */
 import { z } from 'zod';
 import { STATUSES } from '../content/x509/statuses.js';
 import { isSubset, shownAll } from './comparisons.js';
 import { condition, ofEach, type RelatedRuleFields } from './condition.js';
 import { oneOf } from './fields.js';
 
-/** The message types for revocation, each with the name that is used for it in reasons. */
+/** The message types for revocation, each with its name in the reasons for a refusal. */
 export const REVOCATION_KINDS: ReadonlyMap<string, string> = new Map([
   ['crl', 'CRL'],
   ['ocsp', 'OCSP response'],
 ]);
 
 /**
- * Whether a rule may have been written for certificates or JWTs, by authors who did not think of revocation.
- * Such a rule must not match CRLs or OCSP responses.
+ * Whether a rule limits the lifetime (`days` or `minutes`), but has neither `kind` nor `statuses` (passed as
+ * `wanted`). The authors of such a rule probably meant certificates or JWTs, and did not think of revocation.
+ * The rule must therefore not match CRLs or OCSP responses.
  */
 const isForOtherMessageTypes = (
   { kind, days, minutes }: RelatedRuleFields,
@@ -45,8 +49,8 @@ export const statuses = {
         const other = facts.statuses?.find((each) => !isSubset([each], wanted));
         if (facts.statuses === undefined) yield 'the statuses are not known';
         else if (other !== undefined) yield `the status ${other} is not ${shownAll(wanted)}`;
-        // The requester chooses every date in the message, so only this party's clock can show whether a
-        // revocation is already in effect.
+        // A revocation that is dated in the future acts like the status `good` until then. Compare its date
+        // with this party's clock, because the requester chooses all dates in the message.
         else if (!wanted.includes('good') && isAhead(facts.revokedFrom, judged.now))
           yield 'a revocation is dated in the future, and some clients treat the certificate as valid until then';
       }),

@@ -2,6 +2,10 @@
  * Evaluates requests against the rules of the approval policy. A rule refuses a request if one of its
  * conditions fails, or cannot be evaluated because a value is unknown. Otherwise the rule allows the request
  * as soon as enough approvers have approved it.
+ *
+ * Rules evaluate the *parts* of a request. A part is a message, or one contract call inside a message (an
+ * *inner call*). A rule with a daily limit has *spend totals*: the amounts and fees that were signed under it
+ * in the last 24 hours.
  */
 
 import { DIGITS, decimal } from '../content/amount.js';
@@ -30,13 +34,13 @@ import {
 } from './refusals.js';
 
 /**
- * The parts of a request that rules evaluate. An `ApprovalRequest` together with the names of its key fits
- * this type.
+ * The properties of a request that rules evaluate. To get such an object, add the names of the key to the
+ * daemon's `ApprovalRequest`.
  */
 export interface RuleRequest extends ConditionRequest {
   /** The names that the key gains or loses through the request. */
   readonly names?: readonly string[] | undefined;
-  /** The parties that take part. The request is shown only at their consoles. */
+  /** The parties that take part in the request. The request is shown only at their consoles. */
   readonly parties?: readonly PartyName[] | undefined;
 }
 
@@ -57,8 +61,8 @@ export interface RuleVerdict {
   /** Descriptions of what the rule is waiting for, or of why it refuses the request. */
   readonly reasons: readonly string[];
   /**
-   * The number of approvals that are still missing, the approvers who can give them, and the entry of
-   * `reasons` that says so.
+   * Set if the rule waits for more approvers. `approvals` is how many are still missing, and `people` are the
+   * approvers who can give them. `reason` is the entry of `reasons` that says this in words.
    */
   readonly missing?: { approvals: number; people: string[]; reason: string };
 }
@@ -72,8 +76,9 @@ export interface SpendCount {
   /** The rule's limit for this total in 24 hours. */
   readonly perDay: string;
   /**
-   * For a transaction that can be replaced, `message` is its index in the request, and `consumes` is its
-   * nonce or its inputs.
+   * This field and the next are set for a transaction that another transaction can replace. `message` is the
+   * transaction's index in the request. `consumes` is its nonce or its Bitcoin inputs, which a replacement
+   * would reuse.
    */
   readonly message?: number | undefined;
   readonly consumes?: readonly string[] | undefined;
@@ -85,7 +90,7 @@ export interface PolicyEvaluation {
   readonly rule?: string | undefined;
   /** The rule that allows the request, or the rules that allow its calls together. */
   readonly rules: readonly string[];
-  /** The amounts to count, for those of `rules` that have daily limits. */
+  /** The amounts to add to the spend totals. Only rules with a daily limit have any. */
   readonly counts: readonly SpendCount[];
   readonly verdicts: readonly RuleVerdict[];
   /**
@@ -93,9 +98,12 @@ export interface PolicyEvaluation {
    * are never included.
    */
   readonly nearest: readonly { readonly rule: string; readonly failures: readonly ConditionFailure[] }[];
-  /** For a batch operation: the key for which it is not approved. */
+  /** For a batch operation on many keys: the key for which the operation is not approved. */
   readonly key?: string;
-  /** The approvers whose approvals counted for `rules`, or for changing a key name that rules mention. */
+  /**
+   * The approvers whose approvals counted for `rules`. If the request also needs a rule for policy changes
+   * (see {@link withNames}), the approvers of that rule are included.
+   */
   readonly approvers: readonly string[];
   /** The approvers who could still approve the request. */
   readonly people: readonly string[];
@@ -137,8 +145,8 @@ export function evaluatePolicy(
   const met = policy.rules
     .filter((rule) => isEmpty(refusals(rule, asked)))
     .map((rule): EvaluatedRule => ({ rule, ...judgeApprovers(rule, asked) }));
-  // The reasons of the other rules are computed only on demand. Finding them costs more than the decision
-  // itself, and few callers need them for an approved request.
+  // For the rules whose conditions fail, compute the reasons only on demand. Finding the reasons costs more
+  // than the decision itself, and few callers need them for an approved request.
   const explained = (): EvaluatedRule[] =>
     policy.rules.map(
       (rule) => met.find((each) => each.rule === rule) ?? { rule, ...evaluateRule(rule, asked) },
@@ -155,7 +163,7 @@ export function evaluatePolicy(
     : notApproved(judged);
 }
 
-/** The result of evaluating one rule. It includes an `RuleExplanation` if the rule's conditions fail. */
+/** The result of evaluating one rule. It includes a `RuleExplanation` if the rule's conditions fail. */
 export interface RuleEvaluation extends Omit<RuleVerdict, 'rule'>, Partial<RuleExplanation> {
   readonly people: readonly string[];
   /** If the rule allows the request: the approvers whose approvals counted. */
@@ -183,8 +191,9 @@ const refusing = ({ failures, distance }: RuleExplanation): RuleEvaluation => ({
 });
 
 /**
- * Returns the amounts that a rule adds to its spend totals for these parts. Each transaction gets a separate
- * count, because another transaction may replace it later.
+ * Returns the amounts that a rule adds to its spend totals for these parts. Each transaction gets its own
+ * {@link SpendCount}, because another transaction may later replace just that one. All other messages are
+ * added up together.
  */
 function countsOf(
   rule: Rule,
@@ -242,8 +251,9 @@ function notApproved(judged: readonly EvaluatedRule[]): PolicyEvaluation {
   const sorted = judged
     .filter(({ distance = 0 }) => Number.isFinite(distance))
     .toSorted((a, b) => (a.distance ?? 0) - (b.distance ?? 0));
-  // Also list rules that differ in one essential field, such as the function, because the requester may have
-  // had such a rule in mind.
+  // `remoteness` counts the essential fields, such as `function`, in which a rule differs from the request.
+  // Always list the rules that differ in only one such field, because the requester may have had such a rule
+  // in mind.
   const most = Math.max(1, remoteness(sorted[0]?.distance ?? 0));
   const nearest = sorted.filter(({ distance = 0 }) => remoteness(distance) <= most);
   return {
@@ -272,6 +282,9 @@ function evaluateCalls(asked: EvaluationCase, whole: readonly EvaluatedRule[]): 
       .map((rule) => [rule, evaluateApprovals(rule, asked)]),
   );
   const divider = new CallAssigner([...people.keys()], setting);
+  // First try only the rules that already have enough approvals. If a call is left over, also try the rules
+  // that still wait for approvals. A call that is still `left` after that makes these rules refuse the
+  // request.
   const now = divider.assignTo((rule) => people.get(rule)!.state === 'allows');
   const { left } =
     now.left === undefined ? now : divider.assignTo((rule) => people.get(rule)!.state !== 'refuses');
@@ -334,8 +347,9 @@ function* refusals(rule: Rule, asked: EvaluationCase): Generator<ConditionFailur
 }
 
 /**
- * Detects a rule that refuses only because it has no `allow` field, and therefore sees only a part of the
- * decoded message. Returns an explanation that says so, because the rule's normal reasons would mislead.
+ * A rule without the field `allow` sees neither the inner calls nor all decoded fields of a message. If the
+ * rule would match with that field, this function returns an explanation that says so. The rule's normal
+ * reasons would mislead in this case.
  */
 function lackOfAllow(rule: Rule, asked: EvaluationCase): RuleExplanation | undefined {
   const { messages } = asked.request;
@@ -370,8 +384,9 @@ function judgeApprovers(rule: Rule, asked: EvaluationCase): RuleEvaluation {
 
 /**
  * Adjusts a rule's verdict (`own`) for a request in which the key gains or loses `names` that rules mention.
- * Such a request changes what those rules allow, just as a policy change does. A rule for `approvals` must
- * therefore allow it too. `judgeChange` evaluates one such rule.
+ * Renaming a key in this way puts it under different rules, just as a policy change can. A rule for policy
+ * changes (the operation `approvals`) must therefore allow the request too. `judgeChange` evaluates one such
+ * rule.
  */
 export function withNames(
   own: RuleEvaluation,
@@ -455,9 +470,12 @@ export function evaluateApprovals(
 }
 
 /**
- * Returns the largest number of approvals of which no two share an approver or a console. This is a maximum
- * matching between approvers and consoles. By Konig's theorem, it is also the smallest number of dishonest
- * approvers and compromised consoles that could have produced all approvals in `given`.
+ * Returns the size of the largest set of approvals in which no approver and no console occurs twice. This is
+ * a maximum matching between approvers and consoles.
+ *
+ * The number measures how hard the approvals are to fake. To produce all approvals in `given`, an attacker
+ * must control the approver or the console of each one. By Konig's theorem, the attacker needs at least this
+ * many approvers and consoles in total.
  */
 export function countIndependentApprovals(given: readonly VerifiedApproval[]): number {
   /** The approver to whom each console is currently matched. */

@@ -1,6 +1,6 @@
 /**
- * Describes a rule in English, for approvers who do not read JSON. The compiler checks that every condition
- * has a wording.
+ * Describes an approval rule in English, for approvers who do not read JSON. Each condition of a rule has a
+ * *wording*: a function that turns its value into a phrase. The compiler checks that no wording is missing.
  */
 
 import type { RuleOperation } from '../config/operations.js';
@@ -75,13 +75,16 @@ const TOLERANCE = ` (plus ${durationText(CLOCK_TOLERANCE)} for clock differences
 
 const OWN_ADDRESS = "the key's own address";
 
-/** Returns the wording for `@own` in recipients and arguments. */
+/**
+ * Returns the phrase for the placeholder `@own` in a rule's recipients and arguments. There, `@own` stands
+ * for the account that pays.
+ */
 const payerOf = ({ rule }: RuleInPolicy): string =>
   rule.account === undefined ? OWN_ADDRESS : 'the account that pays';
 
 /**
- * Describes a list of alternatives, each of which may be a value, a reference to a list, or `@own`. Addresses
- * are shown with their labels.
+ * Describes a list of alternatives. Each may be a value, a reference to a named list (`@name`), or `@own`. If
+ * the policy has a label for an address, the label is shown after the address.
  */
 const listed = (
   texts: readonly string[],
@@ -135,7 +138,10 @@ const LEADING = {
   perDay: (most, context) => `up to ${money(most, context, 'amount')} in 24 hours`,
 } satisfies { readonly [K in ConditionName]?: ConditionWording<K> };
 
-/** The wordings of the conditions that widen a rule. They follow "The rule also allows …". */
+/**
+ * The wordings of the conditions that allow something which is denied by default. They follow "The rule also
+ * allows …".
+ */
 const WIDENING = {
   allow: (names) =>
     names.length === 0

@@ -1,6 +1,8 @@
 /**
- * Two things that rules for Solana imply: the chain, if no other chain can be meant, and the permission to
- * cancel their payments.
+ * Implements two special cases in approval rules for Solana:
+ *
+ * - A rule may omit `chain` if it can only mean Solana.
+ * - A transaction that only cancels a pending payment need not match the rule's asset and recipients.
  */
 
 import type { Catalog, ChainId } from '../content/catalog.js';
@@ -14,9 +16,14 @@ interface ChainFields {
 }
 
 /**
- * Sets the missing `chain` of a rule or test request to `solana` if that is its only message type, or if it
- * has no message type and its asset exists only on Solana. Policies from earlier versions are never affected:
- * they cannot contain that message type, and their only assets without a chain are those of Bitcoin.
+ * Fills in `chain: 'solana'` for a rule, or for a sample request in a policy's tests, that has no `chain`.
+ * This happens in two cases:
+ *
+ * - The only message type in `kind` is `solana`.
+ * - There is no `kind`, and `asset` exists only on Solana.
+ *
+ * This never changes the meaning of a policy from a version without Solana support. Such a policy cannot
+ * contain the message type `solana`, and its only assets without a chain are those of Bitcoin.
  */
 export function withSolanaChain<T extends ChainFields>(
   fields: T,
@@ -39,8 +46,9 @@ const SOLANA_COIN = { chain: SOLANA, symbol: 'SOL' };
 const BITCOINS = ['BTC', 'tBTC'].map((symbol) => ({ chain: undefined, symbol }));
 
 /**
- * Whether a transaction only advances a durable nonce. Such a transaction cancels a pending payment that uses
- * the nonce, whatever the asset and recipient of that payment.
+ * Whether a Solana transaction only advances a durable nonce, and pays nobody. A payment that uses a durable
+ * nonce stays valid until that nonce advances. So this transaction cancels such a payment, whatever the
+ * payment's asset and recipient.
  */
 export const isCancellation = ({ facts, riskFlags }: RequestPart): boolean =>
   riskFlags.includes('durable-nonces') && facts.to?.length === 0;

@@ -1,5 +1,7 @@
 /**
- * The entries that make up the spend totals, and the logic that decides for which rules each entry counts.
+ * The entries that make up the *spend totals*, which enforce the daily limits of approval rules. An entry is
+ * the amount or fee that was signed under one rule in one short time slot. This file also decides for which
+ * rules an entry counts after the rules have changed.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -16,8 +18,8 @@ export const entrySchema = z.strictObject({
   /** The name of the rule. */
   rule: z.string(),
   /**
-   * For `asset` and `conditions`, see {@link SpendAccount}. Entries from version 1 of the file have neither
-   * field.
+   * For `asset` and `conditions`, see {@link SpendAccount}. Entries from version 1 of `spending.json` have
+   * neither field.
    */
   asset: z.string().optional(),
   conditions: z.string().optional(),
@@ -34,9 +36,12 @@ export type SpendEntry = Readonly<z.output<typeof entrySchema>>;
 interface SpendAccount {
   readonly rule: string;
   /**
-   * The asset: either `BTC`, or the chain followed by its native coin or by a token's address. The address is
-   * used so that a token keeps its totals if its symbol changes. For fees, the value is `BTC` or the chain,
-   * followed by {@link FEES}.
+   * Identifies what is counted:
+   *
+   * - For an amount of bitcoin: the symbol, such as `BTC`.
+   * - For other amounts: the chain, followed by its native coin or by a token's address. The address is used
+   *   so that a token keeps its totals if its symbol changes.
+   * - For fees: the Bitcoin symbol or the chain, followed by {@link FEES}.
    */
   readonly asset: string;
   /** A hash of all fields of the rule except its name. It is used to detect that a rule has been renamed. */
@@ -48,15 +53,18 @@ const FEES = ' (fees)';
 
 const sumIn = ({ asset }: SpendEntry): TotalName => (asset?.endsWith(FEES) ? 'fee' : 'amount');
 
-/** Returns the rules that can have a total of this type (amount or fee), indexed by name. */
+/**
+ * Returns a {@link SpendAccount} for each rule that can have a total of the type `sum` (amount or fee). The
+ * map is indexed by rule name.
+ */
 export const accountsOf = memoized(
   ({ rules, tokens }: ApprovalPolicy, sum: TotalName): ReadonlyMap<string, SpendAccount> => {
     const assetOf = ({ chain, asset = '' }: Omit<Rule, 'name'>): string => {
       if (sum === 'fee') return `${chain ?? asset}${FEES}`;
       if (chain === undefined) return asset;
       const token = tokens.find((each) => each.chain === chain && each.symbol === asset);
-      // The native coin of a chain that the policy lists is always called `coin` here, so that it also keeps
-      // its totals if its symbol changes.
+      // `coinOf` knows only the built-in chains here. For a chain that the policy adds, use the fixed word
+      // `coin`, so that the coin keeps its totals if the policy changes its symbol.
       return `${chain} ${token?.address.toLowerCase() ?? coinOf(chain) ?? 'coin'}`;
     };
     const describe = ({ name, ...conditions }: Rule): SpendAccount => ({
@@ -87,8 +95,9 @@ function hasRule(entry: SpendEntry, policy: ApprovalPolicy): boolean {
   if (entry.asset === undefined) return true;
   if (titled.asset !== entry.asset) return false;
   const isSame = ({ conditions }: SpendAccount): boolean => conditions === entry.conditions;
-  // If the conditions differ, the rule was edited and keeps its entries. The exception is when another rule
-  // has the old conditions: then the original rule was renamed.
+  // If the conditions have changed, the rule was normally just edited, and it keeps its entries. But if
+  // another rule has the old conditions, the original rule was renamed, and a different rule has taken its
+  // name.
   return isSame(titled) || ![...accounts.values()].some(isSame);
 }
 
@@ -96,7 +105,8 @@ const unitsIn = memoized(({ amount }: SpendEntry): bigint => unitsOf(amount));
 
 /**
  * Returns the spend total of a rule. An entry counts for the rule that created it. If that rule was removed
- * or renamed, the entry counts for every rule that may be about the same asset.
+ * or renamed, the entry counts for every rule with the same asset. An entry without `asset` is treated as
+ * matching every asset.
  */
 export function spentIn(
   entries: readonly SpendEntry[],

@@ -1,7 +1,14 @@
 /**
- * The spend totals that enforce daily limits, stored in `spending.json`. An amount is reserved in memory
- * while its session runs. It is written to the file at the gate, before the `signing` record and before this
- * party's partial signature is sent.
+ * The *spend totals* enforce the daily limits of approval rules. They are the amounts and fees that this
+ * party has signed under each rule in the last 24 hours. They are stored in `spending.json`.
+ *
+ * When a signing session starts, its amount is only reserved in memory. The amount is written to the file at
+ * the *gate*, the last check before this party signs. After that, the audit log gets a `signing` record, and
+ * only then is the partial signature sent.
+ *
+ * Transactions that use the same nonce or input replace each other. Such a *group of replacements* counts
+ * only once (see replacements.ts). The groups are stored in the *journal*, the daemon's key-value store on
+ * disk.
  */
 import { z } from 'zod';
 import { DIGITS, decimal, sumOf, unitsOf } from '../content/amount.js';
@@ -47,23 +54,23 @@ const VERSION = 4;
 const SLOT_MILLIS = 10 * 60 * 1000;
 
 /**
- * If an entry's slot ends further in the future than this, the clock was wrong when the entry was created, or
- * is wrong at present.
+ * An entry counts as lying in the future if its slot ends more than this long after the present time. Either
+ * the clock was wrong when the entry was created, or the clock is wrong at present.
  */
 const AHEAD_MILLIS = 60 * 60 * 1000;
 /** Totals are computed as of the beginning of each minute, and cached for that minute. */
 const CACHE_MILLIS = 60 * 1000;
 
 /**
- * An entry of this party. If the entry was found to lie in the future, `noticed` is the time of that
- * discovery.
+ * An entry of this party's own totals. If {@link Spending.followClock} has found that the entry lies in the
+ * future, `noticed` is the time of that discovery.
  */
 const ownEntrySchema = entrySchema.extend({ noticed: z.int().optional() });
 type OwnSpendEntry = Readonly<z.output<typeof ownEntrySchema>>;
 
 /**
- * These two schemas record what one request has added to the totals: either an amount in an entry, or a
- * member of a group of replacements.
+ * These two schemas record what one request (`id`) has added to the totals, so that it can be removed again.
+ * The request has added either an amount to an entry, or a member to a group of replacements.
  */
 const additionSchema = entrySchema.extend({ id: z.string() });
 const membershipSchema = z.strictObject({ id: z.string(), group: z.string(), member: z.string() });
@@ -74,7 +81,9 @@ export const spendingSchema = z.strictObject({
   version: z.literal(VERSION),
   entries: z.array(ownEntrySchema),
   /**
-   * The additions to `entries` whose `signing` record was not yet in the audit log when the file was written.
+   * The additions whose requests had no `signing` record in the audit log yet when this file was written.
+   * After a crash, the constructor of {@link Spending} removes the additions whose requests were never
+   * signed.
    */
   unrecorded: z.array(z.union([membershipSchema, additionSchema])),
   /** The groups of replacements that may not have been synced to the journal yet. */
@@ -93,7 +102,10 @@ const firstSchema = z.strictObject({
 
 /** A handle for amounts that have been added to the spend totals. */
 export interface CountedSpend {
-  /** Call this once the `signing` records of the requests and the journal have been synced to disk. */
+  /**
+   * Call this once two things have been synced to disk: the `signing` records of the requests, and the
+   * journal.
+   */
   readonly recorded: () => void;
   /**
    * Removes the amounts from the totals again, for use when no partial signature was sent. The amounts of
@@ -115,9 +127,11 @@ interface SpendPlan extends SpendChanges {
 }
 
 /**
- * Whether an entry counts at `time`. Normally it counts until a day after `until`. For an entry that was
- * found in the future, it is unknown which clock was right, so it counts for a day from `noticed`, and again
- * for a day from `until`.
+ * Whether an entry counts at `time`. Normally it counts until a day after `until`.
+ *
+ * If the entry was found to lie in the future, the clock was wrong either at its creation (`until`) or at
+ * that discovery (`noticed`). It is unknown which. To be safe, the entry counts for a day from `noticed`, and
+ * again for a day from `until`.
  */
 const countsAt = ({ until, noticed }: OwnSpendEntry, time: number): boolean =>
   time < until + DAY_MILLIS &&
@@ -140,8 +154,9 @@ export class Spending {
   /** The amounts that are reserved by running sessions which have not reached the gate yet. */
   readonly #reserved = new Set<readonly SpendEntry[]>();
   /**
-   * These two fields are used after the state folder was lost. `#inherited` holds the entries that peers have
-   * reported. Until the time `#unknownUntil`, all limits count as used up.
+   * These two fields are used while this party recovers from the loss of its state folder, which held its own
+   * totals. `#inherited` holds the entries that peers have reported instead. Until the time `#unknownUntil`,
+   * all limits count as used up, because some reports are still missing.
    */
   #inherited: readonly SpendEntry[] = [];
   #unknownUntil = 0;
@@ -149,9 +164,9 @@ export class Spending {
   /**
    * Loads the spend totals. Throws `FILE` if the file in the state folder cannot be read.
    *
-   * `isUnsigned` returns true if a request is open in the audit log and has no `signing` record. No partial
-   * signature was sent for such a request, so its amount is taken back. It is counted again if the request is
-   * signed later.
+   * `isUnsigned` returns true if the audit log shows that a request has not ended and has no `signing`
+   * record. No partial signature was sent for such a request, so its amount is removed from the totals. The
+   * amount is counted again if the request is signed later.
    */
   constructor(
     folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>,
@@ -218,8 +233,8 @@ export class Spending {
   }
 
   /**
-   * Counts the `entries` that peers have reported, in addition to this party's own. Until the time
-   * `unknownUntil`, every limit counts as used up.
+   * After the loss of the state folder, adds the `entries` that peers have reported to this party's own
+   * entries. Until the time `unknownUntil`, every limit counts as used up.
    */
   inherit(entries: readonly SpendEntry[], unknownUntil: number): void {
     this.#inherited = entries;
@@ -228,8 +243,10 @@ export class Spending {
   }
 
   /**
-   * Returns this party's own entries that still count, to be sent to a recovering peer. If there are more
-   * than `most`, the entries of each rule are merged into one.
+   * Returns this party's own entries, for a peer that has lost its state folder. Only entries that still
+   * count at the time `agreed` are included. `agreed` can be earlier than `now` while the peers have not
+   * confirmed this party's clock. If there are more than `most` entries, the entries of each rule are merged
+   * into one.
    */
   recent(now: Date, most: number, agreed = now.getTime()): readonly SpendEntry[] {
     const time = now.getTime();
@@ -256,9 +273,12 @@ export class Spending {
   }
 
   /**
-   * Adds amounts to the totals, and writes them durably. Also drops the entries that have expired both at
-   * `now` and at the time `settled`. Throws `FILE` if the file cannot be written; in that case the caller
-   * must not sign.
+   * Adds amounts to the totals, and writes them durably. Throws `FILE` if the file cannot be written; in that
+   * case the caller must not sign.
+   *
+   * It also drops old entries, but only those that have expired both at `now` and at `settled`. `settled` is
+   * a cautious time that does not follow a recent jump of the clock. A clock that wrongly jumps ahead
+   * therefore deletes no entries.
    */
   count(
     policy: ApprovalPolicy,
@@ -288,9 +308,9 @@ export class Spending {
   }
 
   /**
-   * Marks entries that lie in the future, so that they count for a day from `time`. Otherwise an entry that
-   * was created with a wrong clock could block a limit for weeks. Also drops marked entries that have
-   * expired.
+   * Sets `noticed` to `time` in the entries that lie in the future, so that they count for a day from `time`.
+   * Otherwise an entry that was created with a wrong clock could use up a limit for weeks. Also drops the
+   * entries with `noticed` that count neither at `time` nor at `settled` (see {@link count}).
    */
   followClock(time: number, settled = 0): void {
     const isNew = ({ until, noticed }: OwnSpendEntry): boolean =>
@@ -353,8 +373,8 @@ export class Spending {
   }
 
   /**
-   * Returns by how much these amounts would raise each total. For a replacement, this can be less than its
-   * amount.
+   * Returns by how much these amounts would raise each total. A transaction that replaces another raises a
+   * total only by as much as it exceeds the largest amount in its group.
    */
   #excessOf(policy: ApprovalPolicy, counts: readonly RequestSpendCount[], now: Date): readonly SpendEntry[] {
     const { added, removed } = this.#plan(policy, counts, now);
@@ -382,8 +402,8 @@ export class Spending {
   }
 
   /**
-   * Writes the file, and ignores a failure. Use this only for changes that lower the totals, where a failed
-   * write is on the safe side.
+   * Writes the file, and ignores a failure. Use this only for changes that lower the totals. If such a write
+   * fails, the totals stay too high, so no limit can be exceeded.
    */
   #tryToWrite(entries: readonly OwnSpendEntry[], groups: readonly ReplacementGroup[]): void {
     try {

@@ -1,4 +1,8 @@
-/** The conditions on SSH certificates. */
+/**
+ * The conditions that an approval rule can put on SSH certificates. In each condition, `refusals` yields the
+ * reasons why a request fails the condition. `covers` says whether one rule's value (`wide`) allows
+ * everything that another rule's value (`narrow`) allows.
+ */
 import { z } from 'zod';
 import { rule as fault } from '../config/json-file.js';
 import { USUAL_CRITICAL_OPTIONS, USUAL_EXTENSIONS } from '../content/ssh/options.js';
@@ -10,8 +14,9 @@ import { isInNetworks, isNetwork } from './networks.js';
 const KIND = 'ssh-certificate';
 
 /**
- * Whether a rule may have been written for X.509, JWTs or typed data, by authors who did not think of SSH.
- * Such a rule must not match SSH certificates.
+ * Whether a rule has `names`, `days` or `type`, but neither `kind` nor a field that is specific to SSH. The
+ * authors of such a rule probably meant X.509, JWTs or EIP-712 typed data, and did not think of SSH. The rule
+ * must therefore not match SSH certificates.
  */
 const isForOtherMessageTypes = (rule: RelatedRuleFields): boolean =>
   (rule.names ?? rule.days ?? rule.type) !== undefined &&
@@ -103,8 +108,8 @@ export const SSH_CONDITIONS = {
           const had = new Set(criticalOptions.flatMap((option) => asOption.forms(option)));
           const lacking = wanted.find((option) => !had.has(option));
           if (lacking !== undefined) yield `the critical option ${shown(lacking)} is missing`;
-          // Any unusual option must be named in the rule, because ecdsa-mpc cannot know what it makes a
-          // server do.
+          // The rule must name every critical option that is not in `USUAL_CRITICAL_OPTIONS`, because
+          // ecdsa-mpc cannot know what such an option makes a server do.
           const named = new Set([...USUAL_CRITICAL_OPTIONS, ...wanted.map(nameOf)]);
           const other = criticalOptions.map(nameOf).find((name) => !named.has(name));
           if (other !== undefined) yield `the rule does not name the critical option ${shown(other)}`;

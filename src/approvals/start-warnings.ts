@@ -1,6 +1,7 @@
 /**
- * The warnings that a daemon also logs for the policy in force. They cover rules that allow less than they
- * did in version 0.3, and limits that may not be effective.
+ * Warnings about approval rules that a daemon logs when it loads its approval policy. warnings.ts includes
+ * them in the full set of warnings. They cover rules that allow less than they did in version 0.3, and limits
+ * that may not be effective.
  */
 import { coinOf, tokenAt } from '../content/ethereum/assets.js';
 import { FACTORY } from '../content/ethereum/deployment.js';
@@ -42,14 +43,17 @@ function* ofRule(rule: Rule, policy: ApprovalPolicy): Generator<string> {
 }
 
 /**
- * Whether calls of this function have a known asset, either from their entry or because the function is built
- * in. Also true for a wrapper function, which needs no asset.
+ * Whether the decoder knows which asset a call of this function moves. Either the function's entry in the
+ * policy's `contracts` names the asset, or the decoder has built-in support for the function. Also true for a
+ * function that only wraps other calls, because such a function needs no asset.
  */
 function hasAsset({ name, listed, contract }: ListedContractFunction, context: ApprovalPolicy): boolean {
   const { chain, address } = contract;
   if (listed.asset !== undefined || WRAPPERS.has(signatureOf(listed).selector)) return true;
   const token = tokenAt(context.tokens, chain, address);
   if (token !== undefined && BASIC_FUNCTIONS.includes(name)) return true;
+  // A wrapped coin, such as `WETH`, `WETH9` or `Wrapped Ether`, has built-in `deposit` and `withdraw`
+  // functions.
   const wrapped = /^W(?:RAPPED )?(.+?)9?$/.exec((token?.symbol ?? contract.name).toUpperCase())?.[1] ?? '';
   return /^(deposit|withdraw)$/.test(name) && [coinOf(chain, context), 'ETHER', 'MATIC'].includes(wrapped);
 }

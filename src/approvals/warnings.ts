@@ -17,8 +17,8 @@ import { titled, word } from './wording.js';
 export const NO_APPROVERS = 'people is empty: nobody can approve anything';
 
 /**
- * Yields the warnings for a policy, as sentences without full stops. This function is fast enough to run on
- * any policy that a peer proposes.
+ * Yields the warnings for a policy, as sentences without full stops. This function is fast even for a very
+ * large policy, so it is safe to run on any policy that a peer proposes.
  */
 export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
   const hasApprovers = policy.people.size > 0;
@@ -28,7 +28,8 @@ export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
   const people = new Map(policy.rules.map((rule) => [rule, new Set(approversOf(rule, policy))]));
   for (const rule of policy.rules) {
     const warnings = [
-      // The first policy has no approvers and no recipients yet, so do not warn that its rules cannot be met.
+      // The first draft of a policy has no approvers and no recipients yet. Do not warn that its rules cannot
+      // be met, unless a rule needs no approvers.
       ...(hasApprovers || rule.approvals === 0 ? warningsOfUnmet(rule, policy) : []),
       ...warningsOfPayments(rule, policy),
       ...warningsOfCalls(rule, policy),
@@ -80,8 +81,9 @@ function* warningsOfUnmet(rule: Rule, policy: ApprovalPolicy): Generator<string>
 }
 
 /**
- * Whether a message under the rule can incur a fee. The only typed data with a fee is a user operation at a
- * listed EntryPoint.
+ * Whether a message that matches the rule can have a fee. EIP-712 typed data has no fee, with one exception:
+ * an ERC-4337 user operation. A user operation can match only if the policy's `contracts` list an EntryPoint
+ * contract.
  */
 function hasFees(
   { function: called, type, kind, allow }: Rule,
@@ -118,8 +120,9 @@ function* warningsOfPayments(rule: Rule, policy: ApprovalPolicy): Generator<stri
 const IMAGE_SIGNATURE = 'https://sigstore.dev/cosign/sign/v1';
 
 /**
- * Warns if a rule for attestations can be used to sign container images. `cosign verify` checks only the key
- * and the digest of an attestation, and ignores its type and names.
+ * Warns if a rule for attestations (`dsse`) can be misused to sign container images. `cosign verify` accepts
+ * any attestation as the signature of an image: it checks only the key and the digest, and ignores the
+ * attestation's type and names.
  */
 function* warningsOfAttestations(rule: Rule, policy: ApprovalPolicy): Generator<string> {
   const signsImages = ({ kind, type, names }: Rule): boolean =>
@@ -159,7 +162,8 @@ function* warningsOfSsh({
 
 function* warningsOfPatterns(rule: Rule, { lists }: ApprovalPolicy): Generator<string> {
   for (const field of ['names', 'host', 'claimedHost', 'domain'] as const) {
-    // If `wildcards` is set, the author may want a certificate for exactly that string.
+    // If `wildcards` is set, a name such as `web*.example.com` may be intended: the author may want a
+    // certificate for exactly that wildcard.
     if (field === 'names' && rule.wildcards) continue;
     const text = itemsOf(rule[field] ?? [], lists).find(hasLiteralAsterisk);
     if (text !== undefined)
@@ -179,7 +183,10 @@ function* warningsWithoutApprovers(rule: Rule): Generator<string> {
     yield 'has no limit, and needs no human approval';
 }
 
-/** Returns the rules for `sign` that need more approvers and may apply to the same key, strictest first. */
+/**
+ * Returns the rules for `sign` that need more approvers than the given rule, and may apply to the same key.
+ * The strictest rule comes first.
+ */
 function stricterThan({ key, approvals }: Rule, { rules }: ApprovalPolicy): readonly Rule[] {
   const keys = key && new Set(key);
   return rules
@@ -207,8 +214,8 @@ function* warningsOfOneConsole(rule: Rule): Generator<string> {
 }
 
 /**
- * Whether two `key` conditions may refer to the same key. The policy does not say which name belongs to an
- * id, so any name may match any id.
+ * Whether the `key` fields of two rules may refer to the same key. A rule can give a key by its name or by
+ * its id. The policy does not say which name belongs to which id, so any name may match any id.
  */
 function mayShareKey(some: ReadonlySet<string>, others: readonly string[]): boolean {
   const forms = (keys: Iterable<string>): ReadonlySet<boolean> => new Set(Array.from(keys, isKeyName));
@@ -217,8 +224,8 @@ function mayShareKey(some: ReadonlySet<string>, others: readonly string[]): bool
 }
 
 /**
- * Whether a rule restricts what may be signed. Restricting only the recipients is not enough, because
- * anything could be sent to them.
+ * Whether a rule restricts what may be signed. Restricting only the recipients (`to`) or the payer
+ * (`account`) is not enough, because any asset and amount could still be sent.
  */
 const hasContent = (rule: Rule): boolean =>
   (rule.kind ?? rule.codeHash) !== undefined ||

@@ -18,8 +18,8 @@ export const joined = (texts: readonly string[], last: 'and' | 'or' = 'and'): st
   texts.length < 2 ? texts.join('') : `${texts.slice(0, -1).join(', ')} ${last} ${texts.at(-1)}`;
 
 /**
- * Joins the first few strings, and gives only the number of the others. Use this only where the full list is
- * also shown elsewhere.
+ * Like {@link joined}, but shortens a long list, as in `ann, bea and 7 others`. Use this only where the full
+ * list is also shown elsewhere.
  */
 export const some = (texts: readonly string[], most = 8): string =>
   joined(texts.length > most ? [...texts.slice(0, most - 1), `${texts.length - most + 1} others`] : texts);

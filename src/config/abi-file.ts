@@ -7,7 +7,10 @@ import { MpcError } from '../core/errors.js';
 import { invalidFileError, parseJson, show } from './json-file.js';
 
 export interface AbiDeclarations {
-  /** The declarations of the functions that change state, in the format of the `contracts` list. */
+  /**
+   * The Solidity declarations of the functions that change state. They can be copied into the `contracts`
+   * list of cluster.json or the approval policy.
+   */
   readonly functions: readonly string[];
   /** Remarks about the file, to be shown to the user. */
   readonly remarks: readonly string[];
@@ -45,7 +48,9 @@ export function declarationsIn(json: unknown, shown: string): AbiDeclarations {
   return { functions: [...functions.values()], remarks };
 }
 
-/** The maximum number of objects and JSON strings in which an ABI may be nested. */
+/**
+ * Tools wrap an ABI in objects and in JSON strings. This is the maximum number of such layers around the ABI.
+ */
 const MAX_WRAPPERS = 5;
 
 function abiIn(json: unknown, shown: string): readonly unknown[] {
@@ -57,7 +62,7 @@ function abiIn(json: unknown, shown: string): readonly unknown[] {
     });
   let value = json;
   for (let step = 0; step <= MAX_WRAPPERS; step += 1) {
-    // Etherscan's `getsourcecode` returns a list that contains one contract.
+    // Etherscan's `getsourcecode` API returns a list with one contract, so look at the first item of a list.
     const { abi, ABI, result, output } = fieldsOf(Array.isArray(value) ? value[0] : value);
     const inner = abi ?? ABI ?? result ?? output;
     if (inner !== undefined) value = inner;
@@ -90,8 +95,8 @@ function declarationOf(item: unknown): string {
 }
 
 /**
- * Validates a name or type that goes into a declaration. The file is untrusted, so a value must not be able
- * to inject further syntax.
+ * Validates a name or type before it is put into a Solidity declaration. The file is untrusted. Without this
+ * check, a name with commas or brackets could add parameters to the declaration.
  */
 function word(value: unknown, form: RegExp): string {
   if (typeof value === 'string' && form.test(value)) return value;

@@ -1,6 +1,6 @@
 /**
- * The catalog: the tokens, chains, contracts and wallets that the message decoders know. Both cluster.json
- * and the approval policy have these fields.
+ * The *catalog* is the set of tokens, chains, contracts and wallets that users list, so that the daemon can
+ * decode messages about them. Both cluster.json and the approval policy have these four fields.
  */
 
 import type { z } from 'zod';
@@ -42,8 +42,9 @@ export function catalogFieldsAt([field, , part]: readonly PropertyKey[]): string
 }
 
 /**
- * Yields the problems of a catalog that its schemas cannot detect. Token checksums are checked separately,
- * because an approval policy in force may have wrong ones.
+ * Yields the problems of a catalog that its schemas cannot detect. The checksums of token addresses are not
+ * checked here, but by `tokenProblems`. An approval policy that is already in force may have wrong checksums,
+ * and must still load.
  */
 export function* catalogProblems(catalog: Catalog): Generator<ConfigProblem> {
   for (const field of ['chains', 'contracts', 'wallets'] as const)

@@ -1,4 +1,7 @@
-/** The list of chains that an organisation adds to the built-in ones. */
+/**
+ * The list `chains` in cluster.json and in the approval policy. It adds Ethereum-like chains to the built-in
+ * ones.
+ */
 
 import { z } from 'zod';
 import type { Catalog, ChainId } from '../content/catalog.js';
@@ -9,8 +12,10 @@ import { type ConfigProblem, rule, show } from './json-file.js';
 import { symbolSchema } from './token-list.js';
 
 /**
- * The schema for the name of a chain or contract. The name is shown without quotes, so its brackets must be
- * balanced. ASCII names are exempt, because a policy in force may contain such a name with any brackets.
+ * The schema for the name of a chain or contract. Approvers see the name without quotes, so an unmatched
+ * bracket could make a part of the name look like the text around it. Brackets must therefore come in pairs.
+ * ASCII names are exempt, because an approval policy that is already in force may contain such a name, and
+ * must still load.
  */
 export const nameSchema = z
   .string()
@@ -31,8 +36,9 @@ export const chainSchema = z.strictObject({
 export const chainList = z.array(chainSchema);
 
 /**
- * Checks the listed chains. Rules and approvers identify an asset by its symbol, so a chain must not redefine
- * a built-in coin, and no symbol may have two meanings on one chain.
+ * Checks the listed chains. Rules and approvers identify an asset by its symbol, so no symbol may have two
+ * meanings on one chain. An entry must not change the coin of a built-in chain, and a token must not have the
+ * symbol of its chain's coin.
  */
 export function* chainProblems({
   chains,

@@ -49,7 +49,10 @@ export interface ClusterParty {
   readonly certPath: string;
   /** The path of the party's private TLS key. Each machine needs only the key of its own party. */
   readonly keyPath: string;
-  /** SHA-256 of the party's certificate (DER), 64 lower-case hex digits. Pins the certificate. */
+  /**
+   * The SHA-256 hash of the party's certificate (DER), as 64 lower-case hex digits. If it is set, only this
+   * certificate is accepted for the party.
+   */
   readonly fingerprint?: string | undefined;
 }
 
@@ -67,8 +70,8 @@ export interface ClusterConfig extends Catalog {
   /** Whether the file specifies a signing policy. */
   readonly policyGiven: boolean;
   /**
-   * The labels that the lists of the approval policy give to addresses. Set only if the approval policy
-   * decides on requests.
+   * Maps addresses to the labels that approvers see next to them. The labels come from the lists in the
+   * approval policy, not from the cluster file. Set only if the approval policy decides on requests.
    */
   readonly names?: ReadonlyMap<string, string> | undefined;
   /**
@@ -76,8 +79,8 @@ export interface ClusterConfig extends Catalog {
    */
   readonly payees?: ReadonlySet<string> | undefined;
   /**
-   * `knownHostsPath` is the absolute path of the list of SSH servers. `hosts` maps the fingerprints of their
-   * host keys to their names.
+   * `knownHostsPath` is the absolute path of a `known_hosts` file, which lists SSH servers. `hosts` maps the
+   * fingerprint of each host key in that file to the names of its servers.
    */
   readonly knownHostsPath?: string | undefined;
   readonly hosts: ReadonlyMap<string, string>;
@@ -243,7 +246,10 @@ function duplicate(values: readonly (readonly [string, string])[]): ConfigProble
   return undefined;
 }
 
-/** Finds values that two parties share, and a host that is another party's name. */
+/**
+ * Finds a name, address or file path that is used twice. Also finds a party whose host is the name of another
+ * party.
+ */
 function crossCheck(file: z.output<typeof clusterSchema>): ConfigProblem | undefined {
   const parties = file.parties.map((party, index) => ({ ...party, field: `parties[${index}]` }));
   const repeated =
@@ -257,8 +263,8 @@ function crossCheck(file: z.output<typeof clusterSchema>): ConfigProblem | undef
       ]),
     ]);
   if (repeated !== undefined) return repeated;
-  // A party's certificate also names its host. If the host were another party's name, the certificate would
-  // name two parties.
+  // A party's certificate contains both the party's name and its host. If the host were another party's name,
+  // the certificate would name two parties.
   for (const party of parties)
     if (parties.some((other) => other !== party && other.name === party.address.host))
       return {
@@ -332,9 +338,9 @@ export const partiesOf = ({ parties }: Pick<ClusterConfig, 'parties'>): readonly
   parties.map(({ name }) => name);
 
 /**
- * Throws `FILE` if another user can change the cluster file, the CA's certificate, the list of known hosts,
- * or the certificate or key of the party `self`. These files determine who can ask the party's daemon to
- * sign.
+ * Throws `FILE` if another system user can change one of the files that determine who can ask the daemon to
+ * sign. These are the cluster file, the CA's certificate, the `known_hosts` file, and the certificate and TLS
+ * key of the party `self`.
  */
 export function checkClusterUnalterable(cluster: ClusterConfig, self: PartyName): void {
   const { certPath, keyPath } = clusterParty(cluster, self);

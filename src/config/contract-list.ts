@@ -1,4 +1,7 @@
-/** The list of contracts that an organisation uses, each with the functions whose calls can be decoded. */
+/**
+ * The list `contracts` in cluster.json and in the approval policy. For each contract, it declares the
+ * functions whose calls can be decoded.
+ */
 
 import { z } from 'zod';
 import type { Catalog, Contract } from '../content/catalog.js';
@@ -47,7 +50,8 @@ export const contractList = z.array(contractSchema);
 
 /**
  * Checks the listed contracts. A contract is looked up by chain and address, so it must be listed only once.
- * Its name must not imitate the symbol of a token at another address.
+ * Its name must not imitate the symbol of a token at another address. `prefix` replaces `contracts[i].`
+ * before the field names in the messages.
  */
 export function* contractProblems(
   catalog: Omit<Catalog, 'wallets'>,

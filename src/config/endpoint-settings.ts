@@ -1,4 +1,7 @@
-/** The settings that enable the endpoints of a daemon: monitor, API, console, ssh-agent and PKCS#11. */
+/**
+ * The settings that enable the endpoints of a daemon: the monitor (health checks and metrics), the API, the
+ * console, the ssh-agent and PKCS#11.
+ */
 
 import { resolve } from 'node:path';
 import { z } from 'zod';

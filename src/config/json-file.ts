@@ -1,5 +1,6 @@
 /**
  * Parses and validates JSON files that users write. Each error is one line that names the field and the fix.
+ * The parameter `shown` is always the name of the file in error messages.
  */
 
 import type { z } from 'zod';
@@ -95,8 +96,8 @@ function valueIn(text: string, shown: string): unknown {
     const message = String(error instanceof Error ? error.message : error).replace(/\s+/g, ' ');
     const position = /at position (\d+)/.exec(message)?.[1];
     const line = position === undefined ? undefined : text.slice(0, Number(position)).split('\n').length;
-    // V8 quotes the text around some errors. Remove that quotation if the file contains a URL, because a URL
-    // may be a secret.
+    // V8's message for some syntax errors quotes a piece of the file. Remove that piece if the file contains
+    // a URL, because a URL may be a secret.
     const reason = text.includes('://') ? message.replace(/(, )?(\.{3})?".*/, '') : message;
     throw new MpcError('CONFIG', `${shown}${line === undefined ? '' : `:${line}`}: not valid JSON`, {
       hint: `correct the syntax (${describeJsonMistake(text) ?? reason})`,
@@ -112,8 +113,8 @@ export const within = (shown: string, { message, hint, cause }: MpcError): MpcEr
   new MpcError('CONFIG', `${shown}: ${message}`, { hint, cause });
 
 /**
- * Validates the JSON of a file against `schema`, and returns its fields. Throws `CONFIG` with the first
- * invalid field.
+ * Validates the JSON of a file against `schema`, and returns the parsed fields. Throws a `CONFIG` error that
+ * describes the first invalid field.
  */
 export function parseFields<T>(schema: z.ZodType<T>, json: unknown, shown: string, words: FileErrorTexts): T {
   const parsed = runSchema(schema, json, shown, words);

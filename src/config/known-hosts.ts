@@ -4,7 +4,10 @@
 import { fingerprintOf } from '../content/ssh/wire.js';
 import { unwrapped } from '../core/saved-text.js';
 
-/** The number of fields in the encoding of each type of public key, including the field for the type. */
+/**
+ * For each type of public key, the number of length-prefixed fields in its binary encoding. The number
+ * includes the first field, which names the type.
+ */
 const FIELDS: ReadonlyMap<string, number> = new Map([
   ['ssh-ed25519', 2],
   ['ssh-rsa', 3],
@@ -15,16 +18,18 @@ const FIELDS: ReadonlyMap<string, number> = new Map([
 ]);
 
 /**
- * The maximum number of lines over which one entry may be wrapped. This is enough for an 8192-bit RSA key in
- * lines of 40 characters.
+ * An entry should be on one line, but a long entry may have been broken into several lines. This is the
+ * maximum number of lines that are joined again. It is enough for an 8192-bit RSA key in lines of 40
+ * characters.
  */
 const MAX_LINES = 40;
 
 /**
- * Maps the fingerprint of each host key, as `ssh-keygen -l` prints it, to the names of its servers. The names
- * of each line are kept as they are written, and those of several lines are joined with spaces. For a
- * certificate authority or a revoked key, the map key starts with the line's marker, as in `@revoked
- * SHA256:…`.
+ * Maps the fingerprint of each host key, as `ssh-keygen -l` prints it, to the names of its servers.
+ *
+ * The comma-separated names of one line are kept as they are written. If several lines have the same host
+ * key, their names are joined with spaces. If a line starts with `@cert-authority` or `@revoked`, the map key
+ * starts with that marker, followed by a space and the fingerprint.
  */
 export function parseKnownHosts(text: string): ReadonlyMap<string, string> {
   const hosts = new Map<string, string>();

@@ -1,6 +1,6 @@
 /**
- * The list of Ethereum nodes in the settings. The URL of a node may contain an API key, so no error message
- * quotes it.
+ * The setting `api.nodes`, which lists the Ethereum nodes that the daemon uses. The URL of a node may contain
+ * an API key, so no error message quotes a URL.
  */
 import { z } from 'zod';
 
@@ -22,8 +22,8 @@ function isNodeUrl(text: unknown): boolean {
 }
 
 /**
- * Finds the problems for which the standard error message would quote a URL, and describes them without the
- * URL.
+ * Finds problems in the list, and describes them without quoting a URL. This runs before the schema, whose
+ * own error messages would quote the URL.
  */
 function problemOf(value: unknown): string | undefined {
   if (!Array.isArray(value)) return 'is not a list';

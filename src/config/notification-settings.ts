@@ -37,7 +37,7 @@ const hasUrl = (value: unknown, depth = 3): boolean =>
 
 /**
  * Throws `CONFIG` if a notification setting contains a URL. This runs before the schema, whose error would
- * quote the URL. The arguments of the `notify` script may contain URLs.
+ * quote the URL. In `notify`, only the path of the script is checked, because its arguments may contain URLs.
  */
 export function refuseInlineUrl(json: unknown, shown: string): void {
   const { notifications, notifyEvents, notify } = Object(json) as Record<string, unknown>;

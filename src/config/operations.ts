@@ -1,7 +1,11 @@
 /**
- * The table of operations, with the properties that settings.json and approvals.json need. The table is here
- * because both files are parsed without loading the code in party/operations. The compiler checks that each
- * operation's implementation agrees with its row.
+ * The table of the operations that a request can ask for, with the properties that settings.json and
+ * approvals.json need. The table is here, and not in party/operations, so that both files can be parsed
+ * without importing that code. The compiler checks that each operation's implementation agrees with its row.
+ *
+ * Two settings are relevant here. `approval` is the *approval mode*, which says who decides on requests: the
+ * operator, an approval hook, the approval policy, or nobody (`"auto"`). `approveAlso` lists risky things
+ * that `"auto"` and approval hooks may approve too.
  */
 import { RISK_FLAG_NAMES, type RiskFlag } from '../content/risk-flags.js';
 
@@ -11,18 +15,25 @@ interface OperationRow {
    */
   readonly needsPerson: boolean;
   /**
-   * Set if the operation has no rules of its own, and the rules of this other operation apply to it. If the
-   * value is `approvals`, approvers decide in every approval mode. Otherwise the operation is a batch
-   * operation that consists of requests for the other operation.
+   * Set if the approval policy has no rules for this operation. The value is another operation, whose rules
+   * apply instead.
+   *
+   * - `approvals` is the operation that changes the approval policy. With this value, approvers decide in
+   *   every approval mode.
+   * - With the other values, this operation is a *batch operation*: it runs the other operation on many keys.
    */
   readonly judgedAs?: 'approvals' | 'refresh' | 'reshare';
   /** Whether a rule for the operation can name a key. */
   readonly hasKey: boolean;
-  /** The effect of a request on the name of its key. */
+  /**
+   * What the operation does to the name of its key. The name stays (`kept`), is given by the request (`set`),
+   * or becomes available to other keys (`freed`). With `set at new holders`, the request tells the existing
+   * name to parties that get their first share.
+   */
   readonly keyName: 'kept' | 'set' | 'set at new holders' | 'freed';
   /**
-   * The rule for the operation in the first draft of approvals.json, or `null` if the draft has no general
-   * rule for it.
+   * The default rule for this operation in a new approvals.json. It is `null` if there is no default rule
+   * that covers the whole operation.
    */
   readonly draft: { readonly name: string; readonly approvals: number } | null;
   /**
@@ -31,8 +42,9 @@ interface OperationRow {
    */
   readonly unseen: string | null;
   /**
-   * How the approvers of this operation can bypass the approvers of a key's signatures. It completes the
-   * sentence "they can …". The value is `null` if they cannot.
+   * The text of a warning for a rule that needs fewer approvers than a rule for signing. It says how these
+   * fewer approvers could use the operation to bypass the rule for signing, and completes the sentence "they
+   * can …". The value is `null` if they cannot.
    */
   readonly bypass: string | null;
 }
@@ -44,8 +56,8 @@ const ROWS = {
     needsPerson: false,
     hasKey: true,
     keyName: 'kept',
-    // The draft has several rules for specific message types instead, because a general rule would defeat
-    // their limits.
+    // A new approvals.json has several rules for specific message types instead. A rule that allows every
+    // message would defeat the limits of those rules.
     draft: null,
     // The warnings for `sign` depend on the conditions of the rule.
     unseen: null,
@@ -54,7 +66,8 @@ const ROWS = {
   keygen: {
     needsPerson: false,
     hasKey: false,
-    // A new key has no previous name to lose, and a pending key keeps its name when it is completed.
+    // The name is never changed: a new key has no previous name to lose. If the request completes a key whose
+    // creation was interrupted, that key keeps its name.
     keyName: 'kept',
     draft: { name: 'new keys', approvals: 2 },
     unseen: null,
@@ -150,8 +163,12 @@ export const RULE_OPERATIONS = OPERATION_NAMES.filter(
 );
 
 /**
- * A value of `approveAlso`: raw digests, whole batch operations, a risk flag, or an operation that needs
- * human approval by default.
+ * A value in the setting `approveAlso`. It allows one of these:
+ *
+ * - `digests`: raw (blind) signing of a hash.
+ * - `lots`: deciding on a whole batch operation at once.
+ * - A risk flag: high-risk messages that have this flag.
+ * - An operation whose row has `needsPerson`.
  */
 export type ApproveAlsoValue =
   | 'digests'

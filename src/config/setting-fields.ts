@@ -6,7 +6,8 @@ import { MAX_DURATION_MILLIS, MAX_PERIOD_DAYS, parseDuration, parsePeriod } from
 import { rule } from './json-file.js';
 
 /**
- * The output type of a schema that a function builds for a given folder. Paths in the output are absolute.
+ * The parsed type of a schema that contains paths. `F` is the function that builds the schema for a given
+ * folder. The parsed paths are absolute, because they are resolved against that folder.
  */
 export type SchemaOutput<F extends (folder: string) => z.ZodType> = Readonly<z.output<ReturnType<F>>>;
 

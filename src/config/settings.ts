@@ -54,8 +54,12 @@ export type Settings = ReturnType<typeof settingsOf> & {
 };
 
 /**
- * The approval mode, which says who decides on requests: the operator (`manual`), nobody (`auto`), an
- * approval hook, or the approval policy. Only the approval policy also decides on this party's own requests.
+ * The approval mode, which says who decides on the requests of other parties:
+ *
+ * - `manual`: the operator.
+ * - `auto`: nobody; the daemon approves automatically.
+ * - `command`: an approval hook.
+ * - `policy`: the approval policy. Only in this mode are this party's own requests checked too.
  */
 export type ApprovalMode = Readonly<z.output<typeof approvalModeField>> | ApprovalCommand;
 export type ApprovalCommand = SchemaOutput<typeof commandSchema>;
@@ -80,8 +84,8 @@ export interface SettingsSource {
   /** The file that `--settings` names. Default: `settings.json` in the state folder, if there is one. */
   readonly file?: string | undefined;
   /**
-   * True to skip the check of the recovery key in `backup.to`, because the caller replaces that file or does
-   * not use it.
+   * True to skip the check of the file `backup.to`, which holds the public recovery key. Set this if the
+   * caller is about to replace that file, or does not use it.
    */
   readonly replacesRecoveryKey?: boolean;
 }
@@ -90,7 +94,7 @@ export const SETTINGS_FILE = 'settings.json';
 export const CONTROL_SOCKET = 'control.sock';
 const MAX_PRESIGNATURES = 1024;
 const MAX_ARGUMENTS = 64;
-/** The time limit for the `notify` script. */
+/** The time limit for the script in the setting `notify`. */
 const NOTIFY_MILLIS = 30_000;
 
 const approvalModeField = z
@@ -134,8 +138,8 @@ const backupSchema = (folder: string) =>
   });
 
 /**
- * Returns the schema of a settings file in `folder`. If the file's `approval` is an object,
- * {@link commandSchema} is used for that field instead.
+ * Returns the schema of a settings file in `folder`. This schema accepts only a string as `approval`. If the
+ * file has an object there, {@link settingsOf} replaces the schema of that field with {@link commandSchema}.
  */
 export const settingsSchema = (folder: string) =>
   z.strictObject({
@@ -273,8 +277,11 @@ function hasApprovalHook(json: unknown): boolean {
 
 /**
  * Loads the settings of a party. Returns the defaults if no file was named and the default file does not
- * exist. Paths in the file are relative to its folder. Throws `CONFIG` with one line that names the field and
- * the fix, or `FILE` if the file cannot be read or other users can change it.
+ * exist. Paths in the file are relative to its folder. If `only` is given, all other fields of the file are
+ * ignored.
+ *
+ * Throws `CONFIG` with one line that names the field and the fix. Throws `FILE` if the file cannot be read or
+ * other users can change it.
  */
 export function loadSettings(
   { stateFolder, file, replacesRecoveryKey }: SettingsSource,
@@ -310,8 +317,8 @@ const minuteWarnings = (json: Record<string, unknown>): string[] =>
   });
 
 /**
- * Loads a single setting, for a command that needs no other. This works even if other fields are invalid or
- * the executables that they name are missing.
+ * Loads a single setting, for a command that needs no other settings. This works even if other settings are
+ * invalid, or name executables that are missing.
  */
 export const loadSetting = <F extends 'control' | 'backup' | 'approval' | 'notifications'>(
   source: SettingsSource,
@@ -381,9 +388,9 @@ function checkNamedProgram(program: UserProgram, shown: string): void {
 }
 
 /**
- * Throws `FILE` unless the executable can be run and no other user can change it. Each argument that is a
- * file, such as a script for an interpreter, must also be protected from other users. The executable itself
- * must check any other files that it reads.
+ * Throws `FILE` if the executable cannot be run, or if another user can change it. The second check also
+ * applies to each argument that names a file, such as a script for an interpreter. If the executable reads
+ * any other files, it must check them itself.
  */
 export function checkUserProgram({ program, args, folder }: UserProgram): void {
   checkUnalterable(program);

@@ -1,7 +1,8 @@
 /**
- * The list of tokens that an organisation uses. A token is looked up by chain and address, and is shown by
- * its symbol, so both must be unique on a chain. A token must not have the symbol of the chain's native coin,
- * because a rule or an approver would mistake the token for the coin.
+ * The list `tokens` in cluster.json and in the approval policy. A token is looked up by chain and address,
+ * and is shown by its symbol. So both the address and the symbol must be unique on a chain. A token must not
+ * have the symbol of the chain's native coin, because a rule or an approver would mistake the token for the
+ * coin.
  */
 
 import { z } from 'zod';
@@ -67,8 +68,9 @@ const checkedToken = tokenSchema.check(({ value: { chain, address }, issues }) =
 });
 
 /**
- * The schema of the token list in a file. On Ethereum, only ERC-20 tokens may be listed: NFT collections have
- * the same calls, but those move items and not amounts.
+ * The schema of the token list in a file. On Ethereum, users must list only ERC-20 tokens, although the
+ * schema cannot check this. An NFT collection has some of the same functions, but there the number is the id
+ * of an item and not an amount.
  */
 export const tokenList = z
   .array(z.preprocess(normaliseSolanaToken, checkedToken))
@@ -87,8 +89,8 @@ export const checksumProblem = (field: string, address: string): ConfigProblem =
 });
 
 /**
- * Finds tokens whose addresses have a wrong checksum. The schema accepts them, because an approval policy in
- * force may contain some.
+ * Finds tokens whose addresses have a wrong checksum. The schema accepts such addresses, because an approval
+ * policy that is already in force may contain them, and must still load.
  */
 export function* tokenProblems(tokens: readonly Token[]): Generator<ConfigProblem> {
   for (const [index, { address }] of tokens.entries())

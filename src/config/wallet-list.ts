@@ -1,4 +1,7 @@
-/** The list of Bitcoin wallets in which a key is one of several signers. */
+/**
+ * The list `wallets` in cluster.json and in the approval policy. It describes Bitcoin multisig wallets, in
+ * which a key of the cluster is one of several signers.
+ */
 
 import { z } from 'zod';
 import { parseDescriptor } from '../content/bitcoin/descriptor.js';
