@@ -1,7 +1,8 @@
 /**
- * Sends this party's requests to its peers, within the quota that it has at each peer. Requests that exceed
- * the quota are held back, and are sent in order when the peer reports, with `ended`, that earlier ones are
- * over.
+ * Sends this party's requests to its peers. Each peer accepts only a limited number and total size of open
+ * requests from this party: the quota. A request that exceeds the quota is held back. Held-back requests are
+ * sent in order when the peer frees some quota, by reporting with an `ended` message that earlier requests
+ * are over.
  */
 
 import type { PartyName } from '../../core/errors.js';
@@ -29,8 +30,9 @@ const SLICE_MILLIS = 20;
 const RESERVE: RequestLoad = { count: 1_000, bytes: 2 * 1024 * 1024 };
 
 /**
- * Identifies a client or the operator for the purpose of quotas. Each has two such ids: one for requests that
- * wait for approvers and one for the rest, so that the first group cannot block the second.
+ * Identifies a requester (a client or the operator) for the purpose of quotas. Each requester has two ids:
+ * one for its requests that wait for approvers, and one for its other requests. Requests that wait for
+ * approvers therefore cannot block the other requests.
  */
 type RequesterKey = string;
 
@@ -45,15 +47,18 @@ class PeerQuota {
   /** The requests that have not been sent to the peer yet, by requester, oldest first. */
   readonly kept = new Map<RequesterKey, Set<OwnRequest>>();
   /**
-   * Whether a held-back request did not fit because the whole quota is used. While this is true, newer
-   * requests may not overtake it.
+   * True if a held-back request did not fit because the whole quota is in use. While this is true, requests
+   * that are new to the peer are held back too, so that they do not overtake that request.
    */
   isFull = false;
   nextSlice: Disposable | undefined;
 
   /**
-   * Counts the request towards the quota, unless it is already counted. Returns `full` if the whole quota is
-   * used, and `share` if only the part that is available to its requester is used.
+   * Counts the request towards the quota, unless it is already counted. Returns:
+   *
+   * - `taken` if the request is counted and may be sent.
+   * - `full` if the whole quota is in use.
+   * - `share` if the requester has used up the part of the quota that is available to it.
    */
   take(request: OwnRequest): 'taken' | 'full' | 'share' {
     const { id, bytes, facts } = request.request;
@@ -86,6 +91,7 @@ class PeerQuota {
     );
   }
 
+  /** Adds the request to the held-back requests. */
   holdBack(own: OwnRequest): void {
     const requester = requesterOf(own);
     this.kept.set(requester, (this.kept.get(requester) ?? new Set()).add(own));
@@ -119,7 +125,7 @@ export class Announcer {
 
   /**
    * Sends the request to `peer`, with the quorum that is proposed to that peer. Holds the request back if the
-   * peer is not connected or the quota is used.
+   * peer is not connected, or if the request does not fit in the quota.
    */
   announce(own: OwnRequest, peer: PartyName): void {
     const quota = this.#quotaAt(peer);
@@ -144,7 +150,8 @@ export class Announcer {
   }
 
   /**
-   * Resets the quota at `peer`, which has lost all requests. The requests in `asked` are sent to it again.
+   * Called when `peer` has restarted or has been unreachable for too long, and so has forgotten this party's
+   * requests. Resets the quota at that peer, and queues the requests in `asked` to be sent again.
    */
   lost(peer: PartyName, asked: readonly OwnRequest[]): void {
     this.#quotas.get(peer)?.nextSlice?.[Symbol.dispose]();
@@ -154,8 +161,8 @@ export class Announcer {
   }
 
   /**
-   * Frees the quota of the request `id`, which has ended at `peer`, and sends held-back requests that now
-   * fit.
+   * Called when the request `id` has ended at `peer`. Frees the quota that the request used, and sends the
+   * held-back requests that fit.
    */
   ended(peer: PartyName, id: string): void {
     const quota = this.#quotaAt(peer);
@@ -164,7 +171,8 @@ export class Announcer {
   }
 
   /**
-   * Removes the request from all lists of held-back requests. It is not sent unless it is announced again.
+   * Removes the request from all lists of held-back requests. It is sent only if {@link announce} is called
+   * for it again.
    */
   forget(own: OwnRequest): void {
     for (const [peer, quota] of this.#quotas) {

@@ -1,6 +1,10 @@
 /**
- * Stores the partial signatures of one session, but only for its durable requests. The same session may also
- * sign requests that are not durable.
+ * Stores the partial signatures of one session (one run of the signing protocol) in the journal, the daemon's
+ * encrypted key-value store. If the session is interrupted, a later session can use them to finish that
+ * attempt. One session can sign several requests, and only the partial signatures of durable requests are
+ * stored.
+ *
+ * A stored partial signature is marked as "released" from the moment that it may be sent to other parties.
  */
 import { invariant, MpcError } from '../../core/errors.js';
 import type { SigningDetails } from '../../party/gate.js';
@@ -23,9 +27,9 @@ export class AttemptPartials {
   #signing: StoredSigning | undefined;
 
   /**
-   * `owners` holds the open request for each entry of `requests`, in the same order. If `isAgain` is true,
-   * the session finishes an earlier attempt, and this throws `DISAGREEMENT` unless its partial signature is
-   * stored.
+   * `owners` holds the open request for each entry of `requests`, in the same order. `isAgain` is true if the
+   * session finishes an earlier attempt. In that case, the constructor throws `DISAGREEMENT` if this party
+   * has no stored partial signature from that attempt.
    */
   constructor(
     context: AttemptPartialsContext,
@@ -58,8 +62,9 @@ export class AttemptPartials {
       },
       signed: (signatures) => {
         const { self, partials, synced } = this.#context;
-        // Only a participant stores the signatures here. The initiator stores its result elsewhere, and
-        // repeats the attempt if it is killed before that.
+        // The initiator does not store the signatures here, because it stores the result of its request
+        // elsewhere. If the initiator is killed before it has done so, it repeats the attempt after the
+        // restart.
         if (this.#requests[0]!.from === self || !this.#owners.some(hasReleasedCopy)) return undefined;
         for (const [i, part] of partsOf(this.#requests, signatures).entries())
           if (hasReleasedCopy(this.#owners[i]!)) partials.putSignatures(this.#requests[i]!.id, part);
@@ -69,15 +74,16 @@ export class AttemptPartials {
   }
 
   /**
-   * Marks the stored partial signatures as released. Call this just before the `signing` records are written.
+   * Marks the stored partial signatures as released. Call this just before the `signing` records are written
+   * to the audit log.
    */
   markReleased(): void {
     this.#put('released');
   }
 
   /**
-   * Whether the partial signature of request `id` is stored and marked as released. It can then be sent
-   * again, so the amount of the request must stay in the spend totals.
+   * Whether the partial signature of request `id` is stored and marked as released. Such a partial signature
+   * can be sent again, so the request's amount must keep counting towards the spending limits.
    */
   canResend(id: string): boolean {
     return this.#owners.some((owner, i) => hasReleasedCopy(owner) && this.#requests[i]!.id === id);
@@ -85,8 +91,8 @@ export class AttemptPartials {
 
   /**
    * Erases the partial signatures that are marked as released, and syncs the journal. Called when another
-   * signer's partial signature is wrong and this party is the only receiver, so that its own partial
-   * signatures were never actually sent.
+   * signer's partial signature is wrong, and this party is the only one that receives the signature. Erasing
+   * is safe in that case, because the only receiver never sends its own partial signatures to anybody.
    */
   erase(): void {
     const { partials, sync } = this.#context;

@@ -1,6 +1,11 @@
 /**
- * Chooses the parties that execute each request of this party. The chooser proposes other parties when one
- * refuses, fails or stays disconnected, and ends a request when no quorum is left.
+ * Chooses the quorum that executes each request of this party. The chooser proposes a quorum and collects the
+ * approvals of its parties. These parties then make an attempt, which is one try to execute the request. If a
+ * party refuses, fails or stays disconnected, the chooser proposes another quorum. If no quorum is left, it
+ * ends the request.
+ *
+ * A signer "releases" its partial signature when it lets the partial signature go to other parties. Each
+ * signer releases at most one partial signature for a request.
  */
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { withOtherQuorum } from '../../party/quorum.js';
@@ -9,12 +14,12 @@ import type { Announcer } from './announcer.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
 import { type PeerExclusion, QuorumTracker, type QuorumTrackerContext } from './quorum-tracker.js';
 
-/** How long a request waits for a lost peer to reconnect before another peer is asked instead. */
+/** How long a request waits for a disconnected peer to reconnect before another peer is asked instead. */
 export const ABSENT_MILLIS = 15_000;
 
 /**
- * How long a request waits for the proposed parties when another quorum has already approved it. The proposed
- * parties are preferred because they have failed least often, and presignatures are ready for them.
+ * How long a request waits for the proposed quorum when another quorum has already approved the request. The
+ * proposed quorum is preferred because its parties have failed least often, and have presignatures ready.
  */
 const PROPOSED_MILLIS = 1_000;
 
@@ -24,7 +29,10 @@ const PROPOSED_MILLIS = 1_000;
  */
 const STALE_FAILURES = 1_000_000;
 
-/** The number of attempts after which a busy peer is replaced. These attempts take about half a minute. */
+/**
+ * A peer that keeps answering that it is busy is replaced after this many attempts. These attempts take about
+ * half a minute in total.
+ */
 const BUSY_ATTEMPTS = 12;
 
 export class Chooser {
@@ -34,7 +42,7 @@ export class Chooser {
   readonly #isStale: (peer: PartyName) => boolean;
   /** Called when the parties for a request have been chosen, or when that choice has been cleared. */
   readonly #changed: (own: OwnRequest) => void;
-  /** The number of consecutive requests that have failed because of each peer. */
+  /** For each peer, the number of consecutive requests that have failed because of it. */
   readonly #failures = new Map<PartyName, number>();
 
   constructor(
@@ -73,9 +81,10 @@ export class Chooser {
   }
 
   /**
-   * Counts a failure for each peer that the error names as a culprit, and returns these peers. If an attempt
-   * has failed (`isOfAttempt`) and the error names no other party, any peer may be the cause, so the failure
-   * counts for all of them.
+   * Counts a failure for each peer that the error names as a culprit, and returns these peers. `isOfAttempt`
+   * is true if the error comes from a failed attempt. If such an error names no culprit apart from this
+   * party, any peer may be the cause. A failure is then counted for every peer of the request, but none is
+   * returned.
    */
   blame({ peers }: OwnRequest, { culprits }: MpcError, isOfAttempt: boolean): readonly PartyName[] {
     const named = peers.filter((peer) => culprits.includes(peer));
@@ -84,7 +93,7 @@ export class Chooser {
     return named;
   }
 
-  /** Excludes `peer` from the request, and aborts any running attempt that includes it. */
+  /** Excludes `peer` from the request, and aborts any running attempt in which that peer takes part. */
   exclude(own: OwnRequest, peer: PartyName, withheld: PeerExclusion): void {
     const { quorumTracker } = own;
     if (withheld.by !== undefined && !quorumTracker.withheld.has(peer)) this.#failed(peer);
@@ -101,8 +110,8 @@ export class Chooser {
     if (own.isApproved || !own.peers.includes(peer) || own.ending !== undefined) return;
     const other = this.withoutCutOff(own);
     if (other === undefined) return;
-    // The partial signature stays in the journal until the next attempt stores a new one. If the peer
-    // reconnects before that, the earlier attempt can still be finished.
+    // This party's stored partial signature stays on disk until the next attempt stores a new one. If the
+    // peer reconnects before that, the interrupted attempt can still be finished.
     own.abandonCutOff();
     this.#failed(peer);
     this.#propose(own, other);
@@ -110,8 +119,9 @@ export class Chooser {
   }
 
   /**
-   * Replaces a peer that keeps answering that it is busy, if another quorum is available. One possible cause
-   * is a stalled session that has reserved the peer's daily limit.
+   * Replaces a peer that keeps answering that it is busy, if another quorum is available. For example, a peer
+   * stays busy while a stalled attempt for another request has reserved the rest of that peer's daily
+   * spending limit.
    */
   replaceBusyPeer(own: OwnRequest, error: MpcError): void {
     const [peer] = error.culprits;
@@ -132,8 +142,8 @@ export class Chooser {
     for (const peer of own.peers) {
       if (!disks.isStalled(peer) || own.quorumTracker.withheld.has(peer) || own.commitState !== 'uncommitted')
         continue;
-      // If an attempt has stored partial signatures, its signers may have released theirs. They could not
-      // sign again, so the other quorum must not include them.
+      // If an attempt has stored partial signatures, its signers may already have released them. These
+      // signers could not sign again, so the other quorum must not include any of them.
       const used = own.partialSignature === 'none' ? [] : own.peers;
       if (
         own.quorumTracker.findQuorum((name) => isUp(name) && !disks.isStalled(name) && !used.includes(name))
@@ -145,9 +155,9 @@ export class Chooser {
   }
 
   /**
-   * Returns the request with a quorum of connected parties that can still create a partial signature, or
-   * undefined if there is none. This excludes the signers of an interrupted attempt, because they may have
-   * released their partial signatures.
+   * Finds a quorum of connected parties that can all still create a partial signature. Returns the request
+   * with that quorum, or undefined if there is none. The peers that signed in an interrupted ("cut off")
+   * attempt are left out, because they may have released their partial signatures.
    */
   withoutCutOff({ quorumTracker, cutOff, commitState, self }: OwnRequest): ValidRequest | undefined {
     const signers = cutOff?.participants.parties.filter((name) => name !== self) ?? [];
@@ -166,8 +176,8 @@ export class Chooser {
   }
 
   /**
-   * Abandons the interrupted attempt, and erases this party's partial signature for it. That partial
-   * signature must not have been released.
+   * Abandons the interrupted attempt, and erases this party's partial signature for it. Call this only if
+   * that partial signature has not been released.
    */
   giveUpCutOff(own: OwnRequest): void {
     this.#context.partials.giveUp(own.request.id);
@@ -175,8 +185,9 @@ export class Chooser {
   }
 
   /**
-   * Evaluates the answers again, and chooses the parties for the next attempt. The choice never changes while
-   * an attempt is running. `isLate` means that the wait for the proposed parties is over.
+   * Evaluates the answers of the parties again, and chooses the quorum for the next attempt. The choice never
+   * changes while an attempt is running. `isLate` means that the request has already waited
+   * {@link PROPOSED_MILLIS} for the proposed quorum.
    */
   consider(own: OwnRequest, isLate = false): void {
     if (own.ending === undefined) this.#replaceStalledPeers(own);
@@ -203,7 +214,10 @@ export class Chooser {
     for (const peer of quorumTracker.asked.keys()) if (!before.has(peer)) this.#announcer.announce(own, peer);
   }
 
-  /** Proposes a quorum of the key's new holders. Throws if the request allows no such quorum. */
+  /**
+   * Called when the key's holders have changed. Proposes a quorum of the new holders, and throws if the
+   * request allows no such quorum.
+   */
   holdersChanged(own: OwnRequest): void {
     const { quorumTracker } = own;
     if (own.cutOff !== undefined) this.giveUpCutOff(own);
@@ -214,9 +228,9 @@ export class Chooser {
   }
 
   /**
-   * If some parties have approved and others still lack approvals, asks all consoles to collect them. The
-   * message is delayed briefly, because the answers that the latest approval has triggered may still be in
-   * transit.
+   * Handles the case that some parties have approved the request, while others still wait for approvers. It
+   * sends the peers a message that makes their consoles ask for the missing approvals. The message is delayed
+   * briefly, because the other parties may have just approved too, and their answers may still be in transit.
    */
   #askForApprovals(own: OwnRequest): void {
     const { self, clock, post } = this.#context;
@@ -241,8 +255,8 @@ export class Chooser {
     const { self, isUp } = this.#context;
     const { sharing } = request.participants;
     if (request.facts.quorum === undefined || sharing === undefined) return error;
-    // A hint would not help. Every holder has already been asked, and another quorum would wait for the same
-    // approvers.
+    // If the request timed out while it waited for approvers, a hint would not help. Every holder has already
+    // been asked, and another quorum would wait for the same approvers.
     if (error.code === 'TIMEOUT' && quorumTracker.lackingApprovals.length > 0) return error;
     const present = sharing.parties.filter(
       (name) => name === self || (isUp(name) && !quorumTracker.withheld.has(name)),
@@ -271,9 +285,9 @@ export class Chooser {
   }
 
   /**
-   * Whether the request has a usable proposal. If the proposal includes an excluded party, this replaces it.
-   * If there is no replacement, this returns false, and either ends the request or, with `mayWait`, first
-   * waits for disconnected parties.
+   * Returns whether the request has a proposed quorum without any excluded party. If the proposed quorum has
+   * an excluded party, this proposes another quorum. If no other quorum is available, this returns false and
+   * ends the request. With `mayWait`, it first gives disconnected parties {@link ABSENT_MILLIS} to reconnect.
    */
   #hasProposal(own: OwnRequest, mayWait = own.isDurable): boolean {
     const { isUp, clock } = this.#context;
@@ -285,8 +299,9 @@ export class Chooser {
       return false;
     }
     if (own.cutOff !== undefined) this.giveUpCutOff(own);
-    // After a failure, a durable request may move to a quorum that is not connected, and wait for it. After a
-    // refusal, it waits only briefly (below), in case the other parties are just restarting.
+    // A durable request can also use a quorum whose parties are not all connected (`later`). If a party was
+    // excluded after a failure, the request moves to that quorum and waits for it. If a party refused, the
+    // request waits only briefly (see below), in case the disconnected parties are just restarting.
     const later = own.isDurable ? quorumTracker.findQuorum(() => true) : undefined;
     const other =
       quorumTracker.findQuorum(isUp) ?? (STATES[obstacle.by ?? 'end'] === 'failed' ? later : undefined);
@@ -307,8 +322,8 @@ export class Chooser {
   }
 
   /**
-   * Asks peers again that were excluded only because they timed out or were lost during an attempt. If `only`
-   * is given, considers just that peer. Returns whether there was any such peer.
+   * Sends the request again to the peers that were excluded only because they timed out or disconnected
+   * during an attempt. If `only` is given, considers just that peer. Returns whether there was any such peer.
    */
   askAgain(own: OwnRequest, only?: PartyName): boolean {
     const { withheld } = own.quorumTracker;
@@ -329,8 +344,8 @@ export class Chooser {
   }
 
   /**
-   * Emits a new `request` event if the quorum has changed, so that the caller's last such event names the
-   * parties that sign.
+   * Emits a new `request` event if the quorum has changed. The last `request` event that the caller receives
+   * thus names the parties that actually sign.
    */
   #reportQuorum(own: OwnRequest, request: ValidRequest): void {
     const { self, emit } = this.#context;

@@ -1,9 +1,11 @@
 /**
- * Handles an attempt of this party that was interrupted ("cut off") after its partial signatures had been
- * stored (docs/security/protocol.md §8, Stored partial signatures). If possible, the same signers finish the
- * attempt. The initiator abandons the attempt only if it has not released its own partial signature. In that
- * case the attempt can never produce a signature, and the parties that have not released a partial signature
- * may begin a new one.
+ * Handles a signing attempt for this party's own request that was interrupted ("cut off") after the signers
+ * had stored their partial signatures on disk (docs/security/protocol.md §8, Stored partial signatures). If
+ * possible, the same signers finish the attempt.
+ *
+ * This party abandons the attempt only if it has not released its own partial signature, which means that it
+ * has neither sent nor used it. Without that partial signature, the attempt can never produce a signature. A
+ * new attempt may then begin, among the parties that have not released a partial signature.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
@@ -15,8 +17,8 @@ import { mayBeSigned } from './request-errors.js';
 import type { StoredAttempt } from './stored-partials.js';
 
 /**
- * How many attempts may be interrupted for a reason other than a lost or busy party, and still be retried
- * immediately. After that, the failure is handled like that of any other attempt.
+ * How many interrupted attempts of a request are retried immediately. Interruptions by a disconnected or busy
+ * party are not counted. After that many, a failure is handled like the failure of any other attempt.
  */
 const MAX_BREAKS = 2;
 
@@ -30,8 +32,8 @@ export class CutOffAttempts {
   }
 
   /**
-   * Restores the attempt that was stored before a restart, if there is one. Throws if the key does not allow
-   * the attempt's quorum any more.
+   * Restores the attempt that was stored before a restart, if there is one. Throws if the attempt's signers
+   * are not a quorum of the key any more.
    */
   resume(own: OwnRequest): void {
     const stored = this.#context.partials.attemptOf(own.request.id);
@@ -43,9 +45,12 @@ export class CutOffAttempts {
   }
 
   /**
-   * Decides how to continue after a failed attempt. Returns whether the next attempt starts immediately or
-   * after a pause. Returns undefined if the scheduler's usual retry rules apply, for example because no
-   * partial signature is stored. Throws if the request must end.
+   * Decides how to continue after a failed attempt. Throws if the request must end. Otherwise returns:
+   *
+   * - `now` if the next attempt starts immediately.
+   * - `later` if the next attempt starts after a pause.
+   * - undefined if the scheduler's usual retry rules apply, for example because no partial signature is
+   *   stored.
    */
   failed(own: OwnRequest, failure: MpcError): 'now' | 'later' | undefined {
     const { partials } = this.#context;
@@ -67,8 +72,9 @@ export class CutOffAttempts {
   }
 
   /**
-   * Handles the report that `from` has released its only partial signature for the request, in the attempt
-   * `name`.
+   * Handles the report that `from` has released its partial signature for the request, in the attempt `name`.
+   * A party releases at most one partial signature for a request, so `from` can take part in no other
+   * attempt.
    */
   given(own: OwnRequest, from: PartyName, name: Uint8Array): void {
     const { partials } = this.#context;
@@ -78,17 +84,17 @@ export class CutOffAttempts {
       this.#resumeStoredAttempt(own, stored);
       return;
     }
-    // This party stores every attempt before any signer releases a partial signature. If it knows nothing of
-    // this attempt after a restart, its state folder must be an old copy, and the request may already be
-    // signed.
+    // This party stores every attempt before any signer releases a partial signature, so it should know this
+    // attempt. If it does not know the attempt after a restart, its state folder must be an old copy. The
+    // request may then already be signed.
     if (own.caller.isResumed && !partials.isGivenUp(id, name)) own.end(mayBeSigned(own.request, from));
     else this.#chooser.exclude(own, from, { error: usedUp(from), by: 'end' });
     this.#chooser.consider(own);
   }
 
   /**
-   * Returns to the stored attempt. Called when a signer that had been replaced is back, and no later attempt
-   * has overwritten the stored one.
+   * Switches the request back to the stored attempt. Called when a signer of that attempt has reconnected
+   * after it was replaced, and no later attempt has overwritten the stored one.
    */
   #resumeStoredAttempt(own: OwnRequest, stored: StoredAttempt): void {
     if (own.partialSignature !== 'none' || own.commitState === 'partial-released') return;
@@ -108,8 +114,8 @@ export class CutOffAttempts {
 }
 
 /**
- * Returns the error that ended a session. After this party has released its partial signature, that error is
- * wrapped in `UNDECIDED`, so this unwraps it.
+ * Returns the original error of a failed attempt. If this party had already released its partial signature,
+ * the original error is wrapped in an `UNDECIDED` error, and this function unwraps it.
  */
 export const causeOf = (failure: MpcError): MpcError =>
   failure.code === 'UNDECIDED' && failure.cause instanceof MpcError ? failure.cause : failure;

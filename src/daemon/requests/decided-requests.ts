@@ -1,6 +1,7 @@
 /**
- * Gives the statement classes access to the daemon's open requests, whether this party is their initiator or
- * a participant.
+ * Gives the classes in daemon/statements, which handle the signed approvals and rejections of approvers,
+ * access to the daemon's open requests. This covers both this party's own requests and the requests of its
+ * peers.
  */
 import { partiesOf } from '../../config/cluster.js';
 import { MpcError } from '../../core/errors.js';

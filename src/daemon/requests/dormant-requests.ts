@@ -1,7 +1,8 @@
 /**
- * Tracks the durable requests of peers that were still open when this daemon last exited. They exist only in
- * the audit log, which does not contain their messages. They stay dormant until the initiator sends them
- * again or reports their result, or until they expire.
+ * Tracks the dormant requests: durable requests of peers that were still open when this daemon last exited.
+ * After the restart they exist only in the audit log, which does not contain the messages to be signed, so
+ * they cannot run. A request stays dormant until its initiator sends it again or reports its result, or until
+ * it expires.
  */
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { isOperation, operationOf } from '../../party/operations/table.js';
@@ -49,7 +50,7 @@ export class DormantRequests implements Disposable {
     this.#timers.delete(id);
   }
 
-  /** Ends a dormant request whose final state its initiator `from` has reported. */
+  /** Ends a dormant request, because its initiator `from` has reported the request's final state. */
   end(from: PartyName, id: string, report: ControlBody<'end'>): void {
     const logged = this.find(id);
     if (logged?.request.from !== from) return;
@@ -83,6 +84,7 @@ export class DormantRequests implements Disposable {
     for (const id of [...this.#timers.keys()]) this.forget(id);
   }
 
+  /** Whether it is plausible that other parties have executed the request without this party. */
   #mayBeUnneeded({ request }: UnfinishedRequest, state: 'done' | 'undecided'): boolean {
     const { operation, quorum, receiver } = request;
     if (!isOperation(operation) || operationOf(operation).choice === undefined) return false;

@@ -1,6 +1,7 @@
 /**
- * Computes the entry that a batch operation must contain for the request of one key, based on this party's
- * own view of that request.
+ * A batch operation refreshes or reshares many keys, and lists one entry for the request of each key. This
+ * file computes the expected entry from such a request and from this party's own keystore, so that the listed
+ * entry can be checked.
  */
 import { namesOf } from '../../approvals/key-names.js';
 import { fromHex } from '../../core/bytes.js';
@@ -10,8 +11,8 @@ import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { ValidRequest } from '../validate-request.js';
 
 /**
- * `claimedName` is the key name that the batch operation claims. It is used only if neither this party's
- * keystore nor the request determines the name.
+ * Returns the expected entry for a request. `claimedName` is the name that the batch operation lists for the
+ * key. It is used only if neither this party's keystore nor the request determines the name.
  */
 export function entryOf(
   { id, content, operation, participants }: ValidRequest,

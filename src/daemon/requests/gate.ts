@@ -1,7 +1,13 @@
 /**
- * The daemon's gate: the single check at the commit point of every operation. A request passes only if the
- * current rules allow it, nobody has rejected or cancelled it, and its key is not frozen. The gate then adds
- * its amount to the spend totals, writes an audit record, and waits until that record is on disk.
+ * The daemon's gate: the final check that every operation must pass at its commit point. The commit point is
+ * the last moment before this party sends or stores anything that lets others complete the operation, such as
+ * a partial signature.
+ *
+ * A request passes only if the current rules allow it, nobody has rejected or cancelled it, and its key is
+ * not frozen. The gate then adds the request's amount to the spend totals, against which spending limits are
+ * checked. Finally it writes an audit record, and waits until that record is on disk.
+ *
+ * There is one gate for each session. A session is one run of the protocol, and may serve several requests.
  */
 import type { CountedSpend } from '../../approvals/spending.js';
 import { toHex } from '../../core/bytes.js';
@@ -40,21 +46,23 @@ interface GateOptions {
   readonly isAgain: boolean;
   readonly signal: AbortSignal;
   /**
-   * Awaited before the gate aborts the session because the verdict has changed. The requests stay open, and
-   * can be attempted again.
+   * If the gate finds that the requests cannot pass at the moment, but may pass later, it awaits this
+   * callback before it aborts the session. The requests stay open, and can be attempted again.
    */
   readonly deferred?: ((error: BusyError) => Promise<void>) | undefined;
 }
 
 /**
- * The error codes with which the only receiver of a signature reports a wrong partial signature. With ECDSA,
- * the receiver cannot identify the sender.
+ * The error codes with which a session fails if another signer's partial signature is wrong, and this party
+ * is the only receiver of the signature. `PROTOCOL` names the sender. `EQUIVOCATION` is used if the sender
+ * cannot be identified, as with ECDSA.
  */
 const WRONG_PARTIAL: readonly ErrorCode[] = ['EQUIVOCATION', 'PROTOCOL'];
 
 /**
- * The gate of one session. It keeps the session's amounts reserved against the limits until they are added to
- * the spend totals, or until the gate is disposed.
+ * The gate of one session. It reserves the amounts of the session's requests, so that concurrent sessions
+ * cannot together exceed a spending limit. The reservation lasts until the amounts are added to the spend
+ * totals, or until the gate is disposed.
  */
 export class AttemptGate implements Disposable {
   readonly partials: AttemptPartials;
@@ -62,8 +70,8 @@ export class AttemptGate implements Disposable {
   readonly #requests: readonly ValidRequest[];
   readonly #options: GateOptions;
   /**
-   * True if the session sends a partial signature again that was already released. Its request has already
-   * been evaluated, counted and recorded.
+   * True if the session only resends a partial signature that passed the gate in an earlier session. The
+   * request has then already been evaluated, added to the spend totals and recorded.
    */
   readonly #isRepeated: boolean;
   #admission: Admission | undefined;
@@ -85,8 +93,8 @@ export class AttemptGate implements Disposable {
   }
 
   /**
-   * Throws if a request does not fit its key any more. The key's attributes may have changed since the
-   * request was approved.
+   * Throws if a request cannot use its key any more. The key's attributes, such as its state or its allowed
+   * message types, may have changed since the request was approved.
    */
   checkKeys(): void {
     for (const { operation, content } of this.#requests) operation.participants(content, this.#context);
@@ -119,9 +127,11 @@ export class AttemptGate implements Disposable {
   }
 
   /**
-   * Undoes the effects of the gate after the session has failed, as far as that is safe. The amounts stay
-   * counted after `UNDECIDED`, which is the code of every failure after a partial signature has been sent.
-   * They also stay counted after `BUG`, because it is then unknown what was sent.
+   * Undoes the effects of the gate after the session has failed, as far as that is safe. The amounts stay in
+   * the spend totals after two error codes:
+   *
+   * - `UNDECIDED`, which is the code of every failure after a partial signature has been sent.
+   * - `BUG`, because it is then unknown what was sent.
    */
   failed({ code }: MpcError): void {
     if (WRONG_PARTIAL.includes(code) && !this.#isRepeated) this.partials.erase();
@@ -139,8 +149,8 @@ export class AttemptGate implements Disposable {
   }
 
   /**
-   * Computes the verdicts and reserves the amounts, or throws. Any earlier reservation of this session is
-   * dropped first, so that its amounts do not count twice.
+   * Evaluates the rules for the requests, and reserves their amounts. Throws if a request is not allowed. Any
+   * earlier reservation of this session is dropped first, so that the amounts do not count twice.
    */
   #admit(): void {
     const { policyApprovals } = this.#context;

@@ -1,9 +1,13 @@
 /**
- * A head start saves one round trip for a signing request that runs by itself. The initiator sends `begin`
- * and the session's hello together with the request, without waiting for approvals (docs/security/protocol.md
- * §12). Each peer still decides first, and only then opens its session. The initiator's session pauses after
- * the hellos until all parties have approved. Until then the request waits like any other, and a failed head
- * start does not count as a failure of any party.
+ * A head start saves one round trip for a signing request that has a protocol session to itself
+ * (docs/security/protocol.md §12). Normally the initiator waits for the approvals of its peers before it
+ * begins the session. With a head start, it sends three messages together: the request, the `begin` message
+ * that starts an attempt, and the first message of the session (the "hello").
+ *
+ * Each peer still decides on the request first, and only then opens its session. The initiator's session
+ * pauses after the exchange of hellos, until all parties have approved. During that pause, the request counts
+ * as waiting, like any other request without approvals. A failed head start does not count as a failure of
+ * any party.
  */
 import { whenAborted } from '../../core/abort-signal.js';
 import { Condition } from '../../core/condition.js';
@@ -17,7 +21,10 @@ import { type OpenRequest, SessionGroup } from './open-request.js';
 /** An approval counts as immediate if it arrives within this time. */
 export const AT_ONCE_MILLIS = 500;
 
-/** How long a head start waits for the decisions, at the initiator and at each peer. */
+/**
+ * How long a head start waits for the parties to decide on the request. The limit applies at the initiator
+ * and at each peer.
+ */
 export const HEAD_START_MILLIS = 1_000;
 
 type HeadStartContext = Pick<DaemonContext, 'self' | 'clock' | 'post' | 'signal'>;
@@ -63,15 +70,18 @@ export class HeadStart {
     await outcomes;
   }
 
-  /** Resolves when all parties have approved. Rejects with the reason of the session's `signal`. */
+  /**
+   * Resolves when all parties have approved. If the session's `signal` is aborted first, rejects with its
+   * reason.
+   */
   approved(signal: AbortSignal): Promise<void> {
     return this.#condition.until(() => this.#running !== undefined, signal);
   }
 
   /**
-   * Continues the session as a normal attempt for `chosen`, which all of its parties have approved. Cancels
-   * the head start and returns undefined if that is not possible, for example because `chosen` has other
-   * parties.
+   * Turns the head start into a normal attempt, and returns its outcome. `chosen` is the request with a
+   * quorum whose parties have all approved. If the session cannot continue, for example because `chosen` has
+   * another quorum, this cancels the head start and returns undefined.
    */
   finish(chosen: ValidRequest): Promise<OperationOutcome> | undefined {
     if (this.isPending && this.#session !== undefined && chosen === this.#request)
@@ -80,7 +90,10 @@ export class HeadStart {
     return undefined;
   }
 
-  /** Aborts the session here and at the peers, unless it has already become a normal attempt. */
+  /**
+   * Cancels the head start: aborts the session here and at the peers. Does nothing if the head start has
+   * already become a normal attempt.
+   */
   callOff(): void {
     if (!this.isPending) return;
     const { self, post } = this.#context;

@@ -1,7 +1,12 @@
 /**
- * The initiator manages the requests of this party's own users. Each request keeps one id from start to end.
- * The initiator asks the participants for approval, and waits for approvers if the approval policy requires
- * them. The scheduler then runs the approved requests.
+ * The `Initiator` class manages the requests that start at this party. It asks the other participants for
+ * approval, and waits for approvers if the approval policy requires them. The scheduler then runs the
+ * approved requests. A request keeps one id from start to end, even if it needs several attempts (tries to
+ * execute it).
+ *
+ * Every attempt must pass the gate: the final check before this party commits to the operation. For a
+ * signature, committing means releasing (sending or using) this party's partial signature. After the gate, a
+ * request cannot be cancelled or rejected.
  *
  * This folder takes a request from its creation to its final state, at the initiator and at the other
  * participants:
@@ -11,9 +16,9 @@
  *   request.
  * - At a participant, `participant.ts` decides on a request, and `peer-attempts.ts` takes part in its
  *   attempts. `peer-request.ts` holds the state of one request.
- * - Both roles use `states.ts`, `open-request.ts`, `reviews.ts`, `key-lock.ts`,
- *   `run-operation.ts`, `gate.ts` and `stored-partials.ts`.
- * - The subfolder stores durable requests and resumes them after a restart.
+ * - Both roles use `states.ts`, `open-request.ts`, `reviews.ts`, `key-lock.ts`, `run-operation.ts`, `gate.ts`
+ *   and `stored-partials.ts`.
+ * - The subfolder `durable` stores durable requests and resumes them after a restart.
  */
 
 import type { PasskeyApproval } from '../../approvals/assertion.js';
@@ -119,8 +124,8 @@ export class Initiator {
   }
 
   /**
-   * Returns the id of another request that has reserved or exclusively locked the key of this request, if
-   * there is one. This request has to wait for it.
+   * Returns the id of another request that has reserved the same key for exclusive use, if there is one. The
+   * given request has to wait until that reservation ends.
    */
   keyTakenBy({ request }: OwnRequest): string | undefined {
     return this.#context.locks.takenBy(request.facts.key, request.id)?.id;
@@ -147,14 +152,14 @@ export class Initiator {
     const party = audit.unfinished().has(asked.id) ? { ...this.#context, isOpen: true } : this.#context;
 
     const request = await validateRequest(party, asked, policyApprovals.decides(content.operation));
-    // The approval policy may have changed during the decoding, and its lists affect the decoded fields.
-    // Decode again in that case.
+    // The approval policy may have changed during the decoding. In that case decode again, because the
+    // policy's lists of tokens and contracts affect the decoded fields.
     return isOutdated(this.#context, request) ? await this.validate(content) : request;
   }
 
   /**
-   * Records the request, and asks the participants for approval. The caller must pass the result to
-   * {@link run}.
+   * Writes the request to the audit log, and asks the participants for approval. The returned request must be
+   * passed to {@link run}.
    */
   open(request: ValidRequest, caller: RequestCaller): OwnRequest {
     const { self, audit, settings, pool, clock, statements } = this.#context;
@@ -201,14 +206,14 @@ export class Initiator {
   }
 
   /**
-   * Executes the request once enough parties have approved it. If some parties fail and others can replace
-   * them, the others are asked. Throws the error that ends the request. Also throws when the daemon stops,
+   * Executes the request once enough parties have approved it. If a party fails, another party is asked in
+   * its place where possible. Throws the error that ends the request. Also throws when the daemon stops,
    * although a durable request stays open in that case.
    */
   async run(own: OwnRequest): Promise<OperationOutcome> {
     try {
-      // Wait here, and not inside the calls below. Thousands of requests may wait for days, and those calls
-      // would hold several kilobytes for each.
+      // Wait for the approval here, although the calls below could wait for it too. Thousands of requests may
+      // wait for days, and the suspended calls would hold several kilobytes of memory for each request.
       while (!own.isApproved && !own.signal.aborted) await own.condition.next();
       const outcome = await (own.caller.runBatchOperation
         ? this.#executeBatchOperation(own)
@@ -246,8 +251,9 @@ export class Initiator {
   }
 
   /**
-   * Ends the durable request `id` with `error`, as if its caller had given up, even after the gate. This also
-   * works for a request that exists only in the audit log, because this daemon could not resume it.
+   * Ends the durable request `id` with `error`, as if its caller had given up. Unlike {@link cancel}, this
+   * works even after the request has passed the gate. It also works for a request that this daemon could not
+   * resume, and that therefore exists only in the audit log.
    */
   giveUp(id: string, error: MpcError, state = byCaller(error).state): void {
     const own = this.#own.get(id);
@@ -264,7 +270,7 @@ export class Initiator {
     for (const own of this.#own.values()) own.endAfterAttempt({ error });
   }
 
-  /** Resolves when no request is left. Rejects with the signal's reason. */
+  /** Resolves when no request is left. If `signal` is aborted first, rejects with its reason. */
   settled(signal: AbortSignal): Promise<void> {
     return this.#condition.until(() => this.#own.size === 0, signal);
   }
@@ -290,9 +296,9 @@ export class Initiator {
   }
 
   /**
-   * Returns the request `id` in the form that a review needs, or undefined if it is not waiting. A running
-   * batch operation is not reviewed as a whole, because the request for each of its keys is evaluated
-   * separately.
+   * Returns the request `id` in the form that reviews.ts needs in order to evaluate the rules for it again.
+   * Returns undefined if the request is not waiting. Also returns undefined for a running batch operation (an
+   * operation on many keys), because each of its keys has a request that is evaluated separately.
    */
   reviewed(id: string): ReviewableRequest | undefined {
     const own = this.#own.get(id);
@@ -344,9 +350,9 @@ export class Initiator {
     this.#cutOffs.resume(own);
     const { id, made, facts } = own.request;
     const logged = audit.unfinished().get(id)!;
-    // The peers may have run sessions for this request before the restart, and a session name must never
-    // repeat. The name contains the attempt number, so continue from the age of the request in milliseconds,
-    // which exceeds every earlier number.
+    // The peers may have run protocol sessions for this request before the restart, and no two sessions may
+    // have the same name. The name contains the attempt number. So continue numbering from the age of the
+    // request in milliseconds, which is higher than every earlier attempt number.
     own.continueAfter(Math.max(0, clock.now().getTime() - made));
     own.restoreCommitment(logged);
     if (hasTakenEffect(this.#context, id, own.request.content)) {
@@ -379,8 +385,8 @@ export class Initiator {
   }
 
   /**
-   * Starts the first attempt without waiting for the peers' answers, if this party has approved the request
-   * and the peers are likely to approve it immediately.
+   * Starts the first attempt without waiting for the peers' answers, which saves a round trip. This happens
+   * only if this party has approved the request, and the peers are likely to approve it immediately.
    */
   #tryHeadStart(own: OwnRequest): void {
     const { quorumTracker, caller, self } = own;
@@ -421,8 +427,8 @@ export class Initiator {
     } else {
       const refusal = refusalOf(decided);
       const error = refusalError(self, refusal, own.request);
-      // End the request without a `decided` record. The audit log accepts no second decision after an
-      // approval, and after the gate the outcome is unknown.
+      // In two cases, end the request without writing a `decided` record. If the request has passed the gate,
+      // its outcome is unknown. If the audit log already has an approval, it accepts no second decision.
       if (own.commitState !== 'uncommitted' || this.#context.audit.unfinished().get(id)?.isApproved) {
         own.end({ error, state: 'rejected' });
         return;
@@ -434,8 +440,9 @@ export class Initiator {
   }
 
   async #executeBatchOperation(own: OwnRequest): Promise<OperationOutcome> {
-    // Remove the batch operation from the scheduler. Otherwise the daemon would count as busy throughout, and
-    // would create no presignatures between the keys.
+    // Remove the batch operation from the scheduler. Otherwise the daemon would count as busy until the whole
+    // batch is done. A busy daemon creates no presignatures, so it would create none in the gaps between the
+    // keys of the batch.
     this.#scheduler.remove(own);
     await own.caller.runBatchOperation!(own);
     own.signal.throwIfAborted();
@@ -463,15 +470,15 @@ export class Initiator {
   }
 
   /**
-   * Records the failure of the request, and returns the error for the caller. A durable request stays open if
-   * the only reason is that the daemon is stopping.
+   * Records the failure of the request, and returns the error for the caller. If a durable request fails only
+   * because the daemon is stopping, nothing is recorded, and the request stays open.
    */
   #fail(own: OwnRequest, thrown: MpcError): MpcError {
     const { ending, quorumTracker } = own;
     if (own.isDurable && ending !== undefined && ending.state === undefined)
       return asMpcError(afterStorageFailure(ending.error, own.request.id));
-    // Any operation other than signing has an unknown outcome after the gate. Signing needs no such rule,
-    // because its error already shows whether the partial signature was released.
+    // If an operation other than signing fails after the gate, its outcome is unknown. Signing needs no such
+    // rule, because its error already shows whether the partial signature was released.
     const isUnknown = own.commitState !== 'uncommitted' && own.request.operation.name !== 'sign';
     const failure = isUnknown
       ? mayHaveTakenEffect(thrown)

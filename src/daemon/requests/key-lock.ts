@@ -4,13 +4,14 @@
  *
  * Each holder of a key has its own lock. If these locks were taken independently, they could deadlock: a
  * refresh could hold alice's lock and wait for bob's, while a signature holds bob's lock and waits for
- * alice's. So an operation that needs the key exclusively first asks all participants to reserve it. A party
- * that has reserved the key starts no new operation on it, but still takes part in operations that others
- * have started. It reports when its own operations have finished. Once all parties have reported, none of
- * them is waiting for another.
+ * alice's. So an operation that needs the key exclusively first asks all participants to reserve the key. A
+ * party that has reserved the key starts no new operation on it, but still takes part in operations that
+ * others have started. The party reports to the initiator when its own operations have finished. Once all
+ * parties have reported, none of them is waiting for another.
  *
  * A peer could block a key for everybody by reserving it and doing nothing, or by beginning an operation and
- * never continuing. So each peer has a time budget on each key, which all of its requests share.
+ * never continuing. So each peer has a time budget for each key, which limits how long the peer may keep that
+ * key reserved. All requests of the peer draw on the same budget.
  */
 
 import type { Clock } from '../../core/clock.js';
@@ -34,12 +35,15 @@ interface BudgetUsage {
   readonly at: number;
 }
 
-/** The rate at which a party's time budget refills, as a fraction of the time that passes. */
+/**
+ * The rate at which a party's time budget refills. With 1/20, the party gets back one second every 20
+ * seconds.
+ */
 const BUDGET_REFILL_RATE = 1 / 20;
 
 /**
- * How much of the duration of a successful operation is not charged to the budget. This lets a peer create
- * hundreds of keys in a row, which is legitimate use.
+ * If an operation succeeds, this much of its duration is not charged to the budget. Otherwise a peer would
+ * run out of budget through legitimate use, such as creating hundreds of keys in a row.
  */
 const FREE_MILLIS = 10_000;
 
@@ -47,7 +51,8 @@ export interface KeyLockOptions {
   readonly self: PartyName;
   readonly clock: Clock;
   /**
-   * A peer's time budget for blocking a key. At least half of it must be left when the peer reserves the key.
+   * The size of a peer's time budget for one key. The peer can reserve the key only if at least half of this
+   * budget is left.
    */
   readonly maxMillis: number;
 }
@@ -56,10 +61,13 @@ export class KeyLock {
   readonly #options: KeyLockOptions;
   /** The number of operations that hold the shared lock. */
   #sharing = 0;
-  /** The number of operations with the shared lock that this party has started itself. */
+  /** How many of the operations that hold the shared lock were started by this party. */
   #started = 0;
   #reservation: (KeyReservation & { readonly began: number; readonly timer: Disposable }) | undefined;
-  /** True while an operation has the key exclusively, or only waits for the shared operations to finish. */
+  /**
+   * True while an operation has the key exclusively. Also true while that operation still waits for the
+   * shared operations to finish.
+   */
   #isExclusive = false;
   readonly #spent = new Map<PartyName, BudgetUsage>();
   readonly #condition = new Condition();
@@ -140,8 +148,9 @@ export class KeyLock {
 
   /**
    * Takes the exclusive lock for the request that has reserved the key, as soon as no other operation uses
-   * the key. Operations that peers begin in the meantime are refused. This cannot deadlock, because no
-   * participant of this request has an operation of its own running.
+   * the key. Operations that peers begin during this wait are refused. The wait cannot deadlock: all
+   * participants of this request have reserved the key, so the operations that they started on it have
+   * finished.
    */
   async exclusive(id: string, signal: AbortSignal): Promise<Disposable> {
     if (this.#reservation?.id !== id || this.#isExclusive)
@@ -205,7 +214,9 @@ export class KeyLocks {
     return lock;
   }
 
-  /** Returns the reservation of the key, unless it belongs to the request `id`. */
+  /**
+   * Returns the reservation of the key, or undefined if there is none or if it belongs to the request `id`.
+   */
   takenBy(key: string | undefined, id: string): KeyReservation | undefined {
     const reservation = this.#locks.get(key ?? '')?.reservation;
     return reservation?.id === id ? undefined : reservation;

@@ -1,8 +1,15 @@
 /**
- * The state of an open request that the initiator and the participants have in common, and the session groups
- * in which requests run. Only the methods of a request change its state. They keep these invariants:
+ * The part of an open request's state that is the same at the initiator and at the other participants. This
+ * file also defines session groups: requests that are executed together in one session (one run of the
+ * protocol).
  *
- * - The step follows the table in states.ts, and a final state never changes.
+ * Each try to execute a request is an attempt. Every attempt must pass the gate: the final check, after which
+ * this party is committed to the operation. For a signature, passing the gate "releases" this party's partial
+ * signature, which may then be sent to other parties.
+ *
+ * Only the methods of a request change its state. They keep these invariants:
+ *
+ * - `step` changes only as the table in states.ts allows, and a final state never changes.
  * - A request is in at most one session group, and passes the gate only while that group is running.
  * - A durable request stays durable, and a committed one stays committed. A partial signature can be erased
  *   only if it has not left this party.
@@ -29,15 +36,16 @@ import {
 } from './states.js';
 
 /**
- * The state of the journal's copy of this party's partial signature. Only durable requests have one. The copy
- * is `stored` before the gate. At the gate it is marked as `released`, and from then on it can be sent again.
+ * The state of the copy of this party's partial signature on disk. Only durable requests have such a copy.
+ * Before the gate, the copy is `stored`. At the gate it is marked as `released`, and from then on it can be
+ * sent again.
  */
 export type PartialSignatureState = 'none' | 'stored' | 'released';
 
 const NOBODY: readonly PartyName[] = [];
 
 export class OpenRequest {
-  /** The request id as bytes, which is the form that control messages use. */
+  /** The request id as bytes, which is the form that messages between daemons use. */
   readonly id: Uint8Array;
   readonly condition = new Condition();
   readonly #over = new AbortController();
@@ -70,7 +78,7 @@ export class OpenRequest {
     return this.#partialSignature;
   }
 
-  /** The reason why the request must end, once something has asked for that. */
+  /** The reason why the request must end. Undefined until something asks the request to end. */
   get ending(): EndReason | undefined {
     return this.#ending;
   }
@@ -92,12 +100,12 @@ export class OpenRequest {
     return this.#groupSize;
   }
 
-  /** The parties that still lack approvals, although other parties have approved the request. */
+  /** The parties that still wait for approvers, although other parties have approved the request. */
   get approvalsWantedBy(): readonly PartyName[] {
     return this.#approvalsWantedBy;
   }
 
-  /** Aborted when the request must end, including any running attempt. */
+  /** Aborted when the request must end. Any running attempt must then stop too. */
   get signal(): AbortSignal {
     return this.#over.signal;
   }
@@ -115,8 +123,9 @@ export class OpenRequest {
   }
 
   /**
-   * Whether this party has passed the gate. A partial signature counts as released from the moment that its
-   * copy in the journal is marked so, because that copy can be sent again after a restart.
+   * Whether this party has passed the gate. A partial signature counts as released as soon as its copy on
+   * disk is marked as `released`, even if it has not been sent yet. The reason is that the copy can be sent
+   * after a restart.
    */
   get commitState(): CommitState {
     if (this.#step === 'released' || (this.#partialSignature === 'released' && !this.hasEnded))
@@ -166,8 +175,11 @@ export class OpenRequest {
   }
 
   /**
-   * Removes the request from its session group. The request then waits again, unless it has ended, or has
-   * released a partial signature that is not stored and so cannot be sent again.
+   * Removes the request from its session group. The request then waits for another attempt, except in two
+   * cases:
+   *
+   * - The request has ended.
+   * - Its partial signature was released but is not stored, and so cannot be sent again.
    */
   leaveGroup(): void {
     this.#group = undefined;
@@ -190,15 +202,16 @@ export class OpenRequest {
   }
 
   /**
-   * Ends the request because its batch operation has ended. A running attempt may finish, unless the batch
-   * operation was rejected before this request passed the gate.
+   * Ends a request that is part of a batch operation (an operation on many keys), because the batch operation
+   * has ended. A running attempt normally may finish. It is aborted if the batch operation was rejected and
+   * this request has not passed the gate.
    */
   endWithBatchOperation(ending: EndReason): void {
     if (ending.state === 'rejected' && this.commitState === 'uncommitted') this.end(ending);
     else this.endAfterAttempt(ending.state === 'done' ? { error: ending.error, state: 'failed' } : ending);
   }
 
-  /** Moves the request to its final state. Called just before that state is recorded. */
+  /** Moves the request to its final state. Called just before that state is written to the audit log. */
   close(state: EndState): void {
     this.move(state);
   }
@@ -212,7 +225,7 @@ export class OpenRequest {
     this.#attempts += 1;
   }
 
-  /** Only attempts with a higher number can begin from now on. */
+  /** Sets the number of the latest attempt. Only attempts with a higher number can begin after this call. */
   continueAfter(attemptNumber: number): void {
     this.#attemptNumber = attemptNumber;
   }
@@ -233,8 +246,9 @@ export const expiryOf = (
 ): number => Math.min(made, clock.now().getTime()) + settings.requestTimeoutMillis;
 
 /**
- * Calls `act` at `time`, in milliseconds since 1970. If peers have not confirmed that this time has come, the
- * call is delayed until they do. It happens at the latest `lifetime` milliseconds from now.
+ * Calls `act` at `time`, in milliseconds since 1970. This party's clock may be wrong, so the call is delayed
+ * until the clocks of its peers confirm that `time` has come. In any case, the call happens within `lifetime`
+ * milliseconds.
  */
 export function callAtTime(clock: Clock, time: number, lifetime: number, act: () => void): Disposable {
   const last = clock.millis() + lifetime;
@@ -252,8 +266,8 @@ export function callAtTime(clock: Clock, time: number, lifetime: number, act: ()
 }
 
 /**
- * Whether `time` has passed according to this party's clock, while peers have not confirmed that since the
- * daemon started.
+ * Whether `time` has passed according to this party's clock, but the clocks of its peers have not confirmed
+ * that since the daemon started.
  */
 export const isPastInDoubt = (clock: Clock, time: number): boolean =>
   time <= clock.now().getTime() && boundsOf(clock).agreed < time;
@@ -284,9 +298,9 @@ export class SessionGroup implements Disposable {
   }
 
   /**
-   * Called when one of the requests has ended. The session is aborted, so that the others can run again
-   * without that request. If partial signatures have already been released, the session continues for the
-   * remaining requests instead.
+   * Called when one of the requests has ended. The session is aborted, so that the other requests can run
+   * again without the ended one. But if partial signatures have already been released, the session continues
+   * as long as any of its requests is open.
    */
   left(reason: MpcError): void {
     if (this.#requests.every(({ signal }) => signal.aborted)) this.abort(reason);

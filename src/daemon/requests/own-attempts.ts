@@ -1,4 +1,7 @@
-/** Begins an attempt for requests that this party has initiated. */
+/**
+ * Begins an attempt, which is one try to execute requests that this party has initiated. An attempt runs in a
+ * session: one run of the protocol among the participants.
+ */
 import { setImmediate } from 'node:timers/promises';
 import type { OperationOutcome } from '../../party/operation.js';
 import type { ControlBody } from '../control-messages.js';
@@ -10,9 +13,9 @@ import type { AttemptMode, InitiatorContext, OwnRequest } from './own-request.js
 import { runOperation } from './run-operation.js';
 
 interface AttemptOptions {
-  /** Called when the session has created its own presignatures. */
+  /** Called when the session has created presignatures itself, because it did not use prepared ones. */
   readonly presigned?: () => void;
-  /** Set if the attempt begins before the peers have answered. */
+  /** Set if the attempt begins before the peers have approved the request, in order to save a round trip. */
   readonly headStart?: HeadStart;
 }
 
@@ -33,8 +36,9 @@ export async function beginAttempt(
   const isAgain = mode === 'again';
   using running = headStart ? undefined : new SessionGroup(group, 'running', context.signal);
   const { signal } = headStart ?? running!;
-  // Run the gate's early checks before sending `begin`. If they failed afterwards, the peers would be left
-  // waiting in a session, with their amounts reserved.
+  // The constructor checks in advance that the rules allow the requests. Do this before sending `begin`. If
+  // the checks failed only afterwards, the peers would be left waiting in a session, with the requests'
+  // amounts reserved against their spending limits.
   using gate = new AttemptGate(context, requests, { owners: group, isAgain, signal });
   const kind =
     mode === 'prepared'
@@ -49,8 +53,8 @@ export async function beginAttempt(
   if (isAgain) begin.again = true;
   if (headStart !== undefined) begin.early = true;
   for (const peer of peers) post(peer, 'begin', begin);
-  // Yield, so that `begin` is sent first. All participants then prepare the session at the same time, and not
-  // one after the other.
+  // Yield, so that `begin` is sent before this party prepares its session. All participants then prepare
+  // their sessions at the same time, and not one after the other.
   await (headStart === undefined ? setImmediate() : synced().catch(() => headStart.callOff()));
   return await runOperation(context, requests, {
     number: attempts[0]!.attempt,

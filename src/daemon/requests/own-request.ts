@@ -1,11 +1,15 @@
 /**
- * The state of an open request at its initiator, and the caller that waits for its result. These invariants
- * hold in addition to those in open-request.ts:
+ * The state of an open request at its initiator, and the interface of the caller that waits for the result.
+ * Each try to execute the request is an attempt. An attempt runs in a session (one run of the protocol),
+ * which several requests may share.
  *
- * - Parties are chosen only while no attempt is running, and only if all of them have approved.
- * - An interrupted ("cut off") attempt is either finished by the same signers, or abandoned before this party
- *   has released its partial signature.
- * - Attempts and key reservations get increasing numbers.
+ * These invariants hold in addition to those in open-request.ts:
+ *
+ * - A quorum is chosen only while no attempt is running, and only if all of its parties have approved.
+ * - An interrupted ("cut off") attempt is either finished by the same signers, or abandoned. It can be
+ *   abandoned only if this party has neither sent nor used its partial signature.
+ * - Attempts get increasing numbers. So do the reservations of the key, which an operation needs in order to
+ *   use the key exclusively.
  * - No timer or listener outlives the request.
  */
 
@@ -50,35 +54,41 @@ export interface RequestCaller {
   readonly backupTarget?: RunContext['backupTarget'];
   /** The private key that the caller wants to import. The caller remains responsible for wiping it. */
   readonly privateKey?: RunContext['privateKey'];
-  /** Callbacks that are notified of the key that the request creates. */
+  /** For a request that creates a key: callbacks that are notified of the new key. */
   readonly maker?: RunContext['maker'];
-  /** Executes an approved batch operation, which has no session of its own. */
+  /**
+   * Only for a batch operation (an operation on many keys), which has no session of its own. Called to
+   * execute the batch operation once it is approved.
+   */
   readonly runBatchOperation?: ((batchOperation: OwnRequest) => Promise<void>) | undefined;
 }
 
 /**
  * How an attempt uses its key:
  *
- * - `prepared`: shared with other operations, and with presignatures from the pool if some are ready.
- * - `shared`: shared with other operations, without the pool.
- * - `exclusive`: with no other operation on the key.
+ * - `prepared`: other operations may use the key at the same time. The attempt uses presignatures that were
+ *   prepared in advance, if there are any.
+ * - `shared`: like `prepared`, but the attempt never uses prepared presignatures.
+ * - `exclusive`: no other operation may use the key at the same time.
  */
 export type AttemptMode = 'prepared' | 'shared' | 'exclusive';
 
-/** The part of the daemon that the initiator and its scheduler use. */
+/** The part of the daemon's context that the `Initiator` class and its scheduler use. */
 export type InitiatorContext = Omit<DaemonContext, 'compute' | 'kept' | 'earlierRejections'>;
 
 /** A queue of requests that can run in the same session. */
 export type SessionQueue = RequestQueue<OwnRequest, OperationOutcome>;
 
 /**
- * Names the timers of a request by what they wait for:
+ * The timers of a request. Each name says what the timer waits for:
  *
  * - `expiry`: the request's expiry.
- * - `recall`: the answers of the holders after a restart.
- * - `proposed`: the approvals of the proposed parties.
- * - `absent`: disconnected parties.
- * - `approvals`: answers in transit, before the consoles are asked for missing approvals.
+ * - `recall`: the holders' answers to `recall`. This message asks them, after a restart, whether the request
+ *   has already ended.
+ * - `proposed`: the approvals of the proposed quorum.
+ * - `absent`: disconnected parties to reconnect.
+ * - `approvals`: answers of peers that may still be in transit. After this timer, the consoles are asked to
+ *   collect the missing approvals.
  */
 type RequestTimer = 'expiry' | 'recall' | 'proposed' | 'absent' | 'approvals';
 
@@ -106,7 +116,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
     readonly caller: RequestCaller,
     /** When this daemon opened the request, in milliseconds of the monotonic clock. */
     readonly madeAt: number,
-    /** The registration that accepts approvers' decisions on this request. Disposing it stops that. */
+    /** While this is not disposed, the daemon accepts the decisions of approvers on this request. */
     private readonly decisions: Disposable,
     readonly self: PartyName,
   ) {
@@ -121,8 +131,8 @@ export class OwnRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * The request with the signers of an interrupted attempt. They finish the attempt with their stored partial
-   * signatures.
+   * If an attempt was interrupted, the request with that attempt's quorum. The same signers finish the
+   * attempt with the partial signatures that they have stored.
    */
   get cutOff(): ValidRequest | undefined {
     return this.#cutOff;
@@ -138,12 +148,14 @@ export class OwnRequest extends OpenRequest implements Disposable {
     return this.#isAgain;
   }
 
-  /** The number of attempts that were interrupted although no party was lost. */
+  /**
+   * The number of attempts that were interrupted for a reason other than a disconnected, slow or busy party.
+   */
   get breaks(): number {
     return this.#breaks;
   }
 
-  /** The maximum number of requests in a session group that includes this request. */
+  /** The maximum number of requests that may share a session with this request, including itself. */
   get groupLimit(): number {
     return this.#groupLimit;
   }
@@ -152,26 +164,30 @@ export class OwnRequest extends OpenRequest implements Disposable {
     return this.#mode;
   }
 
-  /** The number of the last reservation of the key. */
+  /** The sequence number of this request's latest reservation of the key. */
   get turn(): number {
     return this.#turn;
   }
 
-  /** The peers to which the request has been sent, and which have not been lost since. */
+  /**
+   * The peers to which the request has been sent. A peer is removed if it restarts or is unreachable for too
+   * long, because it then loses its state.
+   */
   get notified(): ReadonlySet<PartyName> {
     return this.#notified;
   }
 
   /**
-   * For a request that is resumed after a restart: the holders that have not yet answered whether it has
-   * already ended.
+   * Only for a request that is resumed after a restart. The holders that have not yet answered whether the
+   * request has already ended there.
    */
   get unrecalled(): ReadonlySet<PartyName> | undefined {
     return this.#unrecalled;
   }
 
   /**
-   * Whether the request ended because rules or settings refused it, so that a change of them could allow it.
+   * True if the request ended because a party's rules or settings refused it. The same request might be
+   * allowed after these have changed.
    */
   get isRefusedByRules(): boolean {
     return this.#isRefusedByRules;
@@ -192,9 +208,9 @@ export class OwnRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * The version of the request that a review checks. If the key's holders have changed, this is the version
-   * for the former holders, so that the review notices the change. For an interrupted attempt, it is always
-   * the current version.
+   * The version of the request that reviews.ts evaluates again after a change. If the key's holders have
+   * changed, this is the version for the former holders, so that reviews.ts notices the difference. If there
+   * is an interrupted attempt, this is always the same as {@link request}.
    */
   get toReview(): ValidRequest {
     return (this.#cutOff === undefined ? this.quorumTracker.forFormerHolders : undefined) ?? this.request;
@@ -231,7 +247,10 @@ export class OwnRequest extends OpenRequest implements Disposable {
     this.#notified.add(peer);
   }
 
-  /** Discards what is known about `peer`, which has lost its state and with it the request. */
+  /**
+   * Called when `peer` has restarted or has been unreachable for too long, and so has lost the request.
+   * Discards the answers of that peer.
+   */
   losePeer(peer: PartyName): void {
     this.#notified.delete(peer);
     this.#awaited?.delete(peer);
@@ -284,7 +303,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
     }
   }
 
-  /** Notes whether the next session finishes an interrupted attempt. */
+  /** Sets {@link isAgain} for the next session. */
   planSession(): void {
     this.#isAgain = this.#cutOff !== undefined;
   }
@@ -300,8 +319,8 @@ export class OwnRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * Limits the request's next session group to half the size of its last one. Called when a session has
-   * failed, possibly because of another request in it.
+   * Limits the request's next session to half as many requests as its last session had. Called when a session
+   * has failed, possibly because of another request in that session.
    */
   halveGroup(): void {
     this.#groupLimit = this.groupSize >> 1;
@@ -331,7 +350,10 @@ export class OwnRequest extends OpenRequest implements Disposable {
     this.#awaited = new Set(this.peers);
   }
 
-  /** Records the answer of `peer` to the reservation `turn`. Returns whether this answer was expected. */
+  /**
+   * Records that `peer` has answered the reservation with the number `turn`. Returns whether this answer was
+   * expected.
+   */
   reservedAt(peer: PartyName, turn: number): boolean {
     return this.step === 'reserving' && turn === this.#turn && this.#awaited?.delete(peer) === true;
   }
@@ -351,8 +373,8 @@ export class OwnRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * Stops waiting for answers to `recall`, because all holders have answered or the time is over. Applies any
-   * expiry that was postponed.
+   * Stops waiting for answers to `recall`, because all holders have answered or the time is over. If the
+   * request expired during the wait, this ends it.
    */
   endRecall(): void {
     this.stopTimer('recall');
@@ -370,8 +392,9 @@ export class OwnRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * Ends the request. An expiry is postponed until the holders have answered `recall`. This party's state
-   * folder may be an old copy, and a holder may know that the request has been signed.
+   * Ends the request. But if the request expires while the holders' answers to `recall` are outstanding, it
+   * ends only after that wait. The reason is that this party's state folder may be an old copy, and a holder
+   * may know that the request has been signed.
    */
   override end(ending: EndReason): void {
     if (ending.state === 'expired' && this.isRecalling) this.endLater(ending);

@@ -1,7 +1,13 @@
 /**
- * Handles the requests of other parties. This party decides by its own settings whether it takes part. The
- * initiator begins an attempt once enough parties have approved. A durable request stays open here while its
- * initiator is disconnected.
+ * Handles the requests of other parties. This party decides by its own settings whether it takes part. Once
+ * enough parties have approved, the initiator begins an attempt, which is one try to execute the request.
+ *
+ * Every attempt must pass the gate: the final check, after which this party is committed to the operation.
+ * For a signature, passing the gate "releases" this party's partial signature, which may then be sent to
+ * other parties.
+ *
+ * A peer is "lost" when it has restarted or has been unreachable for too long. Its durable requests then stay
+ * open here, and its other requests end.
  */
 
 import type { PasskeyApproval } from '../../approvals/assertion.js';
@@ -49,7 +55,9 @@ import { UnloggedCancellations } from './unlogged-cancellations.js';
 export interface ParticipantOptions {
   readonly approval: Approval;
   readonly failed: FailureListener;
-  /** Called when a request waits again after an attempt. */
+  /**
+   * Called when a request is back to waiting after an attempt, so that the rules are evaluated for it again.
+   */
   readonly review: (id: string) => void;
   /** Called with an error that must shut the daemon down. */
   readonly fatal: (error: MpcError) => void;
@@ -89,8 +97,11 @@ export class Participant implements Disposable {
   }
 
   /**
-   * Handles a `request` message. It is a new request, a proposal of another quorum, or a repetition after one
-   * of the two parties has lost the other.
+   * Handles a `request` message. The initiator sends this message in three cases:
+   *
+   * - The request is new.
+   * - The initiator proposes another quorum for the request.
+   * - The initiator repeats the request, because it has lost this party or this party has lost it.
    */
   async request(
     from: PartyName,
@@ -121,8 +132,8 @@ export class Participant implements Disposable {
   }
 
   /**
-   * Answers `from`, which has resumed its request `id` after a restart and asks whether it has already ended
-   * here.
+   * Answers a `recall` message. `from` has resumed its request `id` after a restart, and asks whether the
+   * request has already ended here.
    */
   recall(from: PartyName, id: string): void {
     this.#reportIfEnded(from, id);
@@ -136,15 +147,15 @@ export class Participant implements Disposable {
   }
 
   /**
-   * See {@link PeerAttempts.reserve}. A stopping daemon does not answer, because its refusal would end a
-   * durable request.
+   * Handles a `reserve` message (see {@link PeerAttempts.reserve}). A daemon that is stopping does not answer
+   * a new reservation. It could only refuse, and a refusal would end even a durable request.
    */
   async reserve(from: PartyName, id: string, message: ControlBody<'reserve'>): Promise<void> {
     if (!(this.#isStopping && message.on)) await this.attempts.reserve(from, id, message);
   }
 
   /**
-   * Handles a `begin` message: takes part in the attempt, or sends the initiator the reason why it cannot.
+   * Handles a `begin` message. This party takes part in the attempt, or tells the initiator why it cannot.
    */
   async begin(from: PartyName, message: ControlBody<'begin'>): Promise<void> {
     try {
@@ -152,7 +163,7 @@ export class Participant implements Disposable {
       if (this.#isStopping) throw new MpcError('PEER_LEFT', 'this daemon is stopping');
       await this.attempts.run(from, message);
     } catch (cause) {
-      // Wipe the named presignatures, because the initiator never uses them again.
+      // Wipe the presignatures that the message names. The initiator will never use them again.
       this.#context.pool.dropHeld(from, message.presignatures);
       this.#context.post(from, 'failed', { ...message.requests[0]!, ...failureForPeer(cause) });
       this.#options.failed(from, asMpcError(cause));
@@ -224,11 +235,13 @@ export class Participant implements Disposable {
   }
 
   /**
-   * Returns the request `id` in the form that a review needs, or undefined unless it is decoded and waiting.
+   * Returns the request `id` in the form that reviews.ts needs in order to evaluate the rules for it again.
+   * Returns undefined unless the request is decoded and waiting.
    */
   reviewed(id: string): ReviewableRequest | undefined {
     const open = this.find(id);
-    // Wake the decoding of the request, which may be waiting for a missed change of the approval policy.
+    // Wake `#decodeUnderCurrentPolicy`, which may be waiting until this party has received a missed change of
+    // the approval policy.
     open?.condition.changed();
     if (
       open?.valid === undefined ||
@@ -238,8 +251,8 @@ export class Participant implements Disposable {
       open.hasEnded
     )
       return undefined;
-    // A running batch operation is not reviewed as a whole, because the request for each of its keys is
-    // evaluated separately.
+    // A running batch operation (an operation on many keys) is not evaluated as a whole. Each of its keys has
+    // a request that is evaluated separately.
     if (this.#requests.batchOperations.hasStarted(open.request)) return undefined;
     return {
       request: open.valid,
@@ -264,7 +277,10 @@ export class Participant implements Disposable {
     for (const open of this.list()) this.#requests.endAfterAttempt(open, { error });
   }
 
-  /** Drops all requests without recording a final state. The daemon records that at its next start. */
+  /**
+   * Drops all requests without recording their final states. The daemon completes the audit log at its next
+   * start.
+   */
   [Symbol.dispose](): void {
     const error = new MpcError('INTERRUPTED', 'this daemon has ended');
     this.dormant[Symbol.dispose]();
@@ -274,7 +290,7 @@ export class Participant implements Disposable {
     }
   }
 
-  /** Resolves when no request is left. Rejects with the signal's reason. */
+  /** Resolves when no request is left. If `signal` is aborted first, rejects with its reason. */
   settled(signal: AbortSignal): Promise<void> {
     return this.#requests.settled(signal);
   }
@@ -298,8 +314,8 @@ export class Participant implements Disposable {
       if (!open.isDurable) this.#requests.end(open, { error });
       open.group?.abort(error);
       this.attempts.release(open);
-      // Accept any attempt number again. After a restart, the peer derives the numbers from its clock, which
-      // may have been set back.
+      // Accept any attempt number again. After a restart, the peer derives its attempt numbers from its
+      // clock. If that clock was set back, the new numbers may be lower than the old ones.
       open.continueAfter(0);
     }
   }
@@ -313,8 +329,9 @@ export class Participant implements Disposable {
     const { id, from, made } = asked;
     if (this.#reportIfEnded(from, id)) return undefined;
     const logged = this.dormant.find(id);
-    // The audit log may have forgotten whether a request of this age has already run. That does not matter
-    // within a batch operation, which tracks its own requests.
+    // The audit log remembers only a limited number of past requests. A request that is older than those may
+    // already have run, so it is refused. Requests within a batch operation are exempt, because the batch
+    // operation itself lets each of them run only once.
     const isForgotten =
       logged === undefined && asked.facts.lot === undefined && made <= audit.begun(from).forgotten;
     const expiry = expiryOf(asked, this.#context);
@@ -354,8 +371,8 @@ export class Participant implements Disposable {
     const rejection = begun.rejections.get(id);
     if (rejection !== undefined)
       this.#context.statements.send(from, [{ type: 'rejection', id, approval: rejection }]);
-    // The request is still open despite the rejection, because the rejection arrived after the gate, or
-    // because a restart came before the request could end.
+    // A rejected request can still be open: the rejection may have arrived after the gate, or the daemon may
+    // have restarted before the request could end. Do not report such a request as ended.
     if (end === 'rejected' && audit.unfinished().has(id)) return false;
     if (end === 'signing' && this.attempts.reportReleasedPartial(from, id)) return false;
     post(from, 'withdrawn', {
@@ -368,10 +385,10 @@ export class Participant implements Disposable {
 
   #askedAgain(open: PeerRequest, asked: ReceivedRequest): void {
     if (this.#reportIfEnded(asked.from, asked.id)) return;
-    // Send the statements on this request, because approvers may have approved it here while the initiator
-    // was disconnected.
+    // Send the initiator the approvals that approvers have given for this request. They may have approved it
+    // here while the initiator was disconnected.
     this.#context.statements.sendApprovals(asked.from, asked.id);
-    // Clear the list of parties that lack approvals. The initiator sends it again.
+    // Clear the list of parties that lack approvals. The initiator sends the current list after the request.
     open.wantApprovals([]);
     if (open.propose(asked)) this.#takeNext(open);
     else if (open.isApproved) this.#answer(open);
@@ -383,7 +400,7 @@ export class Participant implements Disposable {
     if (policyApprovals.waitsForPeople(request)) post(request.from, 'waits', { id });
   }
 
-  /** Decides on the next proposal, if there is one. */
+  /** If the initiator has proposed another quorum that needs a new decision, starts that decision. */
   #takeNext(open: PeerRequest): void {
     if (!open.takeProposal()) return;
     this.attempts.release(open);
@@ -403,19 +420,21 @@ export class Participant implements Disposable {
       signal.throwIfAborted();
       open.decoded(valid);
       recordFacts(this.#context, valid);
-      // A request whose partial signature is already released needs no new decision. It can be approved for
-      // any quorum, because the stored partial signature can only be sent again to its own quorum.
+      // If the partial signature is already released, the request needs no new decision. It is safe to
+      // approve it for any quorum, because the stored partial signature can be sent again only to the quorum
+      // for which it was created.
       if (open.commitState === 'partial-released') return this.#approved(open, true);
       if (this.#rejectsAsSuccessor(open)) return;
       if (this.#keepsApproval(open)) return this.#approved(open, false);
-      // The operator or the approval hook is asked only if the proposed quorum includes this party.
+      // The approval policy decides on every request that it covers. The operator or the approval hook is
+      // asked only if the proposed quorum includes this party.
       if (policyApprovals.decides(valid.operation.name) || valid.participants.parties.includes(self)) {
         const deciding =
           this.#requests.batchOperations.decisionOn(valid) ??
           this.#options.approval(approvalRequest(valid), signal);
         this.#reportIfWaiting(open);
-        // Wake a `begin` that arrived together with the request, so that it stops waiting if the decision
-        // needs an approver.
+        // A `begin` message may have arrived together with the request, and be waiting for this decision.
+        // Wake its handler, so that the handler stops waiting if the decision needs an approver.
         open.condition.changed();
         decision = await deciding;
       }
@@ -433,8 +452,8 @@ export class Participant implements Disposable {
   }
 
   /**
-   * Ends the request if an approver or this party's operator has rejected one of its predecessors, which are
-   * earlier requests for the same payment. Returns whether it did so.
+   * A request can have predecessors, which are earlier requests for the same payment. If an approver or this
+   * party's operator has rejected a predecessor, this method ends the request too. Returns whether it did so.
    */
   #rejectsAsSuccessor(open: PeerRequest): boolean {
     const { audit, statements } = this.#context;
@@ -454,8 +473,9 @@ export class Participant implements Disposable {
   }
 
   /**
-   * Decodes the request under the current approval policy. If decoding fails while this party may have missed
-   * a policy change, waits for that change and tries again.
+   * Decodes the request under the current approval policy. Decoding can fail because this party has missed a
+   * change of that policy. If that is possible, this method waits until this party has caught up, and then
+   * tries again.
    */
   async #decodeUnderCurrentPolicy(open: PeerRequest): Promise<ValidRequest> {
     const { policyApprovals } = this.#context;
@@ -472,7 +492,10 @@ export class Participant implements Disposable {
     }
   }
 
-  /** Waits for the request's turn among the requests of the same peer, and then records and decodes it. */
+  /**
+   * Writes the request to the audit log, and decodes it. The requests of each peer are rate-limited, so this
+   * first waits for the request's turn.
+   */
   async #recordAndDecode(open: PeerRequest): Promise<ValidRequest> {
     const { request, signal } = open;
     using _turn = await this.#requests.pacing.turnOf(request, signal);
@@ -490,16 +513,18 @@ export class Participant implements Disposable {
   }
 
   /**
-   * Whether the operator approved this same proposal before a restart, so that the approval still applies.
-   * Otherwise this party must decide again. In that case, writes a `proposed` record if the audit log has
-   * another proposal or an earlier approval.
+   * Returns true if the operator approved this request for the same quorum before a restart, so that the
+   * approval still applies.
+   *
+   * Otherwise this party must decide again. If the audit log has an earlier approval or another quorum, this
+   * method then writes a `proposed` record, which lets the log accept a new decision.
    */
   #keepsApproval({ request: { id, made, facts, operation } }: PeerRequest): boolean {
     const { audit, record, clock, policyApprovals } = this.#context;
     const logged = audit.unfinished().get(id)!;
     const isSame = logged.request.quorum?.join() === facts.quorum?.join();
-    // Do not keep the approval of a request whose creation time is in the future. Its expiry is counted again
-    // from each restart, so the approval could live forever.
+    // Do not keep the approval if the request's creation time (`made`) is in the future. The lifetime of such
+    // a request starts again at each restart, so the approval might never expire.
     if (
       isSame &&
       logged.by === 'user' &&

@@ -1,6 +1,6 @@
 /**
- * Handles the messages that peers send about this party's requests, and updates these requests when a peer
- * connects or is lost.
+ * Handles the messages that peers send about this party's requests. Also updates these requests when a peer
+ * connects or is lost. A peer is "lost" when it has restarted or has been unreachable for too long.
  */
 
 import { partiesOf } from '../../config/cluster.js';
@@ -29,7 +29,11 @@ export class PeerAnswers {
    * The timers that wait for lost peers to reconnect. Each peer has at most one, however often it is lost.
    */
   readonly #absences = new Map<PartyName, Disposable>();
-  /** The peers that approved the latest signing request immediately. */
+  /**
+   * The "quick" peers: those that approved the latest signing request immediately. If all peers of a new
+   * signing request are quick, the request can get a head start, which means that it begins before they have
+   * answered.
+   */
   readonly #quick = new Set<PartyName>();
 
   constructor(
@@ -73,10 +77,7 @@ export class PeerAnswers {
     this.#announcer.linkUp(peer);
   }
 
-  /**
-   * Called when `peer` has restarted or has been unreachable for too long. Its approvals are discarded, so it
-   * has to approve again.
-   */
+  /** Called when `peer` is lost. Its approvals are discarded, so it has to approve again. */
   lost(peer: PartyName, error: MpcError): void {
     this.#quick.delete(peer);
     const asked = [...this.#own.values()].filter(({ quorumTracker }) => quorumTracker.asked.has(peer));
@@ -84,8 +85,8 @@ export class PeerAnswers {
       own.losePeer(peer);
       own.headStart?.callOff();
       if (own.peers.includes(peer)) own.group?.abort(error);
-      // A request within a batch operation cannot continue, because the peer has lost its approval of the
-      // batch operation.
+      // A request that is part of a batch operation (an operation on many keys) cannot continue, because the
+      // peer has lost its approval of the batch operation.
       if (own.request.facts.lot !== undefined) own.endAfterAttempt({ error, state: 'failed' });
     }
     this.#announcer.lost(
@@ -117,14 +118,14 @@ export class PeerAnswers {
     const own = this.#own.get(id);
     if (!awaitsAnswer(own, from)) return;
     const { approvals, asked } = own.quorumTracker;
-    // Ignore an approval of an earlier proposal. The peer drops that approval when it receives the current
-    // proposal.
+    // Ignore an approval that is for an earlier proposed quorum. The peer drops that approval itself when it
+    // receives the current proposal.
     if (approved && quorum !== undefined && quorum.join() !== asked.get(from)?.facts.quorum?.join()) return;
     const approval = quorum ?? 'any';
     if (approved && String(approvals.get(from)) === String(approval)) return;
     this.#noteSpeed(own, from, approved);
-    // Drop the reason if an approver has rejected the request. The approver's own words arrive in the signed
-    // rejection.
+    // If an approver has rejected the request, drop the reason that the peer gives. The approver's own words
+    // arrive separately, in the rejection that the approver has signed.
     const report = refusal.type === 'person' ? { ...refusal, reason: '' } : refusal;
     const reasonText = (approved ? legible(reason, MAX_REASON) : reasonOf(report)) || undefined;
     if (approved) own.quorumTracker.approve(from, approval);
@@ -135,7 +136,8 @@ export class PeerAnswers {
       });
     const { self: party, emit } = this.#context;
     const decision = approved ? 'approved' : 'rejected';
-    // Limit the events, so that a peer which alternates between waiting and approving cannot fill the output.
+    // Limit the number of `decision` events for approvals. Otherwise a peer could fill the output by
+    // switching back and forth between waiting and approving.
     if (!approved || own.quorumTracker.lapses <= MAX_ATTEMPTS)
       for (const tell of [own.caller.emit, emit])
         tell({ event: 'decision', party, id, peer: from, decision, reason: reasonText });
@@ -148,8 +150,8 @@ export class PeerAnswers {
    */
   waits(from: PartyName, id: string): void {
     const own = this.#own.get(id);
-    // Ignore this for a running batch operation, because the request for each of its keys is evaluated
-    // separately.
+    // Ignore the report for a running batch operation, because each of its keys has a request that is
+    // evaluated separately.
     if (!awaitsAnswer(own, from) || (own.caller.runBatchOperation && own.isApproved)) return;
     this.#noteSpeed(own, from, false);
     own.quorumTracker.lacksApprovals(from);
@@ -159,7 +161,9 @@ export class PeerAnswers {
     this.#chooser.consider(own);
   }
 
-  /** Handles the answer of `from` to a reservation of the key for the request `id`. */
+  /**
+   * Handles the answer of `from`, which was asked to reserve the key for exclusive use by the request `id`.
+   */
   reserved(from: PartyName, id: string, { turn, answer }: ControlBody<'reserved'>): void {
     const own = this.#own.get(id);
     if (!own?.reservedAt(from, turn)) return;
@@ -168,7 +172,7 @@ export class PeerAnswers {
     own.condition.changed();
   }
 
-  /** Handles the report that an attempt has failed at `from`. */
+  /** Handles the report that an attempt to execute the request `id` has failed at `from`. */
   failed(from: PartyName, id: string, { attempt, ...report }: ControlBody<'failed'>): void {
     const own = this.#own.get(id);
     if (attempt !== own?.attemptNumber || !own.peers.includes(from)) return;
@@ -177,8 +181,8 @@ export class PeerAnswers {
   }
 
   /**
-   * Handles the report that the request `id` has reached a final state at `from`, which will never take part
-   * in it again.
+   * Handles the report that the request `id` has reached a final state at `from`. That peer will never take
+   * part in the request again.
    */
   withdrawn(from: PartyName, id: string, { end, reason }: ControlBody<'withdrawn'>): void {
     const own = this.#own.get(id);
@@ -198,14 +202,18 @@ export class PeerAnswers {
     this.#chooser.consider(own);
   }
 
-  /** Handles the report that the request `id` does not count towards the quota at `from` any more. */
+  /**
+   * Handles the report that the request `id` is over at `from`. It then stops counting towards the number of
+   * requests that this party may have open at that peer.
+   */
   ended(from: PartyName, id: string): void {
     this.#announcer.ended(from, id);
   }
 
   /**
-   * Asks all holders whether a resumed request has already ended there. The request does not begin until all
-   * have answered, or {@link ABSENT_MILLIS} have passed. A holder that connects later is still asked.
+   * Sends `recall` to all holders after a restart. This message asks whether the resumed request has already
+   * ended there. The request does not begin until all holders have answered, or {@link ABSENT_MILLIS} have
+   * passed. A holder that connects later is still asked.
    */
   recall(own: OwnRequest): void {
     const { self, isUp, post, clock } = this.#context;
@@ -219,7 +227,7 @@ export class PeerAnswers {
     own.beginRecall(holders, timer);
   }
 
-  /** Handles the message with which `from` completes its answer to `recall`. */
+  /** Handles the `recalled` message, which means that `from` has finished answering `recall`. */
   recalled(from: PartyName, id: string): void {
     const own = this.#own.get(id);
     if (!own?.recalledAt(from)) return;
@@ -228,15 +236,15 @@ export class PeerAnswers {
   }
 
   /**
-   * Handles the list of this party's durable requests that are open at `from`. Sends the final state of those
-   * that have ended, because `from` has missed it.
+   * Handles the message in which `from` lists the durable requests of this party that are still open there.
+   * If one of them has ended here, `from` has missed that, and is sent the final state.
    */
   pending(from: PartyName, { ids }: ControlBody<'pending'>): void {
     const { self, audit, post, partials } = this.#context;
     for (const bytes of ids) {
       const id = toHex(bytes);
-      // A request that is still open needs no answer. It is sent to the peer again, at the latest when it is
-      // resumed, and its final state will go to every holder.
+      // A request that is still open needs no answer. This party sends the request to the peer again, at the
+      // latest when it resumes the request. When the request ends, every holder is told.
       if (audit.unfinished().has(id)) continue;
       const end = audit.begun(self).endOf(id);
       const state = end === undefined ? 'failed' : STATES[end];
@@ -274,8 +282,8 @@ export class PeerAnswers {
   }
 
   /**
-   * Records whether `peer` has approved the request immediately. Ignores requests that could not have had a
-   * head start.
+   * Records whether `peer` has approved the request immediately. Ignores requests that never get a head
+   * start: operations other than signing, and requests that wait for approvers.
    */
   #noteSpeed({ request, quorumTracker, madeAt }: OwnRequest, peer: PartyName, isApproved: boolean): void {
     if (request.operation.together === undefined || quorumTracker.isToAll) return;
@@ -309,9 +317,10 @@ const STATES: Readonly<Record<FinalEnd, EndState>> = {
 };
 
 /**
- * Returns how a resumed request must end if `peer` reports that it was cancelled, signed or done, although
- * this party's state folder does not show that. The request must not continue, because another holder that
- * has missed the result could execute it a second time. Returns undefined for other reports.
+ * Evaluates the answer of `peer` to `recall`. The peer may report that the request was cancelled, signed or
+ * done, although this party's state folder does not show that. In that case, returns the reason with which
+ * the request must end. If the request continued, another holder that has missed the result could execute it
+ * a second time. Returns undefined for any other answer.
  */
 function endingAfterRecall({ request }: OwnRequest, peer: PartyName, end: FinalEnd): EndReason | undefined {
   const hint = oldCopyHint(request.from, peer);

@@ -1,6 +1,9 @@
 /**
- * Takes part in the attempts that peers begin for their requests. An attempt runs only if this party has
- * approved the request for the parties of that attempt.
+ * Takes part in the attempts that peers begin. An attempt is one try to execute requests, in one session (one
+ * run of the protocol). It runs only if this party has approved each request for the parties of that attempt.
+ *
+ * A partial signature is "released" once it may be sent to other parties. For a durable request it is also
+ * stored on disk, so that it can be sent again after an interruption.
  */
 import { isBatchOperation } from '../../config/operations.js';
 import { equalBytes, fromHex, toHex } from '../../core/bytes.js';
@@ -21,7 +24,7 @@ import { runOperation } from './run-operation.js';
 export class PeerAttempts {
   readonly #context: ParticipantContext;
   readonly #requests: PeerRequests;
-  /** Called when a request waits again after an attempt. */
+  /** Called when a request is back to waiting after an attempt. */
   readonly #waits: (open: PeerRequest) => void;
 
   constructor(context: ParticipantContext, requests: PeerRequests, waits: (open: PeerRequest) => void) {
@@ -42,8 +45,9 @@ export class PeerAttempts {
     const open = this.#requests.of(from, id);
     const reply = (answer: ControlBody<'reserved'>['answer']): void =>
       this.#context.post(from, 'reserved', { id: idBytes, turn, answer });
-    // Only a request that was approved here may block other operations. A batch operation may not: it needs
-    // no key itself, and it can be approved without the approval hook having seen it.
+    // Only a request that was approved here may block other operations. A batch operation (an operation on
+    // many keys) may never do so, for two reasons: it needs no key itself, and it can be approved although
+    // the approval hook has not seen it.
     if (!open?.isApproved || isBatchOperation(open.request.operation.name)) {
       if (on) reply('unknown');
       return;
@@ -76,8 +80,8 @@ export class PeerAttempts {
   }
 
   /**
-   * If this party has released a stored partial signature for the open request `id`, reports the attempt to
-   * `from`. Returns whether there is such a partial signature, which can then be sent again.
+   * If this party has stored and released a partial signature for the open request `id`, tells `from` in
+   * which attempt that happened. Returns whether there is such a partial signature.
    */
   reportReleasedPartial(from: PartyName, id: string): boolean {
     const { partials, post } = this.#context;
@@ -88,8 +92,9 @@ export class PeerAttempts {
   }
 
   /**
-   * For a `begin` that arrived together with its request: waits briefly for this party's decision, without
-   * holding a lock or reservation. {@link run} then checks the approval as it does for any other `begin`.
+   * Waits briefly for this party's decision on a request. This is needed if the initiator sent `begin`
+   * together with the request, without waiting for approvals. No lock or reservation is held during the wait.
+   * Afterwards, {@link run} checks the approval as it does for any other `begin`.
    */
   async waitForDecision(from: PartyName, { requests }: ControlBody<'begin'>): Promise<void> {
     const { clock, policyApprovals, synced } = this.#context;
@@ -107,12 +112,12 @@ export class PeerAttempts {
       attempt <= open.attemptNumber ||
       policyApprovals.isWaiting(open.request.id);
     await open.condition.until(isOver, open.signal).catch(() => {});
-    // The session's hello reveals the approval. It must therefore be sent after the audit record is on disk,
-    // and after the `answer` message.
+    // The session's first message shows the initiator that this party has approved. It must therefore not be
+    // sent before the approval's audit record is on disk, or before the `answer` message.
     await synced();
   }
 
-  /** Handles the initiator's cancellation of an attempt that it began before the approvals. */
+  /** Handles the initiator's cancellation of an attempt that it began without waiting for approvals. */
   calledOff(from: PartyName, id: string, { attempt, ...report }: ControlBody<'failed'>): void {
     const open = this.#requests.of(from, id);
     if (open === undefined || attempt < open.attemptNumber) return;
@@ -140,8 +145,9 @@ export class PeerAttempts {
     const lock = locks.of(facts.key);
     try {
       using _lock = exclusive ? await lock.exclusive(id, running.signal) : lock.join();
-      // If the gate defers the attempt, send `failed` before the session is aborted. The initiator must first
-      // learn that it can try again.
+      // The gate (the final check of the rules) may find that the requests cannot pass yet. In that case,
+      // send `failed` before the session is aborted. The initiator then learns that it can try again, before
+      // it sees the session fail.
       const deferred = (error: MpcError): Promise<void> => {
         post(from, 'failed', { ...requests[0]!, ...failureForPeer(error) });
         return synced();
@@ -158,8 +164,9 @@ export class PeerAttempts {
         gate,
         presignatures: this.#presignatures(valid, presignatures),
         signal: running.signal,
-        // In an attempt that began before the approvals, another peer may never approve. Passing this
-        // callback makes the operation count as running only once the session has opened.
+        // If the attempt began without waiting for approvals, another peer may never approve. So the
+        // operation should count as running only once the session has opened. Passing an `opened` callback
+        // has this effect, even if the callback does nothing.
         opened: early && !exclusive ? () => undefined : undefined,
 
         done: (i) => group[i]!.close('done'),
@@ -167,12 +174,14 @@ export class PeerAttempts {
       for (const open of group) if (open.hasEnded) this.#requests.close(open, 'done');
     } catch (cause) {
       const error = asMpcError(cause);
-      // If a released partial signature is not stored, record the unknown outcome now. Whatever the initiator
-      // reports later, this party's users must learn that somebody may have the signatures.
+      // If a partial signature was released but is not stored, the attempt cannot be finished later. Record
+      // the unknown outcome immediately. Whatever the initiator reports later, this party's users must learn
+      // that somebody may have the signatures.
       const unstored = group.filter((open) => open.partialSignature !== 'released');
       if (error.code === 'UNDECIDED') for (const open of unstored) this.#requests.fail(open, error);
-      // If a partial signature is stored, report the underlying error. The initiator uses it to decide
-      // whether a session with the stored partial signatures could succeed.
+      // If a partial signature is stored, throw the original error instead of the `UNDECIDED` error that
+      // wraps it. The initiator needs the original error to decide whether another session could finish the
+      // attempt.
       throw unstored.length < group.length ? causeOf(error) : error;
     } finally {
       running[Symbol.dispose]();
@@ -181,8 +190,9 @@ export class PeerAttempts {
   }
 
   /**
-   * Registers the attempt `number` for the request `id`, and returns the request. Throws if the request is
-   * not approved, or the number is not acceptable.
+   * Registers a new attempt for the request `id`, and returns the request. Throws if the request is not
+   * approved, if `number` is not higher than the previous attempt number, or if there have been too many
+   * attempts.
    */
   #enter(from: PartyName, id: string, number: number): PeerRequest {
     const open = this.#requests.of(from, id);
@@ -194,8 +204,8 @@ export class PeerAttempts {
   }
 
   /**
-   * Returns the request with the parties of this attempt. Throws unless the attempt may still begin and the
-   * request is approved for these parties.
+   * Returns the request with the parties of this attempt. Throws if it is too late for the attempt, or if the
+   * request is not approved for these parties.
    */
   #approvedFor(open: PeerRequest, number: number, named?: readonly PartyName[]): ValidRequest {
     const { self, clock } = this.#context;
@@ -223,8 +233,8 @@ export class PeerAttempts {
   }
 
   /**
-   * Takes this party's parts of the presignatures that the initiator has named out of the pool. Throws if one
-   * is missing or does not fit the requests.
+   * The initiator has named the prepared presignatures that the attempt uses. This method takes this party's
+   * parts of them out of the pool. Throws if one is missing or does not fit the requests.
    */
   #presignatures(requests: readonly ValidRequest[], names: readonly Uint8Array[]): Presignature[] {
     const [{ from, operation, content, participants }] = requests as [ValidRequest];

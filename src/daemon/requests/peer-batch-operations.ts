@@ -1,6 +1,7 @@
 /**
- * Tracks the batch operations of peers that this party has approved. The approval of a batch operation covers
- * each request that the batch lists. It covers each request only once, and only while the batch is open.
+ * Tracks the batch operations of peers that this party has approved. A batch operation refreshes or reshares
+ * many keys, and lists one request for each key. Its approval covers each listed request only once, and only
+ * while the batch operation is open.
  */
 import { toHex } from '../../core/bytes.js';
 import { type BatchEntry, isSameEntry } from '../../party/operations/batch-entry.js';
@@ -21,8 +22,8 @@ interface CoveredRequest {
 }
 
 /**
- * The map key includes the initiator, so that one peer's batch operation cannot interfere with the requests
- * of other peers.
+ * Returns the key of a request in the map `#covered`. The key includes the initiator, so that one peer's
+ * batch operation cannot interfere with the requests of other peers.
  */
 const mapKeyOf = (from: string, id: string): string => `${from} ${id}`;
 
@@ -57,8 +58,10 @@ export class PeerBatchOperations {
     const covered = this.#covered.size === 0 ? undefined : this.#covered.get(mapKeyOf(asked.from, asked.id));
     if (covered === undefined || covered.isUsed || this.#context.audit.unfinished().has(asked.id))
       return asked;
-    // Check that the operation matches the entry. An entry can list any request id, and a request in a batch
-    // skips the check that refuses requests too old for the audit log to remember.
+    // Check that the request has the operation that its entry lists. A request in a batch is exempt from the
+    // age check, which refuses requests that are so old that the audit log may have forgotten them. An entry
+    // can list any request id, so a peer could otherwise use a batch to replay an old request, such as a
+    // signing request.
     if (asked.operation.name !== (covered.entry.resharing === null ? 'refresh' : 'reshare')) return asked;
     covered.isUsed = true;
     return inBatchOperation(asked, covered.batchOperation, covered.tree.proofOf(covered.place));
@@ -83,7 +86,7 @@ export class PeerBatchOperations {
     return isSeen ? { decision: 'approved', by } : undefined;
   }
 
-  /** Whether the request is a batch operation of which at least one listed request has arrived. */
+  /** Whether the request is a batch operation, and at least one of the requests that it lists has arrived. */
   hasStarted({ from, content }: ReceivedRequest): boolean {
     return (
       entriesOf(content)?.some(({ id }) => this.#covered.get(mapKeyOf(from, toHex(id)))?.isUsed) ?? false

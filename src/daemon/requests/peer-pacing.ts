@@ -1,10 +1,10 @@
 /**
- * Limits the rate at which each peer's requests are decoded, so that no client delays the others and no peer
- * fills the audit log.
+ * Limits the rate at which each peer's requests are decoded and written to the audit log. The aims are that
+ * no client delays the other clients, and that no peer fills the audit log.
  *
- * The clients of a peer take turns, and its operator counts as one client. A client whose requests keep
- * failing is slowed down. A dishonest peer can invent clients, so all clients of a peer also share one
- * allowance for requests that have not succeeded.
+ * The clients of a peer take turns, and the peer's operator counts as one client. A client whose requests
+ * keep failing is slowed down. A dishonest peer could escape that by inventing new clients. So all clients of
+ * a peer also share one allowance, which limits the number of requests that have not succeeded.
  */
 
 import { whenAborted } from '../../core/abort-signal.js';
@@ -13,9 +13,11 @@ import type { PartyName } from '../../core/errors.js';
 import type { ReceivedRequest } from '../validate-request.js';
 
 /**
- * How many requests of one peer may be written to the audit log without having succeeded. One unit is given
- * back every `FORGIVE_MILLIS`, and one extra unit for each successful request. A client may use at most as
- * much as remains free, so that there is always some left for other clients.
+ * The allowance: how many requests of one peer may be written to the audit log without having succeeded. Each
+ * request uses one unit. A successful request gives back its own unit and one more. In addition, one unit is
+ * given back every `FORGIVE_MILLIS`.
+ *
+ * A client may use at most as many units as remain free, so that some are always left for other clients.
  */
 export const ALLOWANCE = 50_000;
 export const FORGIVE_MILLIS = 4000;
@@ -29,7 +31,10 @@ const MAX_FAILURE_MILLIS = 10_000;
 /** If many requests of a client fail at once, only this many count as consecutive failures. */
 const MAX_TOGETHER = 2;
 
-/** While a client has more waiting requests than this, its newest request gets every second turn. */
+/**
+ * A client's requests are normally decoded oldest first. While more than this many are waiting, the client's
+ * turns alternate between its oldest and its newest request.
+ */
 const BACKLOG = 128;
 
 /** After decoding for this many milliseconds, the daemon yields to other work. */
@@ -53,7 +58,10 @@ class RequesterPace {
   /** How much of the peer's allowance this client uses. */
   used = 0;
   failures = 0;
-  /** How many more failures may be counted before the next request of this client is decoded. */
+  /**
+   * How many more failures of this client may be counted. Each decoded request raises this number by one, up
+   * to `MAX_TOGETHER`.
+   */
   countable = 0;
   readAt = Number.NEGATIVE_INFINITY;
   notBefore = Number.NEGATIVE_INFINITY;
@@ -137,8 +145,8 @@ class PeerPacer {
     if (!requester?.countable) return;
     requester.countable -= 1;
     requester.failures += 1;
-    // Count the delay from the last decoding, and not from now. If the request waited long before it failed,
-    // the client has already been delayed enough.
+    // Measure the delay from the time at which the client's last request was decoded, and not from the
+    // current time. If the request waited long before it failed, the client has already been delayed enough.
     const millis = Math.min(requester.failures * FAILURE_MILLIS, MAX_FAILURE_MILLIS);
     requester.notBefore = Math.max(requester.notBefore, requester.readAt) + millis;
   }
@@ -206,7 +214,8 @@ class PeerPacer {
   }
 
   /**
-   * Gives back one unit of the allowance for each `FORGIVE_MILLIS` that has passed, to the clients in turn.
+   * Gives back one unit of the allowance for each `FORGIVE_MILLIS` that has passed. The clients get these
+   * units in turn.
    */
   #forgive(now: number): void {
     for (const requester of this.#using) {
@@ -241,8 +250,8 @@ export class PeerPacing {
   }
 
   /**
-   * Resolves when `request` may be recorded and decoded. Dispose the result to end the turn. Rejects with the
-   * signal's reason.
+   * Resolves when it is the turn of `request` to be recorded and decoded. Dispose the result to end the turn.
+   * If `signal` is aborted first, rejects with its reason.
    */
   turnOf(request: PacedRequest, signal: AbortSignal): Promise<Disposable> {
     const pace = this.#paces.get(request.from) ?? new PeerPacer(this.#clock);

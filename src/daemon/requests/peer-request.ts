@@ -1,6 +1,7 @@
 /**
- * The state of a peer's open request at this party: the proposed quorum, the decoded messages and this
- * party's approval.
+ * The state of a peer's open request at this party: the decoded messages, the proposal and this party's
+ * approval. The proposal is the quorum that the initiator suggests for executing the request. Each try to
+ * execute the request is an attempt.
  */
 import { invariant } from '../../core/errors.js';
 import type { DaemonContext } from '../context.js';
@@ -17,7 +18,10 @@ export class PeerRequest extends OpenRequest implements Disposable {
   #request: ReceivedRequest;
   #valid: ValidRequest | undefined;
   #approval: ApprovalScope | undefined;
-  /** A newer proposal, which waits until this party has decided on the current one. */
+  /**
+   * A proposal that has arrived after the current one. It waits here until this party has decided on the
+   * current one.
+   */
   #next: ReceivedRequest | undefined;
   #reportedEnd: ControlBody<'end'> | undefined;
   #wantsKey = false;
@@ -29,7 +33,7 @@ export class PeerRequest extends OpenRequest implements Disposable {
     readonly since: Date,
     /** When the request expires at this party. This party's approval expires at the same time. */
     readonly until: Date,
-    /** The registration that accepts approvers' decisions on this request. Disposing it stops that. */
+    /** While this is not disposed, the daemon accepts the decisions of approvers on this request. */
     private readonly decisions: Disposable,
     private readonly expiry: Disposable,
   ) {
@@ -59,7 +63,7 @@ export class PeerRequest extends OpenRequest implements Disposable {
     return this.#reportedEnd;
   }
 
-  /** Whether the initiator wants the key reserved. */
+  /** Whether the initiator has asked this party to reserve the key for exclusive use by this request. */
   get wantsKey(): boolean {
     return this.#wantsKey;
   }
@@ -69,8 +73,9 @@ export class PeerRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * Whether this party has yet to decide on the request. A holder outside the proposed quorum makes no
-   * decision and only shows the request, unless it uses an approval policy.
+   * Whether this party has yet to decide on the request. This is false for a holder that has nothing to
+   * decide: one that is outside the proposed quorum and uses no approval policy. Such a holder only shows the
+   * request to its users.
    */
   get isUndecided(): boolean {
     return this.step === 'received' || this.step === 'deciding';
@@ -90,8 +95,8 @@ export class PeerRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * Stores the quorum for which this party approves the request. `scope` is undefined if this party only
-   * shows the request, because it is outside the quorum and uses no approval policy for it.
+   * Stores the quorum for which this party approves the request. `scope` is undefined if this party has
+   * nothing to decide (see {@link isUndecided}).
    */
   decide(scope: ApprovalScope | undefined): void {
     invariant(this.step === 'deciding' && this.#valid !== undefined, 'a request was approved out of turn');
@@ -117,8 +122,8 @@ export class PeerRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * Makes the stored proposal the current one, if it needs a decision and the request is ready for one.
-   * Returns whether it did so.
+   * Makes the proposal that {@link propose} has stored the current one. This happens only if that proposal
+   * needs a decision, and the request is waiting and not ending. Returns whether it happened.
    */
   takeProposal(): boolean {
     if (!this.#needsNext || this.step !== 'waiting' || this.ending !== undefined) return false;
@@ -138,8 +143,8 @@ export class PeerRequest extends OpenRequest implements Disposable {
   }
 
   /**
-   * Counts the attempt `number`. Returns false if the number is not higher than the previous one, or if there
-   * have been too many attempts.
+   * Registers the attempt with this `number`, and returns true. Returns false instead if the number is not
+   * higher than the previous one, or if there have been too many attempts.
    */
   admitAttempt(number: number): boolean {
     if (number <= this.attemptNumber || this.attempts >= MAX_ATTEMPTS) return false;

@@ -1,6 +1,6 @@
 /**
- * The list of the open requests of peers. It enforces each peer's quota, and writes the first and the last
- * audit record of each request.
+ * The list of the open requests of peers. It enforces each peer's quota, which limits the number and total
+ * size of that peer's open requests. It also writes the first and the last audit record of each request.
  */
 import { isBatchOperation } from '../../config/operations.js';
 import { Condition } from '../../core/condition.js';
@@ -26,8 +26,8 @@ export class PeerRequests {
   readonly #open = new Map<string, PeerRequest>();
   readonly #loads = new Map<PartyName, RequestLoad>();
   /**
-   * The requests that count towards the quotas, each with the size of its first proposal. A request stops
-   * counting when {@link end} or {@link remove} is called.
+   * The requests that count towards the quotas, each with its size in bytes when it first arrived. A request
+   * stops counting when {@link end} or {@link remove} is called.
    */
   readonly #counted = new Map<PeerRequest, number>();
   readonly #condition = new Condition();
@@ -92,11 +92,12 @@ export class PeerRequests {
 
   /**
    * Makes the request durable, so that it survives restarts. A request that is already ending is left as it
-   * is, because its final state would otherwise never be recorded.
+   * is. Otherwise {@link settle} could leave it open in the audit log, and its final state would never be
+   * recorded.
    */
   makeDurable(open: PeerRequest): void {
-    // A batch operation and its requests are never durable at a participant. When the batch operation ends,
-    // its requests must end too, and a restart must not separate them.
+    // A batch operation (an operation on many keys) and its requests are never durable at a participant. The
+    // requests must end when the batch operation ends, so they must not outlive it through a restart.
     if (isBatchOperation(open.request.operation.name) || open.request.facts.lot !== undefined) return;
     if (open.ending !== undefined) return;
     const { audit, record } = this.#context;
@@ -105,7 +106,7 @@ export class PeerRequests {
     if (audit.unfinished().get(id)?.isDurable === false) record({ event: 'lasting', id });
   }
 
-  /** Ends the request, and aborts its running attempt. */
+  /** Ends the request, and aborts any running attempt to execute it. */
   end(open: PeerRequest, ending: EndReason): void {
     this.#uncount(open);
     open.end(ending);
@@ -127,8 +128,9 @@ export class PeerRequests {
     if (ending === undefined || open.isRunning || !this.has(open)) return;
     this.#endBatchOperation(request, ending);
     const isLogged = this.#context.audit.unfinished().has(request.id);
-    // Record nothing if the request is not open in the audit log, or if it is durable and only a daemon has
-    // stopped. A durable request continues after the restart.
+    // Record nothing in two cases. Either the request is not open in the audit log, or it is a durable
+    // request that ends only because a daemon has stopped. Such a durable request continues after the
+    // restart.
     if (!isLogged || (open.isDurable && ending.state === undefined)) this.remove(open);
     else if (report?.state === 'done' && open.isApproved && isBatchOperation(request.operation.name))
       this.close(open, 'done', { event: 'done', id: request.id });
@@ -160,8 +162,8 @@ export class PeerRequests {
     if (!this.has(open)) return;
     const after =
       ending?.state === 'done' && commitState === 'committed' ? 'undecided' : stateAfter(error, ending);
-    // The outcome is not unknown unless this party has passed the gate, because before that it has
-    // contributed nothing.
+    // If this party has not committed to the operation, it has contributed nothing, such as a partial
+    // signature. The request has then simply failed here, and its outcome is not unknown.
     const state = after === 'undecided' && commitState === 'uncommitted' ? 'failed' : after;
     const isFinal = state === 'undecided' || ending?.state !== undefined;
     this.close(open, state, failureRecord(request.id, error, isFinal ? state : undefined), error);
@@ -177,8 +179,9 @@ export class PeerRequests {
     const done = state === 'done';
     if (!open.hasEnded) open.close(state);
     if (event !== undefined) record(event);
-    // Count a success only for a request that this party has approved and that is not a batch operation. The
-    // initiator's claim alone must not earn it more allowance.
+    // A success lets the initiator send more requests (see peer-pacing.ts), so the initiator's claim of
+    // success must not be enough. Count a success only if this party has approved the request, and the
+    // request is not a batch operation.
     if (done && open.isApproved && !isBatchOperation(operation.name)) this.pacing.succeeded(open.request);
     else if (!done) this.pacing.failed(open.request);
     this.remove(open);
@@ -198,13 +201,14 @@ export class PeerRequests {
     if (open.reportedEnd !== undefined) this.#context.post(from, 'ended', { id: open.id });
   }
 
-  /** Resolves when no request is left. Rejects with the signal's reason. */
+  /** Resolves when no request is left. If `signal` is aborted first, rejects with its reason. */
   settled(signal: AbortSignal): Promise<void> {
     return this.#condition.until(() => this.#open.size === 0, signal);
   }
 
   /**
-   * If the request is a batch operation, ends its open requests. Its approval then covers no further request.
+   * If the request is a batch operation, ends the open requests that belong to it. From then on, the approval
+   * of the batch operation covers no further request.
    */
   #endBatchOperation(request: ReceivedRequest, ending: EndReason): void {
     for (const id of this.batchOperations.ended(request)) {
@@ -215,7 +219,10 @@ export class PeerRequests {
     }
   }
 
-  /** Ends a request that was kept open to send its stored partial signature again. */
+  /**
+   * Ends a request for which this party has already sent its partial signature. The request was kept open in
+   * case the partial signature had to be sent again.
+   */
   #closeReleased(open: PeerRequest, error: MpcError): void {
     const event = this.#context.partials.endRecord(open.request.id, open.reportedEnd, error);
     if (event.event === 'done') this.close(open, 'done', event);
@@ -223,8 +230,8 @@ export class PeerRequests {
   }
 
   /**
-   * Whether it is plausible that the request ended without this party: the initiator reports that other
-   * parties have executed it, or have released their partial signatures.
+   * Whether it is plausible that the request was executed without this party. The initiator must have
+   * reported that other parties have executed the request, or have sent their partial signatures.
    */
   #wasNotNeeded({ request, valid }: PeerRequest, { state, parties }: ControlBody<'end'>): boolean {
     const { self } = this.#context;
@@ -260,7 +267,10 @@ export class PeerRequests {
   }
 }
 
-/** Returns the last audit record of a request at a holder that was asked but not needed. */
+/**
+ * Returns the last audit record of a request that this party was asked to approve, but that other parties
+ * have executed without it.
+ */
 export const unneededRecord = (
   id: string,
   { state, reason }: Pick<ControlBody<'end'>, 'state' | 'reason'>,

@@ -1,6 +1,6 @@
 /**
- * Tracks the requests of peers that this party is currently decoding. Commands that show or decide on
- * requests wait for these decodes first.
+ * Tracks the requests of peers that this party is currently decoding. A command that shows requests or
+ * decides on them first waits for these decodes, so that it sees the decoded messages.
  */
 import type { Clock } from '../../core/clock.js';
 

@@ -1,7 +1,10 @@
 /**
- * Tracks, for one request of this party, which parties have been asked and how they have answered. The
- * request keeps its id whichever quorum executes it. An approval under the approval policy is valid for every
- * quorum. An approval by an operator or an approval hook is valid only for the proposed quorum.
+ * Tracks, for one request of this party, which parties have been asked and how they have answered. Each party
+ * is asked with a proposal: the request together with a suggested quorum. The request keeps its id whichever
+ * quorum executes it.
+ *
+ * If a party approves under its approval policy, the approval is valid for every quorum. If its operator or
+ * approval hook approves, the approval is valid only for the proposed quorum.
  */
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
@@ -15,12 +18,13 @@ export type ApprovalScope = readonly PartyName[] | 'any';
 export interface PeerExclusion {
   readonly error: MpcError;
   /**
-   * What has ended the request at that party. Missing if only an attempt has failed.
+   * What has ended the request at that party. Missing if the request is still open there, and only an attempt
+   * to execute it has failed.
    *
-   * - `rules`: the party's rules or settings refused it.
-   * - `others`: another refusal, for example by the operator or an approver.
-   * - `time`: it expired there.
-   * - `end`: it had already ended there.
+   * - `rules`: the party's rules or settings refused the request.
+   * - `others`: the request was refused for another reason, for example by the operator or an approver.
+   * - `time`: the request expired there.
+   * - `end`: the request had already ended there.
    */
   readonly by?: 'rules' | 'others' | 'time' | 'end' | undefined;
 }
@@ -57,9 +61,10 @@ export class QuorumTracker {
   }
 
   /**
-   * The request as it was decoded for the key's former holders, if the current proposal is already for new
-   * holders. That happens when a removed holder refuses and another quorum is proposed. A review needs the
-   * old version in order to notice the change of holders, and then to ask all new holders.
+   * The request as it was decoded for the key's former holders. Undefined unless the holders have changed,
+   * and the current proposal is already for the new holders. That happens when a removed holder refuses and
+   * another quorum is proposed. reviews.ts needs the old version in order to notice the change of holders, so
+   * that all new holders get asked.
    */
   get forFormerHolders(): ValidRequest | undefined {
     const [then, now] = [this.#decoded, this.#proposal].map(
@@ -69,7 +74,7 @@ export class QuorumTracker {
     return differ ? this.#decoded : undefined;
   }
 
-  /** The peers that have been asked, each with the proposal that it is sent. */
+  /** The peers that have been asked, each with the proposal for that peer. */
   get asked(): ReadonlyMap<PartyName, ValidRequest> {
     return this.#asked;
   }
@@ -102,7 +107,7 @@ export class QuorumTracker {
     return partiesIn(this.#proposal).filter((name) => !this.#hasApproved(name, this.#proposal));
   }
 
-  /** If the proposal includes an excluded party, the reason for its exclusion. */
+  /** If the proposal includes an excluded party, the reason why that party is excluded. */
   get obstacle(): PeerExclusion | undefined {
     if (this.#withheld.size === 0) return undefined;
     return [...this.#withheld].findLast(([name]) => partiesIn(this.#proposal).includes(name))?.[1];
@@ -121,8 +126,8 @@ export class QuorumTracker {
 
   exclude(peer: PartyName, withheld: PeerExclusion): void {
     this.forgetAnswer(peer);
-    // Keep an earlier refusal. It is more informative than the failure of the attempt that the refusal
-    // aborted.
+    // If the peer has already refused, keep that refusal. A refusal aborts the running attempt, and the
+    // resulting error would otherwise replace the refusal, although it is less informative.
     if (this.#withheld.get(peer)?.by === undefined) this.#withheld.set(peer, withheld);
   }
 
@@ -163,7 +168,8 @@ export class QuorumTracker {
   }
 
   /**
-   * Makes `request` the current proposal. Returns the peers that must be sent the proposal and decide on it.
+   * Makes `request` the current proposal. Returns the peers that still have to receive this proposal and
+   * decide on it.
    */
   propose(request: ValidRequest): readonly PartyName[] {
     this.#proposal = request;
@@ -180,8 +186,8 @@ export class QuorumTracker {
   }
 
   /**
-   * Adds all other holders to the asked peers. Each is proposed a quorum that includes it, if the request
-   * allows one.
+   * Adds all other holders to the asked peers. Each holder gets a proposal whose quorum includes that holder,
+   * if the request allows such a quorum.
    */
   askAll(isUp: (peer: PartyName) => boolean): void {
     this.#isToAll = true;
@@ -197,8 +203,8 @@ export class QuorumTracker {
   }
 
   /**
-   * Returns the request with any quorum whose parties have all approved it and are connected, or undefined if
-   * there is none.
+   * Finds a quorum whose parties have all approved the request and are connected. Returns the request with
+   * that quorum, or undefined if there is none.
    */
   approved(isUp: (peer: PartyName) => boolean): ValidRequest | undefined {
     const { self } = this.#context;
@@ -210,8 +216,9 @@ export class QuorumTracker {
   }
 
   /**
-   * Returns the request with a quorum of parties that satisfy `isPresent` and are not excluded, preferring
-   * `first`. Returns undefined if there are too few such parties, or if the caller has named the quorum.
+   * Finds a quorum of parties that satisfy `isPresent` and are not excluded. If possible, the quorum includes
+   * the party `first`. Returns the request with that quorum. Returns undefined if there are too few such
+   * parties, or if the user who made the request has specified the quorum.
    */
   findQuorum(isPresent: (peer: PartyName) => boolean, first?: PartyName): ValidRequest | undefined {
     const { operation, content } = this.#proposal;

@@ -12,8 +12,8 @@ import type { EndReason, EndState } from './states.js';
 
 /**
  * Returns the error for a request that timed out before the parties in `missing` approved it. `hint` is used
- * only if all of them are connected. Otherwise the hint points to the missing connection, without which a
- * party cannot approve.
+ * only if all of these parties are connected. A disconnected party cannot approve, so in that case the error
+ * has a hint about the connection instead.
  */
 export function timedOut(
   what: string,
@@ -47,8 +47,9 @@ export function expired(
 }
 
 /**
- * Converts a storage failure into `UNDECIDED` for the caller of the request `id`, because the request may be
- * on disk and continue after a restart. Returns any other `cause` unchanged.
+ * Converts a storage failure into an `UNDECIDED` error for the caller of the request `id`. Despite the
+ * failure, the request may have reached the disk, and may continue after a restart. Returns any other `cause`
+ * unchanged.
  */
 export const afterStorageFailure = (cause: unknown, id: string | undefined): unknown =>
   id !== undefined && cause instanceof MpcError && cause.code === 'FILE'
@@ -64,13 +65,16 @@ export const tooLong = (): MpcError =>
     hint: `${TOO_LARGE_HINT}; or stop the daemons and run \`sign\` at all parties of the quorum: that signs longer messages`,
   });
 
-/** Returns the hint for a resumed request about which `peer` knows more than its `initiator` does. */
+/**
+ * Returns the hint for a request that was resumed after a restart, when `peer` knows more about the request
+ * than its `initiator` does.
+ */
 export const oldCopyHint = (initiator: PartyName, peer: PartyName): string =>
   `see the audit log of ${peer}; the state folder of ${initiator} may be an old copy`;
 
 /**
- * Ends a resumed signing request with an unknown outcome, because `peer` has released a partial signature in
- * an attempt that the initiator does not know.
+ * Returns the reason for ending a resumed signing request with an unknown outcome. It applies when `peer` has
+ * sent a partial signature in a signing attempt that the initiator does not remember.
  */
 export const mayBeSigned = ({ from }: { readonly from: PartyName }, peer: PartyName): EndReason => ({
   error: new MpcError('UNDECIDED', `${peer} says that the request may be signed already`, {
@@ -79,7 +83,9 @@ export const mayBeSigned = ({ from }: { readonly from: PartyName }, peer: PartyN
   state: 'undecided',
 });
 
-/** Returns the error for a signing request that fails after this party has released its partial signature. */
+/**
+ * Returns the error for a signing request that fails after this party may have sent its partial signature.
+ */
 export const unfinished = (failure: MpcError): MpcError =>
   failure.code === 'UNDECIDED'
     ? failure

@@ -1,6 +1,7 @@
 /**
- * A queue of items that are processed in groups. A group costs little more than a single item. So the next
- * group starts only when there is capacity for it, and further items accumulate in the meantime.
+ * A queue of items that are processed in groups. Processing a group costs little more than processing a
+ * single item. So items accumulate in the queue until there is capacity for the next group, and are then
+ * processed together.
  */
 
 interface PendingResult<R> {
@@ -14,8 +15,8 @@ export class RequestQueue<T, R> {
   #isServed = false;
 
   /**
-   * `next` is called with the item that has waited longest, and must call {@link serve} as soon as there is
-   * capacity for a group. It rejects if there will never be capacity.
+   * `next` is called with the item that has waited longest. It must call {@link serve} as soon as there is
+   * capacity for a group. If there will never be capacity, `next` must reject.
    */
   constructor(next: (oldest: T) => Promise<void>) {
     this.#next = next;
@@ -49,9 +50,9 @@ export class RequestQueue<T, R> {
   }
 
   /**
-   * Processes one group. `choose` selects it from the waiting items, which it receives oldest first, and
-   * `act` processes it. Each item gets its own result. If `act` throws, all items of the group get that
-   * error.
+   * Processes one group. `choose` receives the waiting items, oldest first, and selects the group. `act`
+   * processes the group, and returns one result for each item. If `act` throws, all items of the group get
+   * that error.
    */
   async serve(
     choose: (waiting: readonly T[]) => readonly T[],

@@ -22,10 +22,11 @@ export function recordRequested(
   request: ReceivedRequest,
 ): void {
   const { id, made, content, operation, facts, lotProof: membershipProof } = request;
-  // Unlike `key`, `list` does not throw for a damaged key.
+  // Use `store.list`, because `store.key` would throw for a damaged key.
   const [stored] = facts.key === undefined ? [] : store.list([fromHex(facts.key)!]);
-  // Take the name of a new key from the request itself. `nameAfter` gives only names that rules evaluate, and
-  // no rule evaluates the name of a key that does not exist yet.
+  // For a new key, take the name from the request itself. `nameAfter` does not return that name, because it
+  // returns only names that approval rules check, and no rule checks the name of a key that does not exist
+  // yet.
   const after = content.operation === 'keygen' ? content.name : operation.nameAfter(content);
   const { keyName } = namesOf(stored?.terms, operation.name, after);
   const newName = after === null || after === keyName ? undefined : after;
@@ -43,8 +44,9 @@ export function recordRequested(
 }
 
 /**
- * Records the note and the decoded fields of a request, if the setting `audit.facts` is on. A request that is
- * decoded again, for example after a restart, gets another record only if its decoded fields have changed.
+ * Records the requester's note and the decoded fields of a request, if the setting `audit.facts` is on. A
+ * request may be decoded again, for example after a restart. It then gets another record only if its decoded
+ * fields have changed.
  */
 export function recordFacts(
   { record, audit, settings }: Pick<DaemonContext, 'record' | 'audit' | 'settings'>,
@@ -69,8 +71,9 @@ export function recordFacts(
 }
 
 /**
- * Returns the last audit record of a policy change, or of the lifting of a freeze, that took effect at this
- * party outside of an attempt.
+ * Returns the `done` record of a request that took effect at this party without completing its own protocol
+ * run here, for example because a peer relayed the change. Only a change of the approval policy or the
+ * lifting of a freeze can take effect in this way.
  */
 export const effectRecord = (id: string, commitState: CommitState): AuditEventOf<'done'> => ({
   event: 'done',
@@ -90,8 +93,8 @@ const unlessEmpty = (texts: readonly string[] = []): string[] | undefined =>
   texts.length === 0 ? undefined : [...texts];
 
 /**
- * Returns everything that rules evaluate about a message apart from its decoded fields. The properties are in
- * the order of the audit record.
+ * Returns the details of a message that approval rules check in addition to its decoded fields, such as its
+ * risk flags and derivation paths. The properties are in the same order as in the audit record.
  */
 function recordedDecoding(read: DecodedItem): RecordedDecoding {
   const { path, digests, change = [], riskFlags, signer, basicFacts, calls } = read;

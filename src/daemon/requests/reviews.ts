@@ -1,7 +1,11 @@
 /**
- * Reviews open requests: computes the verdict on a request again when one of its inputs has changed, and
- * updates the request accordingly. Thousands of requests may be waiting, so a review of all of them runs in
- * slices. Safety never depends on a review, because the gate computes the verdict itself.
+ * Reviews open requests. A review computes the verdict on a request again: whether the approval policy allows
+ * it, refuses it or needs approvers. The request is then updated accordingly. A review happens when an input
+ * of the verdict has changed, such as the policy or the key.
+ *
+ * Thousands of requests may be waiting, so they are reviewed in slices, with pauses in between. Safety never
+ * depends on a review, because gate.ts computes the verdict once more just before this party commits to an
+ * operation.
  */
 import { asMpcError, type MpcError } from '../../core/errors.js';
 import { NotHolderError, refused } from '../../party/request-fields.js';
@@ -22,23 +26,24 @@ import {
 import { recordFacts } from './request-records.js';
 
 /**
- * How often all requests are reviewed. Time alone can change a verdict: approvals expire, and rules depend on
- * the time of day and on the amounts of the last 24 hours.
+ * How often all requests are reviewed. Time alone can change a verdict: approvals expire, and rules can
+ * depend on the time of day and on the amounts spent in the last 24 hours.
  */
 const PERIOD_MILLIS = 60_000;
 /**
- * After evaluating this many messages, inner calls or keys, a review pauses for `PAUSE_MILLIS`, so that the
- * daemon can do other work.
+ * The size of a slice. After this much work, the review pauses for `PAUSE_MILLIS`, so that the daemon can do
+ * other things. One unit of work is a message, a call that is nested in a message, or a key of an operation
+ * on many keys.
  */
 const SLICE = 32;
 const PAUSE_MILLIS = 10;
 /**
- * The delay between a change of a key and the review of its requests. The holders finish the change at
- * slightly different times.
+ * The delay between a change of a key and the review of the requests for that key. It is needed because the
+ * holders finish the change at slightly different times.
  */
 const KEY_MILLIS = 1_000;
 
-/** An open request that is not running, with the transitions that a review can cause. */
+/** An open request that is not running, with the actions that a review can take on it. */
 export interface ReviewableRequest {
   readonly request: ValidRequest;
   /** Whether this party has approved the request. */
@@ -46,14 +51,17 @@ export interface ReviewableRequest {
   readonly redecode: (request: ValidRequest) => void;
   readonly reopen: () => void;
   /**
-   * Ends the request as done, because it took effect here without an attempt: through a peer, or before a
-   * restart.
+   * Ends the request as done, because its change has already taken effect at this party. Either a peer has
+   * relayed the change, or it was applied before a restart.
    */
   readonly finish: () => void;
   readonly refuse: (decision: Decision) => void;
 }
 
-/** A source of open requests: either the initiator or the participant. */
+/**
+ * A source of open requests: the `Initiator` for this party's own requests, or the `Participant` for those of
+ * peers.
+ */
 interface RequestSource {
   list(): readonly { readonly request: ReceivedRequest }[];
   reviewed(id: string): ReviewableRequest | undefined;
@@ -100,7 +108,7 @@ export class Reviews implements Disposable {
 
   /**
    * Queues all affected requests for review. The first slice runs immediately, unless a review is already in
-   * progress: a flood of changes must not make the slices run faster.
+   * progress. Without that exception, a flood of changes would remove the pauses between the slices.
    */
   reviewAll(isAffected: (request: ReceivedRequest) => boolean = () => true): void {
     for (const role of this.#roles)
@@ -119,9 +127,7 @@ export class Reviews implements Disposable {
     });
   }
 
-  /**
-   * Reviews one request. Returns the amount of work, as the number of messages, inner calls or keys in it.
-   */
+  /** Reviews one request. Returns the amount of work, in the units of {@link SLICE}. */
   review(id: string): number {
     const { policyApprovals } = this.#context;
     const reviewed = this.#find(id);
@@ -159,8 +165,8 @@ export class Reviews implements Disposable {
       facts: { key },
     } = request;
     if (this.#decoding.has(id)) return;
-    // Postpone the review while the resharing still has the key reserved. A new holder would refuse the
-    // request until the resharing has finished there.
+    // If a resharing has changed the key's holders and still has the key reserved, postpone the review. A new
+    // holder would refuse the request until the resharing has finished there.
     if (hasOtherHolders(context, request) && locks.takenBy(key, id)) return this.keyChanged(key!);
     const { policy } = policyApprovals.file;
     if (
@@ -185,8 +191,8 @@ export class Reviews implements Disposable {
   }
 
   /**
-   * Shuts the daemon down after a bug, and ignores other errors. A key that cannot be read is tried again in
-   * the next periodic review, and a failure of the audit log shuts the daemon down anyway.
+   * Shuts the daemon down after a bug. Other errors need no handling. If a key could not be read, the next
+   * periodic review tries again. If the audit log has failed, the daemon shuts down anyway.
    */
   #failed(cause: unknown): void {
     const error = asMpcError(cause);

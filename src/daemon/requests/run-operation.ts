@@ -1,6 +1,7 @@
 /**
- * Runs one attempt for a group of requests, at the initiator and at every other participant: executes the
- * operation, and records its result in the audit log.
+ * Runs one attempt to execute a group of requests. The attempt runs the operation's protocol in one session
+ * among the participants, and records the result in the audit log. The initiator and all other participants
+ * use this code.
  */
 
 import { toHex } from '../../core/bytes.js';
@@ -36,8 +37,8 @@ export interface OperationAttempt {
   readonly tellCallers?: EventSink | undefined;
   /**
    * Set for an attempt that begins before all parties have approved. It is called with the session's signal
-   * once the hellos of the session agree. The session awaits the result, and then checks the key again. Only
-   * from then on does the operation count as running.
+   * once the parties have exchanged the session's first messages, and these messages agree. The session
+   * awaits the result, and then checks the key again. Only from then on does the operation count as running.
    */
   readonly opened?: ((signal: AbortSignal) => Promise<void> | undefined) | undefined;
   /** Called when the presignatures for the requests have been created. */
@@ -55,9 +56,10 @@ export interface OperationAttempt {
 }
 
 /**
- * Runs this party's part of `requests` in one session, and records each request as done if the session
- * succeeds. Returns their outcomes. A peer's request with a stored partial signature is not recorded and
- * stays open, because its initiator may have to ask for that partial signature again.
+ * Runs this party's part of `requests` in one session, and returns their outcomes. If the session succeeds,
+ * each request is recorded as done. The exception is a peer's request whose partial signature is stored on
+ * disk. Such a request stays open, because its initiator may crash and then need that partial signature
+ * again.
  */
 export async function runOperation(
   context: Pick<
@@ -116,7 +118,8 @@ export async function runOperation(
       {
         keys,
         session: Object.assign({ progress }, session, opened && { withSession: whenOpened }),
-        // This name is unique, because each attempt number is used at most once for a request.
+        // The session name must be unique. It is, because each attempt number is used at most once for a
+        // request.
         name: `${id} ${number}`,
         shared: !exclusive,
         messages: requests.flatMap(({ messages }) => messages),

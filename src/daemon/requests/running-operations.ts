@@ -1,4 +1,4 @@
-/** Tracks the running operations and their progress, which `status` shows. */
+/** Tracks the running operations and their progress, for the command `ecdsa-mpc status`. */
 
 import type { Clock } from '../../core/clock.js';
 import { Condition } from '../../core/condition.js';
@@ -28,7 +28,7 @@ export class RunningOperations {
     this.#took = took;
   }
 
-  /** Resolves when no operation is running. Rejects with the signal's reason. */
+  /** Resolves when no operation is running. If `signal` is aborted first, rejects with its reason. */
   ended(signal: AbortSignal): Promise<void> {
     return this.#condition.until(() => this.isIdle, signal);
   }

@@ -1,8 +1,13 @@
 /**
- * The scheduler decides when the approved requests of this party run. Signing requests for the same signers
- * share a session. An operation that needs its key exclusively first asks all participants to reserve the
- * key. A failed attempt is retried as long as no partial signature has been released. An attempt with stored
- * partial signatures is finished with them.
+ * The scheduler decides when the approved requests of this party run. Each try to execute a request is an
+ * attempt, and runs in a session (one run of the protocol among the participants).
+ *
+ * - Signing requests for the same key and signers share a session. They use presignatures from the pool,
+ *   which holds presignatures that were prepared in advance.
+ * - An operation that needs its key exclusively first asks all participants to reserve the key.
+ * - A failed attempt is retried as long as no partial signature has been released (sent or used).
+ * - If the signers of a failed attempt have stored their partial signatures on disk, the next session uses
+ *   these to finish the attempt.
  */
 import { pause } from '../../core/clock.js';
 import { Condition, Semaphore } from '../../core/condition.js';
@@ -28,8 +33,9 @@ import { RequestQueue } from './request-queue.js';
 const MAX_RUNNING = 4;
 
 /**
- * The maximum number of concurrent sessions of one queue, when the parties are far apart. One slot stays
- * free, so that a request for another key can start immediately.
+ * The maximum number of concurrent sessions of one queue. It matters only if the parties are far apart (have
+ * a high network latency), because only then does a queue start several sessions at once. One of the
+ * `MAX_RUNNING` slots stays free, so that a request for another key can start immediately.
  */
 const MAX_OF_QUEUE = MAX_RUNNING - 1;
 
@@ -40,19 +46,21 @@ const MAX_OF_QUEUE = MAX_RUNNING - 1;
 const GATHERING_MILLIS = 50;
 
 /**
- * The maximum number of attempts that may fail because a peer was lost. Durable requests have no such limit.
+ * The maximum number of attempts that may fail because a peer was lost, which means that it restarted or was
+ * unreachable for too long. Durable requests have no such limit.
  */
 const MAX_LOSSES = 3;
 
 /**
- * The first pause after the loss of a peer. Each party notices a restart at a different time and then aborts
- * its sessions with that peer, so an immediate retry could be aborted again.
+ * The first pause before a retry after a peer was lost. If the peer has restarted, each party notices that at
+ * a different time, and then aborts its sessions with the peer. An immediate retry could therefore be aborted
+ * again.
  */
 const LOSS_PAUSE_MILLIS = 500;
 
 /**
- * The first pause when the key is busy. Pauses are random, because two requests that have collided would
- * otherwise collide again.
+ * The first pause before a retry when the key is busy. Pauses are random, because two requests that have
+ * collided would otherwise collide again.
  */
 const BUSY_PAUSE_MILLIS = 200;
 /** The upper limit for the first ten pauses of a request. Later pauses may be longer. */
@@ -64,11 +72,17 @@ export interface SchedulerListeners {
    * the meantime.
    */
   readonly waits: (own: OwnRequest) => void;
-  /** Called when an attempt has to be retried later, for example because the verdict has changed. */
+  /**
+   * Called when an attempt has to be retried later, for example because a peer is busy or the request needs
+   * approvers again.
+   */
   readonly deferred: (own: OwnRequest, error: BusyError) => void;
-  /** Called when the head start of a request has failed or timed out. */
+  /** Called when the head start of a request has failed or timed out. See {@link Scheduler.tryHeadStart}. */
   readonly wasSlow: (own: OwnRequest) => void;
-  /** Called when a session starts `count` signatures that need presignatures of this kind. */
+  /**
+   * Called when a session begins `count` signatures. `kind` names the key and quorum of the presignatures
+   * that they need.
+   */
   readonly used: (kind: PresignatureTarget, count: number) => void;
 }
 
@@ -116,8 +130,8 @@ export class Scheduler {
   }
 
   /**
-   * Gives a new signing request a head start, so that it begins before its peers have answered. Does nothing
-   * if the request could share a session with others.
+   * Gives a new signing request a head start: its session begins before its peers have approved, which saves
+   * a round trip. Does nothing if the request could share a session with other requests instead.
    */
   tryHeadStart(own: OwnRequest): void {
     const { pool, pipelineDepth } = this.#context;
@@ -146,8 +160,9 @@ export class Scheduler {
       signal.throwIfAborted();
       await headStart.begun(beginAttempt(this.#context, [own], 'prepared', { headStart }));
     } catch {
-      // The error is not thrown here. If the peers had already approved, the normal attempt receives the same
-      // error. Otherwise the next attempt runs into the same cause, if it persists.
+      // The error need not be thrown here. If the peers had already approved, the head start has become a
+      // normal attempt, and `#attempt` receives the same error. If they had not, the request gets a normal
+      // attempt later, which fails in the same way if the cause persists.
       headStart.callOff();
       this.#listeners.wasSlow(own);
     }
@@ -165,8 +180,8 @@ export class Scheduler {
       try {
         return await this.#attempt(own);
       } catch (error) {
-        // A party never creates a second partial signature for a request. If the released one is not stored,
-        // it cannot be sent again either, so no retry is possible.
+        // A party never releases a second partial signature for a request. So a retry could only resend the
+        // released one, and that is impossible if it is not stored.
         if (own.commitState === 'partial-released' && own.partialSignature !== 'released') throw error;
         if (own.ending !== undefined) throw own.ending.error;
         if (own.attempts >= MAX_ATTEMPTS) {
@@ -177,7 +192,8 @@ export class Scheduler {
         const again = this.#cutOffs.failed(own, asMpcError(error));
         if (again === 'later') await this.#pause(LOSS_PAUSE_MILLIS, pauses++, signal);
         if (again !== undefined) continue;
-        // A party has been excluded from the request. Retry, because another party may replace it.
+        // If a peer of this attempt has been excluded from the request, retry, because another party may
+        // replace that peer.
         if (own.peers.some((peer) => own.quorumTracker.withheld.has(peer))) continue;
         // A durable request keeps retrying while a disk hangs, even if it is this party's own disk.
         const isStalled = [own.self, ...own.peers].some((name) => this.#context.disks.isStalled(name));
@@ -189,8 +205,8 @@ export class Scheduler {
         )
           continue;
         if (own.groupSize > 1 && isRefusal(error)) {
-          // Another request in the session may have caused the refusal. Retry in groups of half the size to
-          // isolate it.
+          // Another request in the session may have caused the refusal. Retry with half as many requests in
+          // each session, until the request that causes it runs alone.
           own.halveGroup();
           continue;
         }
@@ -222,15 +238,15 @@ export class Scheduler {
         : own.mode === 'exclusive'
           ? this.#runAlone(own)
           : this.#runTogether(own));
-      // There is no outcome if a peer was lost or withdrew while the request waited. Wait for approvals again
-      // in that case.
+      // There is no outcome if a peer was lost or withdrew its approval while the request waited for a
+      // session. In that case, wait for approvals again.
       if (outcome !== undefined) return outcome;
     }
   }
 
   /**
-   * Runs the request in one session with other requests for the same signers. Resolves with undefined if it
-   * has to be approved again.
+   * Runs the request in one session with other requests for the same signers. Resolves with undefined if the
+   * request has to be approved again.
    */
   #runTogether(own: OwnRequest): Promise<OperationOutcome | undefined> {
     const outcome = own.waitIn(this.#queueOf(own));
@@ -239,8 +255,8 @@ export class Scheduler {
   }
 
   /**
-   * Finishes an interrupted attempt, in a session of its own. Resolves with undefined if the request has to
-   * be approved again.
+   * Finishes an interrupted attempt, in a session that serves no other request. Resolves with undefined if
+   * the request has to be approved again.
    */
   async #runAgain(own: OwnRequest): Promise<OperationOutcome | undefined> {
     const { signal } = own;
@@ -253,13 +269,13 @@ export class Scheduler {
   }
 
   #queueOf({ request, mode, isDurable }: OwnRequest): SessionQueue {
-    // Durable requests get their own queue, so that other requests need not wait until partial signatures are
-    // written to disk.
+    // Durable requests get their own queue, because their sessions write the partial signatures to disk.
+    // Other requests should not have to wait for that write.
     const name = `${sessionKindOf(request)} ${mode} ${isDurable}`;
     const known = this.#queues.get(name);
     if (known !== undefined) return known;
-    // Discard unused queues. Clients choose the key, the quorum and the receivers, so the map could otherwise
-    // grow without limit.
+    // Discard unused queues. There is a queue for each combination of key, quorum and receivers of the
+    // signature. Clients choose all three, so the map could otherwise grow without limit.
     for (const [other, { isUnused }] of this.#queues) if (isUnused) this.#queues.delete(other);
     const sessions = new Semaphore(MAX_OF_QUEUE);
     const queue: SessionQueue = new RequestQueue((oldest) => this.#serve(queue, sessions, oldest, mode));
@@ -269,8 +285,8 @@ export class Scheduler {
 
   /**
    * Runs a session for the requests in the queue, as soon as there is capacity. The queue may be empty by
-   * then. Resolves when the next session may start. If the parties are far apart, that is as soon as this one
-   * has begun.
+   * then. Resolves when the queue's next session may start. If the parties are far apart, the next session
+   * may start as soon as this one has begun.
    */
   async #serve(
     queue: SessionQueue,
@@ -284,16 +300,17 @@ export class Scheduler {
     const session = width > 1 ? await sessions.enter(signal) : undefined;
     const kind = operation.presignatures?.(content, participants);
     const ready = (): number => (kind !== undefined && mode === 'prepared' ? pool.level(kind) : 0);
-    // If the parties are far apart, approvals arrive a full round trip after their requests. So wait for the
-    // requests that were created at about the same time as the oldest one, and not for those created just
-    // now.
+    // Normally, wait for the requests that were created just now, so that they can join the session. But if
+    // the parties are far apart, those requests are approved only a full round trip later. In that case, wait
+    // only for the requests that were created at about the same time as the oldest one in the queue.
     const areComing = (): boolean =>
       width > 1 ? this.#isGathering(madeAt) && signaturesIn(queue, BATCH) < BATCH : this.#isGathering();
     if (areComing()) await this.#gather(areComing);
     const isDry = kind !== undefined && ready() === 0;
     if (isDry && mode === 'prepared') pool.setRunDry(kind, true);
-    // If the pool is empty and a refill is running, wait for the refill. If the pool is still empty after
-    // that, the session takes its turn and creates its own presignatures.
+    // If the pool is empty, the parties are far apart and a refill of the pool is running, wait for the
+    // refill. If the pool is still empty, the session must create its own presignatures. Only `width`
+    // sessions may do that at a time, so the session waits for its `turn`.
     if (isDry && mode === 'prepared' && width > 1)
       await pool.refilled(kind, Math.max(1, signaturesIn(queue, width * BATCH)), signal);
     const turn = isDry && ready() === 0 ? await pool.turnOf(kind, width).enter(signal) : undefined;
@@ -347,8 +364,8 @@ export class Scheduler {
   }
 
   /**
-   * Whether a request that is not approved yet was created within {@link GATHERING_MILLIS} of `time`. The
-   * request `other` is ignored.
+   * Whether there is a new request that is not approved yet, and that was created within
+   * {@link GATHERING_MILLIS} of `time`. The request `other` is ignored.
    */
   #isGathering(time = this.#context.clock.millis(), other?: OwnRequest): boolean {
     const now = this.#context.clock.millis();
@@ -360,13 +377,17 @@ export class Scheduler {
     return false;
   }
 
-  /** Whether a request is running or about to begin, which means that it is approved or was just created. */
+  /**
+   * Whether any request is running or about to begin. A request is about to begin if it is approved or was
+   * just created.
+   */
   get isBusy(): boolean {
     return this.#approved.size > 0 || this.#isGathering();
   }
 
   /**
-   * Runs the request with exclusive use of its key. Resolves with undefined if it has to be approved again.
+   * Runs the request with exclusive use of its key. Resolves with undefined if the request has to be approved
+   * again.
    */
   async #runAlone(own: OwnRequest): Promise<OperationOutcome | undefined> {
     const { signal } = own;
@@ -380,8 +401,8 @@ export class Scheduler {
       using _slot = await this.#sessionSlots.enter(signal);
       signal.throwIfAborted();
       this.#listeners.waits(own);
-      // Check the choice again, because an approval may have been lost while the request waited for the key
-      // or for a session slot.
+      // Check that the chosen quorum is still the same. An approval may have been lost while the request
+      // waited for the key or for a session slot.
       return own.chosen === chosen ? (await beginAttempt(this.#context, [own], 'exclusive'))[0] : undefined;
     } finally {
       this.#release(own);
@@ -411,8 +432,9 @@ export class Scheduler {
   }
 
   /**
-   * Waits for a random time, which starts at about `first` and grows with the number of `earlier` pauses. The
-   * pauses of all attempts together are longer than a stalled session can block a peer.
+   * Waits for a random time before a retry. The first pause is about `first` milliseconds, and the time grows
+   * with the number of `earlier` pauses. All pauses of a request add up to more than the time for which a
+   * stalled session can block a peer, so the request does not run out of attempts during such a block.
    */
   #pause(first: number, earlier: number, signal: AbortSignal): Promise<void> {
     const longest = Math.min(first * 2 ** earlier, BUSY_PAUSE_MAX_MILLIS * Math.max(1, earlier / 10));
@@ -422,9 +444,9 @@ export class Scheduler {
 }
 
 /**
- * Selects the waiting requests for the next session. If the `ready` presignatures are enough for the first
- * request, it selects as many requests as they cover. Otherwise it selects as many as one session can create
- * presignatures for.
+ * Selects the waiting requests for the next session. `ready` is the number of presignatures in the pool. If
+ * they are enough for the first request, this selects as many requests as they cover. Otherwise the session
+ * must create its own presignatures, and this selects requests for up to `MAX_ITEMS` signatures.
  */
 function groupOf(waiting: readonly OwnRequest[], ready: number): readonly OwnRequest[] {
   const [first] = waiting as readonly [OwnRequest];
@@ -460,17 +482,18 @@ const isRefusal = (error: unknown): boolean =>
 const isLoss = (error: unknown): boolean => error instanceof MpcError && error.code === 'PEER_LEFT';
 
 /**
- * Returns the mode for the next attempt, after one that failed before anything was signed. Returns undefined
- * if the request should not be retried.
+ * Returns the mode for the next attempt, after an attempt has failed before anything was signed. Returns
+ * undefined if the request should not be retried.
  */
 function nextMode(mode: AttemptMode, error: unknown, { operation }: ValidRequest): AttemptMode | undefined {
   if (!(error instanceof MpcError)) return undefined;
-  // Go back to the shared lock if the operation allows it. The operation that got the key first may already
-  // have created whatever this one needed the exclusive lock for.
+  // Go back to the shared lock if the operation allows it. This request may have needed the exclusive lock
+  // only to create something, such as a pairwise setup. The operation that got the key first may have created
+  // that already.
   if (error instanceof BusyError) return operation.exclusive ? mode : 'shared';
   if (error.code === 'NOT_ALONE') return mode === 'exclusive' ? undefined : 'exclusive';
-  // Retry without the pool. The cause may be that a peer has lost its part of a presignature, which should
-  // not make the signature fail.
+  // Retry without presignatures from the pool. The attempt may have failed because a peer has lost its part
+  // of a presignature, and that should not make the request fail.
   if (mode === 'prepared') return 'shared';
   return isLoss(error) ? mode : undefined;
 }

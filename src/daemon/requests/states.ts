@@ -9,13 +9,14 @@ export type FailedState = (typeof FAILED_STATES)[number];
 export type RequestState = (typeof REQUEST_STATES)[number];
 
 /**
- * The public states of a request, and these finer steps that only the daemon sees:
+ * The steps of a request. They are the states that users see, and these additional steps that only the daemon
+ * sees:
  *
  * - `received`: a peer's request is not in the audit log yet.
  * - `deciding`: a peer's request waits for the decision of this party's operator, approval hook or approval
  *   policy.
- * - `reserving`: the participants are reserving the key.
- * - `released`: this party's partial signature may have left it. From here, a request returns to `waiting`
+ * - `reserving`: the participants are reserving the key, because the operation needs it exclusively.
+ * - `released`: this party may have sent its partial signature. From here, a request returns to `waiting`
  *   only in order to send a stored partial signature again.
  */
 export type RequestStep = RequestState | 'received' | 'deciding' | 'reserving' | 'released';
@@ -45,8 +46,8 @@ export const isEnd = (step: RequestStep): step is EndState => TABLE[step].next.l
 export interface EndReason {
   readonly error: MpcError;
   /**
-   * The final state. Missing if the only reason is that a daemon has stopped or was lost. A durable request
-   * then stays open in the audit log.
+   * The final state. Missing if the request ends only because a daemon has stopped or has become unreachable.
+   * A durable request then stays open in the audit log.
    */
   readonly state?: EndState | undefined;
 }
@@ -71,9 +72,9 @@ export const byCaller = (error: MpcError): EndReason => ({
 });
 
 /**
- * Returns the error for an operation other than signing that fails after the initiator has passed the gate.
- * The code becomes `UNDECIDED`, except that a code which indicates cheating is kept, so that the user is
- * still warned.
+ * Returns the error for an operation other than signing that fails after the initiator has committed to it,
+ * so that the operation may still take effect. The error code becomes `UNDECIDED`. A code that indicates
+ * cheating by a party is kept instead, so that the user is still warned.
  */
 export function mayHaveTakenEffect(failure: MpcError): MpcError {
   const { code, message, culprits, hint } = failure;
@@ -91,7 +92,10 @@ export function mayHaveTakenEffect(failure: MpcError): MpcError {
   );
 }
 
-/** Ends a waiting request as done, because it has already taken effect by another route. */
+/**
+ * Returns the reason for ending a waiting request as done, because its change has already taken effect. For
+ * example, a peer may have relayed the change.
+ */
 export const alreadyDone = (): EndReason => ({
   error: new MpcError('UNDECIDED', 'the request has already taken effect'),
   state: 'done',

@@ -1,8 +1,11 @@
 /**
- * Stores this party's partial signatures for durable requests, encrypted, in the journal
- * (docs/security/protocol.md §8, Stored partial signatures). The partial signatures of at most one attempt
- * are stored for each request. A later attempt may replace them only as long as the audit log has no
- * `signing` record for the request.
+ * Stores this party's partial signatures for durable requests, so that an interrupted signing attempt can be
+ * finished later (docs/security/protocol.md §8, Stored partial signatures). They are stored in the journal,
+ * the daemon's encrypted key-value store.
+ *
+ * For each request, the partial signatures of at most one attempt are stored. Just before this party
+ * "releases" them, by sending or using them, it writes a `signing` record to the audit log. A later attempt
+ * may replace them only as long as there is no such record.
  */
 
 import { z } from 'zod';
@@ -34,13 +37,14 @@ export const entrySchema = z.strictObject({
   receivers: parties,
   items: z.array(storedPartialField({ digest: bytesField(32), presignature: bytesField(32) })),
   /**
-   * True if these are the partial signatures that the `signing` record refers to. A journal that is older
-   * than the audit log may hold those of an earlier attempt instead.
+   * True if these are the partial signatures that the `signing` record refers to. This flag is needed because
+   * the journal may be an older copy than the audit log, and may then hold the partial signatures of an
+   * earlier attempt.
    */
   isGiven: z.boolean(),
   /**
-   * The complete signatures, in their standard encoding, as hex. Only stored at a receiver that is not the
-   * initiator.
+   * The complete signatures, in their standard encoding, as hex. They are stored only if this party receives
+   * the signatures but is not the initiator.
    */
   signatures: z.array(z.string()).optional(),
 });
@@ -52,7 +56,8 @@ type StoredPartialsEntry = z.output<typeof entrySchema>;
  */
 export const givenUpSchema = z.strictObject({
   /**
-   * The names of the abandoned attempts. A peer may have released its only partial signature in one of them.
+   * The names of the abandoned attempts (see {@link StoredAttempt.name}). A peer may have released its
+   * partial signature in one of them, and then cannot sign the request again.
    */
   names: z.array(bytesField(32)),
   /** The quorum of the latest attempt that stored a partial signature. */
@@ -61,7 +66,10 @@ export const givenUpSchema = z.strictObject({
 
 /** An attempt whose partial signatures are stored. */
 export interface StoredAttempt {
-  /** The name of the request's first presignature, which identifies the attempt. */
+  /**
+   * The name that identifies the attempt. It is the name of the first presignature that the attempt uses for
+   * the request.
+   */
   readonly name: Uint8Array;
   readonly quorum: readonly PartyName[];
   /** The state of the request according to the audit log. */
@@ -144,8 +152,8 @@ export class StoredPartials {
   }
 
   /**
-   * Abandons the stored attempt, and erases its partial signature. That partial signature must not have left
-   * this party, so that the attempt can never produce a signature.
+   * Abandons the stored attempt, and erases its partial signature. Call this only if that partial signature
+   * has not left this party. The attempt can then never produce a signature.
    */
   giveUp(id: string): void {
     if (this.#isOwn(id)) this.#noteGivenUp(id, []);
@@ -158,9 +166,9 @@ export class StoredPartials {
   }
 
   /**
-   * Returns the quorum of the latest attempt of this party's request `id`, but only if an earlier attempt was
-   * abandoned. The signers of that earlier attempt need it to find out that their partial signatures were not
-   * used.
+   * Returns the quorum of the latest attempt for this party's own request `id`. Returns undefined unless an
+   * earlier attempt was abandoned. The signers of the abandoned attempt are told this quorum, so that they
+   * learn that their partial signatures were not used.
    */
   lastQuorumOf(id: string): PartyName[] | undefined {
     const quorum = this.#givenUp.getIfIntact(id)?.quorum;
@@ -168,9 +176,9 @@ export class StoredPartials {
   }
 
   /**
-   * Returns the last audit record of a peer's request for which this party has released its partial
-   * signature. The request is done if this party has the signatures, or if the initiator reports that this
-   * party's quorum has signed. Otherwise its outcome is unknown.
+   * Returns the last audit record for a peer's request, after this party has released its partial signature.
+   * The request is recorded as done if this party has the signatures, or if the initiator reports that the
+   * quorum of the stored attempt has signed. Otherwise its outcome is recorded as unknown.
    */
   endRecord(id: string, report: ControlBody<'end'> | undefined, error: MpcError): AuditEvent {
     const entry = this.#entryOf(id);
@@ -205,8 +213,8 @@ export class StoredPartials {
   }
 
   /**
-   * Adds the stored attempt, if there is one, to the abandoned attempts. `quorum` belongs to the attempt that
-   * replaces it, and is empty if none does.
+   * Adds the stored attempt, if there is one, to the abandoned attempts. `quorum` is the quorum of the
+   * attempt that replaces the stored one. It is empty if no attempt does.
    */
   #noteGivenUp(id: string, quorum: PartyName[]): void {
     const entry = this.#entries.getIfIntact(id);
@@ -221,9 +229,9 @@ export class StoredPartials {
   }
 
   /**
-   * Returns the stored entry of an open request. A damaged entry is treated as missing, as is one that the
-   * `signing` record does not refer to. That is safe: nothing is sent again, and the audit log still forbids
-   * a second partial signature.
+   * Returns the stored entry of an open request. An entry is treated as missing if it is damaged, or if there
+   * is a `signing` record that refers to other partial signatures. That is safe: nothing is sent again, and
+   * the audit log still forbids a second partial signature.
    */
   #entryOf(id: string): StoredPartialsEntry | undefined {
     const entry = this.#isOpen(id) ? this.#entries.getIfIntact(id) : undefined;

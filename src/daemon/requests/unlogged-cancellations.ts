@@ -1,7 +1,7 @@
 /**
- * Remembers the cancellations that peers have reported for requests which are not in this party's audit log.
- * If the initiator later starts from an old copy of its state folder, it sends such a request again, and must
- * then learn that it was cancelled.
+ * Remembers that a peer has cancelled its request, if that request is not in this party's audit log. The peer
+ * might later start from an old copy of its state folder, in which the request is still open. It would then
+ * send the request again, and must be told that the request was cancelled.
  */
 import { z } from 'zod';
 import type { PartyName } from '../../core/errors.js';
@@ -9,8 +9,8 @@ import type { JournalTable } from '../../storage/journal/journal.js';
 import type { ParticipantContext } from './peer-request.js';
 
 /**
- * The maximum number of cancellations that are kept for each peer, because a peer can report arbitrary ids.
- * The oldest are dropped first.
+ * The maximum number of cancellations that are kept for each peer. A limit is needed because a peer can
+ * report arbitrary ids. The oldest cancellations are dropped first.
  */
 export const MAX_CANCELLATIONS = 1_024;
 

@@ -1,7 +1,9 @@
 /**
- * The in-memory index of durable requests, and the quotas on what each user may have stored. An entry is all
- * that a daemon holds in memory about a stored request. Each entry is also encoded as the request's key in
- * the journal, so that the index can be rebuilt at startup without reading any request.
+ * The in-memory index of durable requests, and the quotas that limit how much each owner (a client or the
+ * operator) may store. The requests themselves are in the journal, the daemon's key-value store on disk. An
+ * index entry is all that a daemon holds in memory about a stored request. The same entry, encoded as text,
+ * is the request's key in the journal. The index can therefore be rebuilt at startup from the journal's keys,
+ * without reading any request.
  */
 import { MpcError } from '../../../core/errors.js';
 import { type ResourceUsage, usageOfLargestUser } from '../../../core/usage.js';
@@ -9,13 +11,19 @@ import type { RequestState } from '../states.js';
 
 export interface CatalogueEntry {
   readonly id: string;
-  /** The access key id of the client that owns the request. Undefined if the operator owns it. */
+  /**
+   * The id of the client that owns the request (its `accessKeyId`). Undefined if the operator owns the
+   * request.
+   */
   readonly owner: string | undefined;
   /** A sequence number. A request that became durable later has a higher one. */
   readonly number: number;
   /** The id of the key that the request uses, in hex. */
   readonly key: string | undefined;
-  /** The hash by which a repeated API call finds this request. */
+  /**
+   * A hash that identifies the API call which created the request. If the caller sends the same call again,
+   * the daemon finds the request by this hash.
+   */
   readonly name: string | undefined;
   /** `waiting` until the request has ended. */
   readonly state: RequestState;
@@ -65,8 +73,8 @@ interface StorageUse {
 }
 
 /**
- * The limits for all owners together. `kept` limits the results. It also counts open requests, so that there
- * is always capacity for the result of an open request.
+ * The limits for all owners together. `open` limits the open requests, and `kept` limits the stored results.
+ * Open requests count towards `kept` as well, so that there is always capacity for their results.
  */
 export type CatalogueLimits = Readonly<Record<'open' | 'kept', StorageUse>>;
 
@@ -88,25 +96,27 @@ const FULL = {
 } as const;
 
 /**
- * The minimum interval between sweeps, which free the memory and quota of expired entries. Lookups ignore an
- * expired entry immediately.
+ * The minimum interval between sweeps. A sweep frees the memory and quota of expired entries. Lookups do not
+ * depend on sweeps: they ignore an entry as soon as it has expired.
  */
 const SWEEP_MILLIS = 60_000;
 
 /**
- * The maximum number of results from version 0.3 that one sweep reads from disk to find out when they ended.
+ * Entries from version 0.3 have no `endedAt`, so a sweep may have to read that time from the result on disk.
+ * One sweep reads at most this many results.
  */
 const READS_PER_SWEEP = 5_000;
 
 /**
- * The inputs for applying a shortened `keepResults` to results that are already stored. The journal keeps
+ * What the catalogue needs in order to apply the setting `keepResults` to results that are already stored. If
+ * the operator shortens that setting, these results expire earlier in the catalogue. The journal still keeps
  * each result until its original expiry, so that a mistaken setting can be undone.
  */
 export interface Retention {
   readonly keepMillis: () => number;
   /**
-   * The current time, for freeing quota. Peers may not have confirmed it, so it is never used to drop an
-   * entry.
+   * The current time by this party's own clock. The clock may be wrong, because peers may not have confirmed
+   * it. So this time is used to free the quota of an entry, but never to drop the entry.
    */
   readonly now: () => number;
   readonly readEnd: (entry: CatalogueEntry) => number | undefined;
@@ -129,9 +139,9 @@ export class DurableCatalogue {
   #swept = { at: -Infinity, keepMillis: 0 };
 
   /**
-   * `now` returns the time that decides whether an entry has expired, and `settled` the time that decides
-   * whether it may be dropped. Both are milliseconds since 1970. If two of the `entries` have the same id,
-   * the later one is used.
+   * `now` returns the time that decides whether an entry has expired. `settled` returns a more cautious time,
+   * which decides whether the entry may be dropped from the index. Both are milliseconds since 1970. If two
+   * of the `entries` have the same id, the later one is used.
    */
   constructor(
     entries: readonly CatalogueEntry[],
@@ -148,8 +158,8 @@ export class DurableCatalogue {
   }
 
   /**
-   * The number for a new entry. It is at least the current time, so that the number of an entry that has
-   * expired is not used again.
+   * The number for a new entry. It is at least the current time in milliseconds. If it were only the highest
+   * number plus one, a number could be used again after its entry had expired.
    */
   get nextNumber(): number {
     return Math.max((this.#entries.at(-1)?.number ?? 0) + 1, this.#now());
@@ -173,15 +183,18 @@ export class DurableCatalogue {
 
   /**
    * Throws `UNREACHABLE` unless `owner` may store another request of this size. An owner may use at most as
-   * much as remains free afterwards. A single owner therefore gets half of the limit, and there is always
-   * some left for others. Results are never evicted to make space, because a repeated API call would then be
-   * executed a second time.
+   * much as remains free afterwards. A single owner therefore gets at most half of the limit, and there is
+   * always some left for others.
+   *
+   * Results are never evicted to make space. Otherwise a caller that retried an API call would not find the
+   * result, and the call would be executed a second time.
    */
   checkQuota(owner: string | undefined, bytes: number): void {
     this.#sweep();
     const own = this.#owners.get(owner) ?? unused();
     for (const kind of ['open', 'kept'] as const) {
       const fits = (by: keyof StorageUse, more: number): boolean =>
+        // This is `own + more <= limit - (all + more)`: the owner's new use must not exceed what stays free.
         own[kind][by] + this.#all[kind][by] + 2 * more <= this.#limits[kind][by];
       if (fits('count', 1) && fits('bytes', bytes)) continue;
       const [what, hint] = FULL[kind];
@@ -205,7 +218,10 @@ export class DurableCatalogue {
     };
   }
 
-  /** Adds an entry with {@link nextNumber}, or replaces the entry of the same id and number. */
+  /**
+   * Adds a new entry, whose number must come from {@link nextNumber}, or replaces the entry that has the same
+   * id and number.
+   */
   set(entry: CatalogueEntry): void {
     const { id, name } = entry;
     const old = this.#byId.get(id);

@@ -1,11 +1,12 @@
 /**
- * Manages this party's durable requests, which survive their callers and restarts of the daemon. The journal
- * is written before the audit log, both when a request becomes durable and when it ends. Code that reports
- * either event to a user must first await `context.synced()`.
+ * Manages this party's durable requests, which survive their callers and restarts of the daemon. They are
+ * stored in the journal, the daemon's key-value store on disk. The journal is written before the audit log,
+ * both when a request becomes durable and when it ends. Code that reports either event to a user must first
+ * await `context.synced()`, which resolves when the writes are on disk.
  *
  * This folder stores durable requests and their results, and resumes them after a restart. `store.ts` has the
- * journal tables, `catalogue.ts` the in-memory index and the quotas, `reconcile.ts` the repairs after a
- * crash, and `resuming.ts` reopens the stored requests.
+ * journal tables. `catalogue.ts` has the in-memory index and the quotas. `reconcile.ts` makes the repairs
+ * after a crash, and `resuming.ts` reopens the stored requests.
  */
 
 import { whenAborted } from '../../../core/abort-signal.js';
@@ -39,14 +40,17 @@ import {
 
 /** The details of the API call that are stored with a durable request. */
 export interface DurableOptions extends Pick<StoredOpenRequest, 'timeout' | 'backup'> {
-  /** The access key id of the client. Missing if the caller is the operator. */
+  /** The id of the client (its `accessKeyId`). Missing if the caller is the operator. */
   readonly owner?: string | undefined;
   readonly repetition?: RepetitionKey | undefined;
-  /** The hashes of all variants of the API call that count as a repetition of it. */
+  /**
+   * Hashes of the API call, both as it was sent and in canonical form. A later call with the same idempotency
+   * key counts as a retry only if it matches one of them.
+   */
   readonly orders?: readonly string[] | undefined;
 }
 
-/** Access to the clients of a daemon, by their access key ids. */
+/** Gives access to the clients of a daemon. A client is identified by its `accessKeyId`. */
 export interface ClientDirectory<Client> {
   withId(accessKeyId: string): Client | undefined;
   makerFor(client: Client): NewKeyListener;
@@ -67,9 +71,12 @@ export class DurableRequests {
   readonly #listeners: ((ended: DurableRequest) => void)[] = [];
   /** The callbacks that wait for a request to end, by request id. */
   readonly #waiting = new Map<string, Set<() => void>>();
-  /** The locks of {@link turnOf}, by the hash that identifies a repeated API call. */
+  /** The locks that {@link turnOf} takes, by the hash that identifies the API call. */
   readonly #turns = new Map<string, Semaphore>();
-  /** When each repeatable request ended, by the monotonic clock. */
+  /**
+   * When each request ended, by the monotonic clock. Only kept for requests that a retry of their API call
+   * can find.
+   */
   readonly #endedAt = new WeakMap<CatalogueEntry, number>();
   #resuming: RequestResumer | undefined;
 
@@ -85,8 +92,8 @@ export class DurableRequests {
 
   /**
    * Registers a listener that is called when the final state of a request has been written to the journal. If
-   * the daemon crashes at that moment, the listener is called again at the next start. It must therefore be
-   * registered before {@link resume}.
+   * the daemon crashes at that moment, {@link resume} calls the listener again at the next start. So register
+   * the listener before calling `resume`.
    */
   onEnd(listener: (ended: DurableRequest) => void): void {
     this.#listeners.push(listener);
@@ -122,7 +129,7 @@ export class DurableRequests {
 
   /**
    * Opens a request that is durable from the start. See {@link RequestRunner.open}. Throws `UNREACHABLE` if
-   * the owner's quota is used up.
+   * the client or operator that owns the request has used up its storage quota.
    */
   open(request: ValidRequest, caller: RequestCaller, durableOptions: DurableOptions = {}): OwnRequest {
     invariant(mayBeDurable(request.operation.name), 'a request with a private key was to last');
@@ -135,8 +142,8 @@ export class DurableRequests {
         this.#store.remove(entry);
         if (asMpcError(error).code === 'FILE') this.#context.sync();
       } catch (failure) {
-        // The request may have reached the disk while its removal has not, so it could still run after a
-        // restart.
+        // The request may have been written to disk, and removing it has failed. So the request could still
+        // run after a restart.
         throw afterStorageFailure(failure, entry.id);
       }
       throw error;
@@ -144,9 +151,15 @@ export class DurableRequests {
   }
 
   /**
-   * Makes an open request durable. An import is left as it is, and the result is still true. Returns false if
-   * the caller must wait for the request to end instead. That happens if the request is already ending, or if
-   * the owner's quota is used up, in which case the request is ended here unless it has passed the gate.
+   * Makes an open request durable, and returns true. A key import cannot be durable: it is left as it is, but
+   * the result is true as well.
+   *
+   * Returns false if the request cannot be made durable, so that the caller must wait for it to end. This
+   * happens in two cases:
+   *
+   * - The request is already ending.
+   * - The owner has used up its storage quota. This method then ends the request, unless this party has
+   *   already passed the point where it commits to the operation.
    */
   makeDurable(own: OwnRequest, durableOptions: DurableOptions = {}): boolean {
     const { initiator } = this.#daemon;
@@ -184,8 +197,8 @@ export class DurableRequests {
   }
 
   /**
-   * Returns how many milliseconds ago the request `id` ended. `at` is the time that is stored with its
-   * result. Setting the system clock forward does not increase the value.
+   * Returns how many milliseconds ago the request `id` ended. `at` is the end time that is stored with its
+   * result. Setting the system clock forward does not increase the returned value.
    */
   millisSinceEnd(id: string, at: number): number {
     const { clock } = this.#context;
@@ -219,7 +232,8 @@ export class DurableRequests {
   }
 
   /**
-   * Reads the latest request of `owner` that has the same idempotency key or the same API call. Throws
+   * Reads the request that an earlier, identical API call of `owner` has created. `repetition` identifies the
+   * call by its idempotency key or by its hash. If several requests match, returns the latest. Throws
    * `UNDECIDED` if that request exists but cannot be read.
    */
   repeated(owner: string | undefined, repetition: RepetitionKey): DurableRequest | undefined {
@@ -237,9 +251,9 @@ export class DurableRequests {
   }
 
   /**
-   * Takes a lock that serialises identical API calls. A call holds it from its lookup with {@link repeated}
-   * until its request is open, so that two identical calls cannot both create a request. Rejects with the
-   * signal's reason.
+   * Takes a lock that makes identical API calls run one after the other. A call takes the lock before it
+   * looks for an existing request with {@link repeated}, and holds it until its own request is open. Two
+   * identical calls therefore cannot both create a request. If `signal` is aborted, rejects with its reason.
    */
   async turnOf(
     owner: string | undefined,
@@ -260,8 +274,8 @@ export class DurableRequests {
   }
 
   /**
-   * Waits until the request has ended, and returns it. Returns it while it is still open if `limits.millis`
-   * have passed, `limits.signal` is aborted, or the daemon exits.
+   * Waits until the request has ended, and returns it. The wait also ends when `limits.millis` have passed,
+   * when `limits.signal` is aborted, or when the daemon exits. The returned request is then still open.
    */
   async wait(id: string, limits: WaitLimits = {}): Promise<DurableRequest | undefined> {
     if (this.isOpen(id)) await this.#untilEnded(id, limits);
@@ -352,8 +366,8 @@ export class DurableRequests {
   }
 
   /**
-   * Ends an open request. If the request has not been resumed yet, the initiator does not have it and will
-   * not call {@link ended}, so its final state is stored here.
+   * Ends an open request. If the request has not been resumed yet, the `Initiator` object does not know it,
+   * and will not call {@link ended}. In that case, this method stores the final state itself.
    */
   #end(id: string, { state, error }: RequestFailure): void {
     const { initiator } = this.#daemon;
@@ -389,8 +403,9 @@ export class DurableRequests {
   }
 
   /**
-   * Notifies the listeners, and only then deletes the open entry from the journal. If that entry still exists
-   * at the next start, the listeners may have missed the result, and are notified again.
+   * Notifies the listeners of the result, and only then deletes the journal's entry for the open request. If
+   * the daemon crashes in between, that entry still exists at the next start. It shows that the listeners may
+   * have missed the result, so they are notified again.
    */
   #notifyAndClose(open: CatalogueEntry, ended: DurableRequest | undefined): void {
     if (ended !== undefined) for (const listener of this.#listeners) listener(ended);

@@ -1,6 +1,7 @@
 /**
- * Reconciles the journal and the audit log at startup. They can disagree because a crash happened between
- * their writes, or because either file is an old copy. The journal is written first, so it is usually ahead.
+ * Reconciles two files at startup: the audit log, and the journal, which stores the durable requests and
+ * their results. They can disagree because a crash happened between their writes, or because either file is
+ * an old copy. The journal is written first, so it usually has the more recent state.
  */
 import { MpcError } from '../../../core/errors.js';
 import { jsonOf } from '../../../core/json.js';
@@ -44,8 +45,9 @@ export function failureFromAuditLog(id: string, operation: string, end: FinalEnd
 }
 
 /**
- * Returns the audit record that ends a durable request which is open in the audit log, but not in the
- * journal. `stored` is the ended request from the journal, or undefined if the journal does not have it.
+ * Handles a durable request that is open in the audit log, but is not open in the journal. Returns the audit
+ * record that ends the request. `stored` is the ended request from the journal, or undefined if the journal
+ * does not have the request at all.
  */
 export function missingRecord(
   id: string,
@@ -74,8 +76,8 @@ function failureOf(stored: DurableRequest | undefined): RequestFailure {
     return { state: stored.state as RequestFailure['state'], error };
   if (stored === undefined)
     return { state: 'failed', error: new MpcError('FILE', 'the journal has lost the request') };
-  // The audit log does not accept a `done` record for a request whose approval or `signing` record it lacks,
-  // so the outcome is recorded as unknown.
+  // The journal says that the request is done, but the audit log lacks its approval or its `signing` record.
+  // The audit log would refuse a `done` record, so the outcome is recorded as unknown.
   const lacking = new MpcError('FILE', 'the journal has the request as done, and this log lacks its records');
   return { state: 'undecided', error: lacking };
 }

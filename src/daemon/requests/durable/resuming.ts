@@ -1,6 +1,6 @@
 /**
- * Resumes the stored durable requests after a restart. It resumes one in each turn of the event loop, so that
- * new requests can be handled in between.
+ * Resumes the stored durable requests after a restart. Only one request is resumed in each turn of the event
+ * loop, so that new requests can be handled in between.
  */
 
 import { setImmediate } from 'node:timers/promises';
@@ -32,14 +32,17 @@ export interface RequestRunner {
 }
 
 /**
- * How long startup waits for the requests to be resumed. Unless there are many, request lists are then
- * complete from the first call.
+ * How long startup waits for the requests to be resumed. Usually all of them are resumed within this time, so
+ * that even the first API call that lists requests gets a complete list.
  */
 const AWAITED_MILLIS = 500;
 /** The pause before another try after an I/O error. */
 const RETRY_MILLIS = 1_000;
 
-/** Starts the timer for the caller's own time limit. Undefined if there is no such limit. */
+/**
+ * A function that starts the timer for the time limit which the request's caller has set. Undefined if the
+ * caller has set no limit.
+ */
 type DeadlineStarter = (() => Disposable) | undefined;
 
 export interface RequestResumerOptions {
@@ -48,7 +51,10 @@ export interface RequestResumerOptions {
   readonly store: DurableStore;
   /** Ends a durable request, whether it has been resumed or not. */
   readonly end: (id: string, failure: RequestFailure) => void;
-  /** Returns the callbacks that give a client access to a key which it has asked to create. */
+  /**
+   * For a request that creates a key: returns the callbacks that give the client `owner` access to the new
+   * key.
+   */
   readonly makerOf: (owner: string) => NewKeyListener | undefined;
 }
 
@@ -63,8 +69,8 @@ export class RequestResumer {
   }
 
   /**
-   * Starts to resume the requests. Resolves when all are resumed, or after {@link AWAITED_MILLIS}, in which
-   * case the rest follow in the background. Never rejects.
+   * Starts to resume the requests. Resolves when all are resumed, or after {@link AWAITED_MILLIS} if that
+   * comes first. Any remaining requests are then resumed in the background. Never rejects.
    */
   begin(entries: readonly CatalogueEntry[]): Promise<void> {
     const { clock } = this.#options.context;
@@ -86,7 +92,7 @@ export class RequestResumer {
     this.#links.changed();
   }
 
-  /** Stops resuming. The remaining requests stay in the journal for the next start. */
+  /** Stops resuming. The remaining requests stay on disk for the next start. */
   stop(): void {
     this.#stop.abort();
   }
@@ -104,8 +110,8 @@ export class RequestResumer {
     if (!isOpen()) return;
     try {
       const { content, caller, deadline, limit = Infinity } = this.#read(entry);
-      // If the request seems to have expired, wait until the time is confirmed. Otherwise a start with a
-      // wrong clock would expire all waiting requests.
+      // If the request has expired by this party's clock, wait until peers have confirmed the current time.
+      // Otherwise a daemon that starts with a wrong clock would expire all waiting requests.
       const expiry = Math.min(limit, expiryOf({ made: timeOf(content.nonce) }, context));
       while (isPastInDoubt(context.clock, expiry)) {
         next();
@@ -115,16 +121,16 @@ export class RequestResumer {
       const request = await daemon.validate(content);
       if (!isOpen()) return;
       invariant(request.id === entry.id, 'a stored request has another id');
-      // Check the audit log again. If it does not have this request as open, a rejection may have arrived and
-      // ended the request since startup.
+      // Check the audit log again, because the request may have ended since startup. For example, an
+      // approver's rejection may have arrived in the meantime.
       const { self, audit } = context;
       const ended = audit.unfinished().has(entry.id) ? undefined : audit.begun(self).endOf(entry.id);
       if (ended !== undefined) return end(entry.id, failureFromAuditLog(entry.id, content.operation, ended));
       const own = daemon.open(request, caller);
       using _deadline = deadline?.();
       next();
-      // The error can be ignored. It is already in the journal and the audit log, and no caller is waiting
-      // here.
+      // The error can be ignored. It is already stored as the request's result and in the audit log, and no
+      // caller is waiting here.
       await daemon.run(own).catch(() => {});
     } catch (cause) {
       if (isTransient(cause)) context.clock.after(RETRY_MILLIS, () => void this.#resume(entry, next));
@@ -152,8 +158,8 @@ export class RequestResumer {
       backupTarget: backup && (() => newTarget(backup)),
       maker: owner !== undefined && content.operation === 'keygen' ? makerOf(owner) : undefined,
     };
-    // Ignore the caller's time limit if the partial signature has been released. The signature may still be
-    // completed, and giving up would only leave the outcome unknown.
+    // Ignore the caller's time limit if this party may already have sent its partial signature. The signature
+    // may still be completed, and giving up would only leave the outcome unknown.
     if (timeout === undefined || context.audit.unfinished().get(id)?.commitState === 'partial-released')
       return { content, caller, deadline: undefined };
     const error = (): MpcError => notDone(formatDuration(timeout), daemon.initiator.find(id), context);
@@ -162,8 +168,8 @@ export class RequestResumer {
   }
 
   /**
-   * For a resharing, waits until all new holders are connected. The request names their certificates, so it
-   * can be validated only while they are connected.
+   * For a resharing, waits until all new holders are connected. The request names their TLS certificates, and
+   * validation compares these with the certificates on the current connections.
    */
   async #waitForNewHolders(
     id: string,
@@ -191,14 +197,15 @@ export class RequestResumer {
     const expire = (): void => {
       if (!this.#isOver) this.#guarded(() => end(id, { state: 'expired', error: error() }));
     };
-    // Expire the request now if its time is already over. Otherwise it could begin before the timer fires.
+    // If `time` has already passed, expire the request synchronously. Otherwise the request could begin
+    // before the timer fires.
     if (time <= context.clock.now().getTime()) expire();
     return callAtTime(context.clock, time, MAX_DURATION_MILLIS, expire);
   }
 
   /**
-   * Runs a write, and ignores storage errors. A journal or audit log that cannot be written shuts the daemon
-   * down anyway.
+   * Runs `write`, and ignores storage errors. They need no handling here, because the daemon shuts down
+   * anyway if it cannot write its stored requests or its audit log.
    */
   #guarded(write: () => void): void {
     try {

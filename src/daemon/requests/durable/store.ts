@@ -1,4 +1,7 @@
-/** Stores durable requests in the journal, in one table for open requests and one for ended requests. */
+/**
+ * Stores durable requests in the journal, the daemon's encrypted key-value store on disk. There is one table
+ * for open requests and one for ended requests.
+ */
 import { z } from 'zod';
 import { toHex } from '../../../core/bytes.js';
 import { boundsOf } from '../../../core/clock.js';
@@ -32,7 +35,10 @@ const factsSchema = z.strictObject({
   grave: z.array(z.string()).optional(),
   since: z.int(),
   idempotencyKey: z.string().optional(),
-  /** The hashes of all variants of the API call that count as a repetition of it. */
+  /**
+   * Hashes of the API call, both as it was sent and in canonical form. A later call with the same idempotency
+   * key counts as a retry only if it matches one of them.
+   */
   orders: z.array(z.string()),
 });
 
@@ -50,8 +56,8 @@ const endSchema = z.strictObject({
   /** The parties that executed the request. */
   parties: z.array(z.string()).optional(),
   /**
-   * The operation-specific fields of the result. They are stored as JSON text, so that every answer has the
-   * same bytes.
+   * The operation-specific fields of the result. They are stored as JSON text, so that a caller gets the same
+   * bytes each time that it asks for the result.
    */
   result: z.string().optional(),
   error: z
@@ -63,7 +69,8 @@ const endSchema = z.strictObject({
     })
     .optional(),
   /**
-   * For a rejected request: whether rules or settings refused it, so that a change of them could allow it.
+   * Only for a rejected request. True if a party's rules or settings refused the request. The same request
+   * might be allowed after these have changed.
    */
   isByRules: z.boolean().optional(),
 });
@@ -71,8 +78,8 @@ const endSchema = z.strictObject({
 export const endedSchema = z.strictObject({
   facts: factsSchema,
   /**
-   * The encoded request. It is kept only for the operator's signing requests, because the command line needs
-   * the messages in order to insert the signatures.
+   * The encoded request. It is kept only for the operator's signing requests. The command line needs the
+   * original messages, such as transactions, in order to insert the signatures into them.
    */
   content: bytes.optional(),
   end: endSchema,
@@ -88,8 +95,8 @@ export interface DurableRequest extends CatalogueEntry, Omit<StoredOpenRequest, 
 }
 
 /**
- * Identifies the repetitions of an API call: by its idempotency key, or by the hash of the call if it has
- * none.
+ * Identifies an API call, so that a retry of the call is recognised. It is the call's idempotency key or, if
+ * the call has none, a hash of the call (`order`).
  */
 export type RepetitionKey = { readonly idempotencyKey: string } | { readonly order: string };
 
@@ -107,8 +114,8 @@ export const errorOf = ({ error }: StoredEnd): MpcError | undefined =>
 export class DurableStore {
   readonly catalogue: DurableCatalogue;
   /**
-   * Open entries of requests that also have a stored result. They remain if the daemon crashed between
-   * {@link end} and {@link close}.
+   * Entries in the table of open requests, although their requests already have a stored result. Such an
+   * entry remains if the daemon crashed between {@link end} and {@link close}.
    */
   readonly leftOver: readonly CatalogueEntry[];
   readonly #open: JournalTable<StoredOpenRequest>;
@@ -139,7 +146,10 @@ export class DurableStore {
     return stored && { ...entry, ...stored };
   }
 
-  /** Stores a new open request. Throws `UNREACHABLE` if it exceeds the owner's quota. */
+  /**
+   * Stores a new open request. Throws `UNREACHABLE` if it exceeds the storage quota of its owner, which is a
+   * client or the operator.
+   */
   add(
     asked: Pick<CatalogueEntry, 'id' | 'owner' | 'key' | 'name'>,
     stored: StoredOpenRequest,
@@ -179,7 +189,8 @@ export class DurableStore {
     until: number,
     endedAt = end.at,
   ): DurableRequest {
-    // Tolerate a damaged request, because it must be possible to end it, too.
+    // The stored request may be damaged. That is tolerated here, because otherwise a damaged request could
+    // never be ended.
     const asked = this.#open.getIfIntact(journalKeyOf(open));
     const facts = asked?.facts ?? {
       operation: 'unknown',
