@@ -1,6 +1,6 @@
 /**
  * Builds a daemon from its parts. The network, the disk, the clock and the source of randomness are passed
- * in, so that the simulation runs the same daemon as `serve`.
+ * in. Tests can therefore simulate them, and still run the same daemon as the command `serve`.
  */
 
 import { type ClusterConfig, partiesOf } from '../config/cluster.js';
@@ -34,7 +34,10 @@ import { Statements } from './statements/statements.js';
 export interface PeerNetwork
   extends Pick<DaemonContext, 'cluster' | 'compute' | 'isUp' | 'fingerprintOf' | 'identity' | 'during'>,
     Pick<PeerLatencies, 'roundTripTo'> {
-  /** Sends a control message immediately, without waiting for a disk sync. */
+  /**
+   * Sends a control message, which is a message between daemons outside of a protocol session. The message
+   * leaves immediately, without waiting for a disk sync.
+   */
   readonly send: (to: PartyName, subject: ControlSubject, body: Uint8Array) => Promise<void>;
 }
 
@@ -45,7 +48,10 @@ export interface DaemonParts
   readonly peers: PeerNetwork;
   readonly folder: StateFolder;
   readonly audit: DaemonContext['audit'] & Pick<AuditLog, 'isVoid'>;
-  /** Writes records to `audit`, and syncs both `audit` and `journal` to disk. */
+  /**
+   * Writes records to `audit`. It also syncs `audit` and `journal` to disk. The journal stores the daemon's
+   * other state that must survive a restart.
+   */
   readonly recorder: Recorder;
   /** The requests that wait for a manual decision. */
   readonly waiting: ManualApprovals;
@@ -63,7 +69,9 @@ export interface DaemonParts
 
 export interface AssembledDaemon {
   readonly daemon: Daemon;
-  /** A reload replaces `settings` and `backups`. */
+  /**
+   * `settings` and `backups` are writable, because they are replaced when the daemon reloads its settings.
+   */
   readonly context: DaemonContext & { settings: DaemonContext['settings']; backups: Backups };
 }
 
@@ -75,8 +83,8 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
   const { self, store, settings, peers, audit, recorder, signal, clock, random } = parts;
   let assembled: AssembledDaemon | undefined;
   store.clock = clock;
-  // The daemon's output is also a log. It therefore includes a requester's note only if the settings let the
-  // audit log record notes.
+  // The emitted events are the daemon's output, which is a log too. So they include a requester's note only
+  // if the audit log may record notes (the setting `audit.facts`).
   const emit: DaemonContext['emit'] = (event) =>
     parts.emit(
       event.event === 'request' && event.note !== undefined && !assembled?.context.settings.audit?.facts
@@ -93,8 +101,8 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     parts.recorded?.();
   };
   const sync = (): void => recorder.sync();
-  // A stored sharing or request can name a party that has been removed from the cluster file. The transport
-  // has no connection to such a party, and must not be asked about it.
+  // A stored sharing or request can name a party that has since been removed from `cluster.json`. `peers`
+  // does not know such a party, so its methods must not be called with that name.
   const isListed = (party: PartyName): boolean => partiesOf(peers.cluster).includes(party);
   const log = { audit, record, sync, emit };
   const policyApprovals = new PolicyApprovals(
@@ -149,8 +157,9 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
     synced,
     post(to, subject, body) {
       const encoded = encodeControl(subject, body);
-      // Sync all records to disk before the message is sent. The exception is `disk`, which reports that
-      // syncs hang. A failed send is ignored here, because the transport reports the peer as lost.
+      // Sync all records to disk before the message is sent. The message `disk` is the exception: it tells
+      // the peers that this party's disk hangs, so it cannot wait for a sync. A failed send is ignored here,
+      // because the network layer reports separately that the peer is lost.
       void (subject === 'disk' ? Promise.resolve() : recorder.synced())
         .then(() => peers.send(to, subject, encoded))
         .catch(() => {});
@@ -179,8 +188,8 @@ export function assemble(parts: DaemonParts): AssembledDaemon {
 }
 
 /**
- * Returns the audit records that end the requests which were still open when this party's previous daemon
- * exited. Durable requests get no such record, because they continue after the restart.
+ * Returns audit records that end the interrupted requests: those that were still open when this party's
+ * daemon last exited. Durable requests get no such record, because they continue after the restart.
  */
 export const recordsForInterruptedRequests = (
   self: PartyName,
@@ -191,8 +200,9 @@ export const recordsForInterruptedRequests = (
     const others =
       commitState === 'partial-released' ? (request.receivers ?? []).filter((name) => name !== self) : [];
     const reason = 'the daemon ended before the request was done';
-    // Only this party's own request ends with an unknown outcome here. That state is final, and a peer must
-    // remain able to send its request again and complete it in another attempt.
+    // The state `committed` means that the operation may have taken effect. Record an unknown outcome
+    // (`undecided`) for it only if the request is this party's own. `undecided` is final. If a peer's request
+    // ended that way, the peer could not send it again and complete it in another attempt.
     if (commitState === 'committed' && request.from === self)
       return [{ event: 'undecided', id, reason: `${reason}; the operation may still take effect` }];
     return others.length === 0

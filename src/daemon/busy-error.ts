@@ -1,8 +1,9 @@
 import { MpcError, type PartyName } from '../core/errors.js';
 
 /**
- * A temporary failure: the key is locked, a daily limit is reserved by another session, or the verdict has
- * changed. The request can be retried later.
+ * A temporary failure, after which the request can be retried. For example, another operation has locked the
+ * key, another session has reserved part of a daily limit, or the approval policy has changed since the
+ * request was checked.
  */
 export class BusyError extends MpcError {
   constructor(what: string, culprits: readonly PartyName[] = []) {

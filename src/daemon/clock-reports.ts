@@ -1,6 +1,7 @@
 /**
- * Exchanges system clock times with peers, passes them to {@link SteadyClock}, and warns when the clocks
- * differ.
+ * Exchanges the time of the system clock with the peers, and warns when the clocks differ. The times of the
+ * peers are passed to {@link SteadyClock}, which uses them to decide whether to believe a jump of the system
+ * clock.
  */
 import { partiesOf } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
@@ -11,8 +12,8 @@ import type { ControlBody } from './control-messages.js';
 import { AGREEMENT_MILLIS, SteadyClock } from './steady-clock.js';
 
 /**
- * How often the time is sent. It is repeated because clocks drift, and because an earlier report may have
- * been delayed.
+ * How often this party sends its time. One report is not enough, because clocks drift, and because a report
+ * may be delayed on its way.
  */
 const REPORT_MILLIS = 60_000;
 
@@ -74,8 +75,8 @@ export class ClockReports {
   }
 
   /**
-   * Returns how many seconds the clock of `peer` is ahead (negative if it is behind), or undefined if the two
-   * clocks agree.
+   * Returns how many seconds the clock of `peer` is ahead (negative if it is behind). Returns undefined if
+   * the difference is within `AGREEMENT_MILLIS`, or if the peer's time is unknown.
    */
   differenceTo(peer: PartyName): number | undefined {
     const lead = this.#clock?.leadOf(peer) ?? 0;

@@ -39,8 +39,9 @@ export interface DaemonContext extends Recording {
     >;
   readonly store: Keystore;
   /**
-   * The journal. A change is on disk when `synced` resolves, and it never reaches the disk later than an
-   * audit record that was written after it.
+   * The journal: an encrypted key-value store for state that must survive a restart. A change is on disk when
+   * `synced` resolves. If an audit record is written after a change, the record never reaches the disk before
+   * that change.
    */
   readonly journal: Pick<Journal, 'table'>;
   readonly keys: KeyRing;
@@ -61,12 +62,13 @@ export interface DaemonContext extends Recording {
   readonly fingerprintOf: (party: PartyName) => string | undefined;
   readonly identity: PartyIdentity;
   /**
-   * Sends a control message. A failure to send is not thrown: the daemon is notified that the peer is lost.
+   * Sends a control message, which is a message between daemons outside of a protocol session. Does not throw
+   * if the send fails. Instead, the daemon is notified separately that the peer is lost.
    */
   readonly post: <S extends ControlSubject>(to: PartyName, subject: S, body: ControlBody<S>) => void;
   /**
-   * Runs the protocol sessions of one operation for this type of key. They are aborted when the operation
-   * times out or `signal` is aborted.
+   * Calls `act`, which runs the protocol sessions of one operation. `kind` is the curve and the signing
+   * policy of the key. The sessions are aborted when the operation times out or `signal` is aborted.
    */
   readonly during: <T>(
     kind: CurveAndPolicy,
@@ -87,8 +89,8 @@ export interface DaemonContext extends Recording {
 }
 
 /**
- * The subset of the context that endpoints receive. It gives no access to a key share, a pairwise setup, a
- * presignature or an encryption key of the state folder.
+ * The subset of the context that is given to the endpoints, such as the REST API and the console. It gives no
+ * access to a key share, a pairwise setup, a presignature or an encryption key of the state folder.
  */
 export interface PublicContext
   extends Pick<

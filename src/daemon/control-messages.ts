@@ -1,7 +1,12 @@
 /**
  * The control messages that daemons exchange outside of protocol sessions (docs/security/protocol.md §12).
- * They only coordinate which party requests an operation and when the operation begins. The sessions of the
- * operation do not rely on them: there the parties agree again on what is done, and check it.
+ * The messages about a request only coordinate who asks for an operation, and when it begins. The security of
+ * the operation does not depend on them: inside its sessions, the parties agree again on what is done, and
+ * check it.
+ *
+ * An *attempt* is one try to run a request. A request is *open* until it has ended. The comments below call
+ * the party that sends a message the sender, so "the sender's request" is a request that this party
+ * initiated.
  */
 
 import { z } from 'zod';
@@ -32,15 +37,17 @@ import { END_STATES } from './requests/states.js';
 import { STATEMENT_SCHEMAS } from './statements/statement.js';
 
 /**
- * The maximum size of an encoded request. It allows for a message of 1 MiB, which every approver receives in
- * full, and for the names of all parties.
+ * The maximum size of an encoded request. It leaves room for the names of all parties, and for a message to
+ * sign of 1 MiB. The request contains the whole message, because everybody who approves it must see all of
+ * it.
  */
 export const MAX_REQUEST_BYTES = 1024 * 1024 + 8 * 1024;
 const MAX_CONTROL_BYTES = MAX_REQUEST_BYTES + 1024;
 
 /**
- * The maximum number and total size of the requests that one party may have open at another. The initiator
- * holds back further requests until the other party has reported, with `ended`, that earlier ones are over.
+ * The limits on the requests that one initiator may have open at one peer: their number, and their total
+ * size. At the limit, the initiator holds back further requests until the peer reports, with the message
+ * `ended`, that earlier ones are over.
  */
 export const MAX_OPEN = 24_000;
 export const MAX_OPEN_BYTES = 16 * 1024 * 1024;
@@ -60,8 +67,10 @@ export const fitsQuota = (open: RequestLoad, bytes: number): boolean =>
 
 /**
  * Whether a client may open another request. `own` are the client's requests, and `open` are all requests,
- * including the client's. A client may use at most as much capacity as remains free afterwards, so that no
- * client can exhaust the capacity for the others.
+ * including the client's.
+ *
+ * After the new request, the capacity that is still free must be at least as large as the capacity that this
+ * client uses. So one client gets at most half, and cannot use up the capacity of the others.
  */
 export const fitsClientQuota = (own: RequestLoad, open: RequestLoad, bytes: number): boolean =>
   own.count + 1 < MAX_OPEN - open.count && own.bytes + bytes <= MAX_OPEN_BYTES - open.bytes - bytes;
@@ -99,14 +108,15 @@ const reason = z.string().max(MAX_REASON);
 /** The number of an attempt. Each attempt for a request has a higher number than the previous one. */
 const attempt = z.int().min(1);
 /**
- * Numbers the key reservations of a request, so that a late answer to one reservation is not mistaken for an
- * answer to the next.
+ * Counts how often a request has tried to reserve its key (see the message `reserve`). With this number, a
+ * late answer to one try is not mistaken for an answer to the next.
  */
 const turn = z.int().min(1);
 
 /**
- * `lasts` marks a durable request, which survives restarts of the daemons. `toAll` means that the request
- * goes to every holder, because it waits for approvers.
+ * `lasts` marks a durable request, which survives restarts of the daemons. `toAll` means that the initiator
+ * sends the request to every holder, instead of to one quorum. It does so when the request waits for
+ * approvers.
  */
 const requestFlags = { lasts: z.boolean().exactOptional(), toAll: z.boolean().exactOptional() };
 
@@ -121,8 +131,8 @@ export const CONTROL_SCHEMAS = {
     console: z.string().max(300).nullable(),
   }),
   /**
-   * Asks the receiver to take part in a request, or proposes another quorum for a request that it already
-   * has.
+   * Asks the receiver to take part in a request. If the receiver already has the request, this message
+   * proposes another quorum for it.
    */
   request: z.strictObject({ content: requestSchema, ...requestFlags }),
   /** The sender's request has become durable. */
@@ -140,8 +150,8 @@ export const CONTROL_SCHEMAS = {
   /** The receiver's request is waiting for approvers at the sender. This cancels any earlier `answer`. */
   waits: z.strictObject({ id }),
   /**
-   * Some parties have approved the sender's request, but the parties in `by` still need approvals. Every
-   * console then asks its approvers for them.
+   * Some parties have approved the sender's request, but the parties in `by` still lack approvals from
+   * approvers. Every party then asks approvers for those approvals in its console.
    */
   'approvals-wanted': z.strictObject({ id, by: anyPartiesField }),
   /**
@@ -154,15 +164,15 @@ export const CONTROL_SCHEMAS = {
    */
   recall: z.strictObject({ id }),
   /**
-   * Completes the answer to `recall`. If the request has ended at the sender, a `withdrawn` message precedes
-   * this one.
+   * The last part of the answer to `recall`. If the request has ended at the sender, the sender first sends
+   * `withdrawn`, and then this message.
    */
   recalled: z.strictObject({ id }),
   /** Lists the receiver's durable requests that are still open at the sender. */
   pending: z.strictObject({ ids: z.array(id).max(MAX_PENDING) }),
   /**
-   * A policy change that the receiver has missed, with its proof. It is the successor of the approval policy
-   * that the receiver's greeting named.
+   * A change of the approval policy that the receiver has missed, with the proof that it was approved. The
+   * change replaces the policy that the receiver named in its `greeting`.
    */
   'policy-change': z.strictObject({
     /** The party that requested the change. */
@@ -173,7 +183,10 @@ export const CONTROL_SCHEMAS = {
       'is not a request',
     ),
     approvals: z.array(receivedApprovalSchema).max(MAX_APPROVALS),
-    /** Empty if the change was made by version 0.2 or 0.3. */
+    /**
+     * Signatures with which parties confirm that they have committed to the change. Empty if the change was
+     * made by version 0.2 or 0.3.
+     */
     gateRecords: gateRecordsSchema,
     /**
      * The time at which the approvals were counted, which matters for rules that apply only at certain hours.
@@ -181,7 +194,10 @@ export const CONTROL_SCHEMAS = {
      */
     at: timeField.exactOptional(),
   }),
-  /** The sender knows no successor of the approval policy `after`, which the receiver's greeting named. */
+  /**
+   * The sender knows no change that replaces the approval policy with the hash `after`. The receiver named
+   * that policy in its `greeting`.
+   */
   'no-policy-change': z.strictObject({ after: bytesField(32) }),
   /** Offers a first approval policy, which the receiver's operator may adopt. `null` withdraws the offer. */
   'policy-offer': z.strictObject({
@@ -191,12 +207,12 @@ export const CONTROL_SCHEMAS = {
       .nullable(),
   }),
   /**
-   * An approver has used a new passkey at the sender's console. `invited` is true if the approver used an
-   * invitation that is still valid.
+   * An approver has used a new passkey at the sender's console. `invited` is true if the approver came with
+   * an invitation from the sender's operator, and that invitation has not been withdrawn.
    */
   enrolment: firstUse.extend({ proof: receivedApprovalSchema, invited: z.boolean().optional() }),
   /**
-   * Starts an attempt for requests that all parties have approved and that can run in one session. If
+   * Starts an attempt. All parties have approved the listed requests, which run together in one session. If
    * `exclusive` is true, no other operation may use the key at the same time.
    */
   begin: z.strictObject({
@@ -206,19 +222,20 @@ export const CONTROL_SCHEMAS = {
     exclusive: z.boolean(),
     presignatures: z.array(bytesField(32)).max(MAX_ITEMS),
     /**
-     * Set if the session finishes an earlier attempt for a single request, using the partial signatures that
-     * all signers stored during that attempt.
+     * Set if the session only finishes an earlier attempt for a single request. The signers then create no
+     * new partial signatures. They send again the ones that they stored during that attempt.
      */
     again: z.literal(true).exactOptional(),
     /**
-     * Set if this message is sent together with the request, before any approval. The receiver decides first,
-     * and takes part only if it approves immediately.
+     * Set if this message is sent together with `request`, without waiting for approval, to save a round
+     * trip. The receiver first decides on the request, and takes part only if it approves immediately.
      */
     early: z.literal(true).exactOptional(),
   }),
   /**
-   * The sender has released its only partial signature for this durable request, and can send it again.
-   * `presignature` identifies the attempt by its first presignature.
+   * The sender has already given out its partial signature for this durable request. It will never create
+   * another one, but it can send the same one again. `presignature` identifies the attempt in which that
+   * happened: it is the id of the attempt's first presignature.
    */
   given: z.strictObject({ id, presignature: bytesField(32) }),
   /**
@@ -227,8 +244,9 @@ export const CONTROL_SCHEMAS = {
    */
   failed: z.strictObject({ id, attempt: z.int().min(0), code, reason }),
   /**
-   * With `on`, asks the receiver to reserve the key of this request: it must start no new operation on the
-   * key, and report when its own operations on the key have finished. Without `on`, ends the reservation.
+   * If `on` is true, asks the receiver to reserve the key for this request. The receiver must then start no
+   * new operation on the key, and must report when its own operations on the key have finished. If `on` is
+   * false, ends the reservation.
    */
   reserve: z.strictObject({ id, turn, on: z.boolean() }),
   /**
@@ -240,24 +258,24 @@ export const CONTROL_SCHEMAS = {
    */
   reserved: z.strictObject({ id, turn, answer: z.enum(['reserved', 'busy', 'unknown']) }),
   /**
-   * The sender's request has ended. `parties` are those of the last proposal or attempt, if the sender still
-   * knows them.
+   * The sender's request has ended. `parties` are the parties of the last attempt, or the parties that were
+   * last proposed for the request. The field is missing if the sender does not know them any more.
    */
   end: z.strictObject({ id, state: z.enum(END_STATES), code, reason, parties: partiesField.exactOptional() }),
   /**
-   * The answer to `end`: the request has also ended at the sender, and does not count towards the receiver's
-   * quota any more.
+   * The answer to `end`: the request has also ended at the sender. The receiver can stop counting it against
+   * {@link MAX_OPEN} and {@link MAX_OPEN_BYTES}.
    */
   ended: z.strictObject({ id }),
   /**
-   * The sender has a verified backup of each listed share. If `anew` is true, the receiver must discard the
-   * sender's earlier reports.
+   * The sender has a verified backup of each listed share. `shid` is the id of the sharing. If `anew` is
+   * true, the receiver must discard the sender's earlier reports.
    */
   'backed-up': z.strictObject({
     anew: z.boolean(),
     /**
-     * Whether the sender backs up new shares: `none` if it has no recovery key, `ready` if it does back them
-     * up, and `failing` if its backup folder cannot be used.
+     * The state of the sender's backups: `ready` if it backs up new shares, `none` if it has no recovery key,
+     * and `failing` if its backup folder cannot be used.
      */
     folder: z.enum(['none', 'ready', 'failing']),
     shares: z.array(z.strictObject({ key: keyIdField, shid: bytesField(32) })).max(MAX_BACKED_UP),
@@ -280,8 +298,8 @@ export const CONTROL_SCHEMAS = {
       .max(MAX_EPOCHS),
   }),
   /**
-   * The hash and the version number of the sender's attributes of each key. The receiver does not reply if
-   * `isAnswer` is true.
+   * For each key, the hash and the version number of the key's attributes (name, message types and state) at
+   * the sender. The receiver does not reply if `isAnswer` is true.
    */
   attributes: z.strictObject({
     isAnswer: z.boolean(),
@@ -290,18 +308,18 @@ export const CONTROL_SCHEMAS = {
       .max(MAX_EPOCHS),
   }),
   /**
-   * Asks for proof that a sharing of this key has been confirmed. The sharing must have the epoch `above` or
-   * a higher one.
+   * Asks for the confirmation of a sharing of this key (see `certificate`). The sharing must have the epoch
+   * `above` or a higher one.
    */
   unconfirmed: z.strictObject({ key: keyIdField, above: epochField }),
   /**
-   * The confirmation of a sharing, which proves that all of its parties have stored their shares. On the
-   * wire, a confirmation is called `certificate`.
+   * The confirmation of a sharing: the proof that all parties of the sharing have stored their shares. It has
+   * nothing to do with TLS certificates, despite the name of the message and the field.
    */
   certificate: z.strictObject({ sharing: recordField, certificate: confirmationSchema }),
   /**
-   * By the sender's clock, the waiting period of a deleted key ended at the time `at` (milliseconds since
-   * 1970). The sender asks whether the receiver agrees.
+   * The shares of a deleted key are erased only after a waiting period. By the sender's clock, that period
+   * ended at the time `at` (milliseconds since 1970). The sender asks whether the receiver agrees.
    */
   deletion: z.strictObject({ id, key: keyIdField, at: timeField }),
   /** The time of the sender's system clock. */
@@ -327,8 +345,8 @@ export const CONTROL_SCHEMAS = {
     count: z.int().min(1).max(MAX_PRESIGNATURES),
   }),
   /**
-   * The sender has destroyed these presignatures because its pool has shrunk. The receiver can wipe its parts
-   * of them.
+   * The sender has destroyed these presignatures, because it needs fewer in stock. The receiver can wipe its
+   * parts of them.
    */
   discard: z.strictObject({ presignatures: z.array(bytesField(32)).max(MAX_DISCARDED) }),
 } as const;
@@ -340,8 +358,8 @@ export type ControlMessage = {
 }[ControlSubject];
 
 /**
- * Returns the schema of a `request` body for one operation. Encoding with the union of all operations would
- * be slow, because some of their schemas have codecs.
+ * Returns the schema of a `request` body for one operation. The general schema is a union of all operations.
+ * Encoding with that union would be slow, because some of its members contain zod codecs.
  */
 const requestBody = memoized((content: z.ZodType) => z.strictObject({ content, ...requestFlags }));
 const signBody = z.strictObject({ content: sign.request, ...requestFlags });

@@ -1,17 +1,21 @@
 /**
- * The core of a long-running party. It handles the control messages of other daemons and the requests of its
- * own users, and makes sure that each request reaches a final state, both in memory and in the audit log.
+ * The core of a long-running party. It handles the requests of its own users, and the control messages of
+ * other daemons (the messages outside of protocol sessions). It makes sure that each request reaches a final
+ * state, both in memory and in the audit log.
  *
- * This folder contains the daemon without its endpoints. Read this file first, and then:
+ * This folder contains the daemon without its endpoints, such as the REST API. Read this file first, and
+ * then:
  *
  * - `assemble.ts` builds a daemon from its parts, which `context.ts` lists. `host.ts` connects it to a real
  *   network and disk.
  * - `control-messages.ts` defines the messages between daemons, and `validate-request.ts` checks a request.
- * - `recorder.ts` writes the audit log and the journal in a safe order.
+ * - `recorder.ts` writes the audit log and the journal (the store for other persistent state) in a safe
+ *   order.
  * - `steady-clock.ts`, `clock-reports.ts`, `disk-watch.ts` and `renewal.ts` watch the clock, the disk and the
  *   TLS certificate.
- * - The subfolders handle requests, approvals, signed statements, keys, batch operations, presignatures and
- *   the history.
+ * - The subfolders handle requests, approvals, keys, batch operations, presignatures, the history, and
+ *   *statements*. A statement is a signed decision of an approver or operator, such as a freeze, that daemons
+ *   relay to each other.
  */
 
 import { partiesOf } from '../config/cluster.js';
@@ -61,8 +65,8 @@ export interface DaemonOptions {
   readonly logger: TransportLogger;
   readonly reachFolder?: BackupKeeperOptions['reach'];
   /**
-   * Called with an error that must shut the daemon down, for example because an action cannot be recorded and
-   * therefore must not be performed.
+   * Called with an error that must shut the daemon down. For example, the audit log cannot be written, and
+   * the daemon must not do anything that it cannot record.
    */
   readonly fatal: (error: MpcError) => void;
 }
@@ -158,8 +162,9 @@ export class Daemon implements Disposable {
     };
     this.reviews.opened();
     try {
-      // `Object.assign` saves memory here. In V8, an object literal that begins with a spread gets its own
-      // hidden class, and each waiting request would keep one alive.
+      // `Object.assign` uses less memory here than `{ ...caller, ends }`. V8 creates a separate hidden class
+      // for each object that is built with a leading spread, so every waiting request would keep its own
+      // class in memory.
       return this.initiator.open(request, Object.assign({}, caller, { ends }));
     } catch (error) {
       this.#ended(request.content, false);
@@ -177,8 +182,8 @@ export class Daemon implements Disposable {
   }
 
   /**
-   * Calls {@link validate}, {@link open} and {@link run} in turn, for a request whose content is already
-   * complete.
+   * Calls {@link validate}, {@link open} and {@link run} in turn. Use it if nothing has to be done between
+   * these steps.
    */
   async ask(content: OperationRequest, caller: RequestCaller): Promise<OperationOutcome> {
     return await this.run(this.open(await this.validate(content), caller));
@@ -191,7 +196,8 @@ export class Daemon implements Disposable {
   keyChanged(keyId: Uint8Array): void {
     const { pool, store, statements } = this.#options.context;
     pool.keyChanged(keyId, store.key(keyId));
-    // A failure to load a module is ignored here. It is reported when the module is first used.
+    // Load the code that the key needs ahead of time. A failure is ignored here, because it is reported when
+    // that code is first used.
     preloadFor(store.list([keyId])).catch(() => {});
     this.coverage.changed(keyId);
     this.backups.changed(keyId);
@@ -225,14 +231,15 @@ export class Daemon implements Disposable {
 
   /** Called when a connection to `peer` has been established. */
   linkUp(peer: PartyName): void {
-    // A failure ends the daemon. Otherwise it would stay connected to a peer that has not received its
-    // statements, and that peer could sign with a frozen key.
+    // An error here shuts the daemon down. Otherwise the daemon could stay connected to a peer without having
+    // sent it the statements. That peer might then not know of a freeze, and sign with the frozen key.
     void this.#runOrShutDown(() => {
       const { self, disks, post } = this.#options.context;
       if (disks.isStalled(self)) post(peer, 'disk', { stalled: true });
       this.clocks.report(peer);
-      // Send the statements before the greeting. The greeting may lead to a policy change that removes an
-      // approver, and the peer must first learn of any freeze by that approver.
+      // Send the statements before `exchange` announces this party's approval policy. The announcement may
+      // lead the peer to apply a policy change that removes an approver. After that, the peer could not
+      // verify a freeze that this approver has issued.
       this.#options.context.statements.linkUp(peer);
       this.exchange.linkUp(peer);
       this.recovery.linkUp(peer);
@@ -249,8 +256,8 @@ export class Daemon implements Disposable {
   }
 
   /**
-   * Called when `peer` has restarted or has been unreachable for too long. The peer has lost everything that
-   * it held in memory.
+   * Called when `peer` has restarted or has been unreachable for too long. From here on, this party assumes
+   * that the peer has lost everything that it held in memory.
    */
   lost(peer: PartyName, error: MpcError): void {
     void this.#runOrShutDown(() => {
@@ -317,8 +324,9 @@ export class Daemon implements Disposable {
   }
 
   #ended(content: OperationRequest, isDone: boolean): void {
-    // Ask the peers for any confirmation of a sharing that this party lacks. A missing confirmation may be
-    // the reason why the request failed.
+    // If this party lacks the confirmation of a sharing of the key, ask the peers for it. A confirmation is
+    // the proof that all holders have stored their new shares. A missing confirmation may be the reason why
+    // the request failed.
     const { exclusive, facts } = operationOf(content.operation);
     if (exclusive || !isDone) this.confirmations.ended(facts(content).key);
     this.#refiller.refillIfDue();
@@ -398,16 +406,18 @@ export class Daemon implements Disposable {
     const id = toHex(begin.requests[0]!.id);
     const open = begin.exclusive ? this.participant.find(id) : undefined;
     await this.participant.begin(from, begin);
-    // Ask the peers for a missing confirmation now. The initiator may have dropped only this party from the
-    // session, and may never send `end`.
+    // If the confirmation of a new sharing is missing, ask the peers for it without waiting for the message
+    // `end`. The initiator may have finished the session without this party, and may never send `end`.
     if (open?.isApproved) this.confirmations.ended(open.request.facts.key);
     this.#refiller.refillIfDue();
   }
 
   /**
-   * Handles the failure of an operation that `from` requested. `from` receives few details. So this party
-   * logs a warning for its own operator if a party has cheated (possibly `from` itself), or if the cause lies
-   * on this machine.
+   * Handles the failure of an operation that the peer `from` requested. That peer is told few details, so in
+   * two cases this party logs a warning for its own operator:
+   *
+   * - A party has cheated, possibly `from` itself.
+   * - The cause of the failure lies on this machine.
    */
   #reportFailure(from: PartyName, error: MpcError): void {
     this.#endIfModuleFailed(error);
@@ -416,9 +426,9 @@ export class Daemon implements Disposable {
   }
 
   /**
-   * Shuts the daemon down if the error comes from a failed import. A new key may need message decoders that
-   * were not loaded at startup. Node.js never retries a failed import, so only a restart makes such a decoder
-   * available.
+   * Shuts the daemon down if the error comes from a failed `import()`. Modules are also loaded after startup,
+   * because a new key may need decoders for further message types. Node.js never retries a failed import, so
+   * only a restart makes such a module available.
    */
   #endIfModuleFailed({ code, message, cause }: MpcError): void {
     if (code === 'BUG' && (isTransient(cause) || /MODULE_NOT_FOUND$/.test(Object(cause).code)))
@@ -430,8 +440,8 @@ export class Daemon implements Disposable {
   }
 
   /**
-   * Runs work that a peer has triggered. Handlers do not throw because of a peer's behaviour, so an error
-   * means a local problem, and shuts the daemon down.
+   * Runs work that a peer has triggered. Nothing that a peer does makes a handler throw. So an error means a
+   * problem at this party, and shuts the daemon down.
    */
   async #runOrShutDown(act: () => void | Promise<void>): Promise<void> {
     try {

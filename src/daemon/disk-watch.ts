@@ -1,7 +1,7 @@
 /**
- * Detects when this party's disk hangs, and tracks the peers that report a hanging disk. Such a party keeps
- * its connections but answers nothing, because every message waits for a disk sync. Only the message `disk`,
- * which reports the problem, is sent without waiting.
+ * Detects when this party's disk hangs, and tracks the peers that report a hanging disk. A party with a
+ * hanging disk keeps its connections but answers nothing, because it syncs its disk before it sends a
+ * message. The only exception is the message `disk`, which reports the problem to the peers.
  */
 import type { Clock } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';
@@ -9,8 +9,8 @@ import type { PartyName } from '../core/errors.js';
 /** A disk counts as stalled when a sync takes longer than this. */
 export const STALL_MILLIS = 20_000;
 /**
- * How long a peer still counts as stalled after it reports that its disk works again. The delay limits the
- * work that a flapping peer causes.
+ * How long a peer still counts as stalled after it reports that its disk works again. Each change of state
+ * causes work here, so the delay protects against a peer that switches back and forth quickly.
  */
 export const RECOVERY_MILLIS = 5_000;
 
@@ -33,8 +33,9 @@ export class DiskWatch {
   /** Starts to time a sync of this party's disk. Dispose the result when the sync has finished. */
   watch(): Disposable {
     let isOverdue = false;
-    // Use two timers in sequence. A single timer would fire as soon as a suspended process resumes, and the
-    // disk would wrongly be reported as stalled.
+    // Use two timers in sequence, in case the whole process is paused for a while. A single timer would fire
+    // as soon as the process resumes, and a healthy disk would be reported as stalled. The second timer gives
+    // the sync time to finish.
     let timer = this.clock.after(STALL_MILLIS / 2, () => {
       timer = this.clock.after(STALL_MILLIS / 2, () => {
         isOverdue = true;

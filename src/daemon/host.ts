@@ -99,8 +99,8 @@ export class Host implements Disposable {
       },
       emit: (event) => {
         options.emit(event);
-        // An operation that creates shares also creates a pairwise setup. Start the search for the safe
-        // primes of the next setup now.
+        // With Paillier encryption, an operation that creates shares uses up safe primes for its pairwise
+        // setup. Such primes take long to find, so start the search for the next ones immediately.
         if (reportsNewShares(event)) party.prepareSetups(1);
       },
       console: (policy) => reportedOrigin(settings, options.self, policy),
@@ -118,8 +118,8 @@ export class Host implements Disposable {
   }
 
   /**
-   * Probes the disk periodically, because an idle daemon syncs nothing and would otherwise not notice that
-   * its disk hangs. Rejects when the daemon exits.
+   * Probes the disk periodically. An idle daemon writes nothing, so it would otherwise not notice that its
+   * disk hangs. The promise rejects when the daemon exits.
    */
   async #probeDisk(): Promise<void> {
     const { clock, signal, disks, store } = this.context;
@@ -153,8 +153,9 @@ export class Host implements Disposable {
     this.context.settings = settings;
     this.context.backups = backups;
     this.daemon.backups.start();
-    // Announce the change, because the new settings may allow requests that the old ones refused, including
-    // requests from the clients of peers.
+    // Announce to this daemon and its peers that the rules have changed. If an API client repeats a refused
+    // call, it gets the stored refusal again until such an announcement. But the new settings may allow that
+    // call.
     this.context.policyApprovals.changed();
     this.daemon.reviews.reviewAll();
     this.context.kept.sweep();
@@ -203,7 +204,7 @@ export function nameOfKey(store: Pick<Keystore, 'list'>, key: string): string | 
   try {
     return store.list([fromHex(key)!])[0]?.terms.name ?? undefined;
   } catch {
-    // If the key is damaged, write the history without its name.
+    // If the stored key is damaged, return no name, so that the history can still be written.
     return undefined;
   }
 }
@@ -242,7 +243,8 @@ function checkChange(present: ClusterConfig, next: ClusterConfig, self: PartyNam
 }
 
 const runsAsDaemonError = (self: PartyName): MpcError =>
-  // The advice is part of the message, because peers receive only the message of an error and not its hint.
+  // The advice ("run serve here, too") is part of the message, because peers receive only the message of an
+  // error and not its `hint`.
   new MpcError(
     'DISAGREEMENT',
     `${self} runs as a daemon, which takes part in requests of other daemons only: run serve here, too, or end that daemon`,

@@ -1,8 +1,11 @@
 /**
- * Writes the audit log and the journal of a daemon. Syncs run in the background, and each one covers all
- * pending audit records and journal changes. Until the sync has finished, this party sends nothing that
- * depends on them. The journal is always written first, so that an audit record is never on disk without the
- * journal changes that preceded it.
+ * Writes the audit log and the journal of a daemon. The journal is a key-value store for state that must
+ * survive a restart.
+ *
+ * Syncs to disk run in the background, and each one covers all pending audit records and journal changes.
+ * Until the sync has finished, this party sends nothing that depends on those records or changes. The journal
+ * is always written first, so that an audit record is never on disk without the journal changes that preceded
+ * it.
  */
 import { asMpcError, type MpcError } from '../core/errors.js';
 import type { AuditLog } from '../storage/audit/log.js';
@@ -17,9 +20,9 @@ export interface Recording {
     'head' | 'newest' | 'begun' | 'unfinished' | 'approvalPolicy' | 'policyRequest'
   >;
   /**
-   * Appends a record to the audit log. The record reaches the disk before the next control message is sent.
-   * If the record cannot be written, this throws and shuts the daemon down, because an action that cannot be
-   * recorded must not be performed.
+   * Appends a record to the audit log. The record reaches the disk before the daemon sends its next control
+   * message to a peer. If the record cannot be written, this function throws and shuts the daemon down,
+   * because the daemon must not do anything that it cannot record.
    */
   readonly record: Recorder['record'];
   /** See {@link Recorder.synced}. Await it before sending a partial signature or an answer to a user. */
@@ -35,13 +38,13 @@ export interface RecorderOptions {
   readonly log: Pick<AuditLog, 'append' | 'sync' | 'syncInBackground'>;
   readonly journal: Pick<Journal, 'onChange' | 'sync' | 'syncInBackground'>;
   /**
-   * Called with a write error. It must shut the daemon down, because an action that cannot be recorded must
-   * not be performed.
+   * Called with a write error. This function must shut the daemon down, because the daemon must not do
+   * anything that it cannot record.
    */
   readonly fatal: (error: MpcError) => void;
   /**
-   * Awaited before each sync. It resolves when the work in progress has finished, so that the same sync
-   * covers any further records of that work.
+   * Awaited before each background sync. It lets the code that is running at the moment finish first. If that
+   * code adds more records, the same sync covers them too.
    */
   readonly pause: () => Promise<void>;
 }
@@ -111,7 +114,7 @@ export class Recorder {
     } catch (cause) {
       throw this.#fail(cause);
     }
-    // A call of `sync` may have failed in the meantime.
+    // The blocking method `sync` may have failed while this background sync was running.
     if (this.#failure !== undefined) throw this.#failure;
     this.#running = undefined;
   }

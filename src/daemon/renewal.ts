@@ -1,4 +1,6 @@
-/** Notices that a party's certificate was renewed on disk, and uses it without a restart. */
+/**
+ * Notices that a party's TLS certificate was renewed on disk, and uses the new certificate without a restart.
+ */
 import { asMpcError, type MpcError } from '../core/errors.js';
 import type { Party } from '../party/party.js';
 
@@ -37,8 +39,8 @@ export class CertificateRenewal implements Disposable {
   async #check(): Promise<void> {
     const { party, renewed, unfit } = this.#options;
     try {
-      // The certificate and its key are replaced one after the other. If they do not match now, they may
-      // match at the next check.
+      // The certificate and its private key are separate files, which are replaced one after the other. If
+      // they do not match yet, they may match at the next check.
       if (await party.renew()) renewed(party.certificateExpires);
       this.#complaint = '';
     } catch (cause) {

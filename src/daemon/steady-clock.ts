@@ -1,9 +1,14 @@
 /**
- * The daemon's wall clock. It follows the system clock, but ignores a jump (a *step*) until the clocks of the
- * peers confirm it, or until an hour has passed and most parties do not contradict it. A single wrong clock
- * therefore expires nothing. A peer can delay a correction, but can never move this clock.
+ * The daemon's wall clock. It follows the system clock, but at first ignores a sudden jump of that clock (a
+ * *step*). So one wrong system clock does not make requests or stored data expire early. A step is accepted
+ * in either of two cases:
  *
- * Each clock is stored as its offset from the monotonic clock.
+ * - The clocks of the peers confirm the new time.
+ * - An hour has passed, and no majority of the connected parties disagrees with the new time.
+ *
+ * A peer can delay the acceptance of a step, but can never set this clock.
+ *
+ * Each clock is stored as an *offset*: its time minus the time of the monotonic clock, which never jumps.
  */
 import type { Clock, TimeBounds } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';
@@ -15,11 +20,14 @@ export const AGREEMENT_MILLIS = 5 * 60_000;
 /** A system clock that has run for this long without a step needs no confirmation from peers. */
 const UNCONFIRMED_MILLIS = 60 * 60_000;
 /**
- * All clocks may be wrong together. A new time therefore expires no result and deletes nothing until it has
- * been in effect for this long.
+ * The clocks of all parties may jump to the same wrong time. So for this long after a step, stored results do
+ * not expire by the new time, and no data is deleted because of it.
  */
 const SETTLING_MILLIS = 10 * 60_000;
-/** The limit on how far a peer's clock can extend the lifetime of anything that this party stores. */
+/**
+ * A peer whose clock is ahead can make this party keep stored data for longer (see `latest` in `bounds`).
+ * This is the limit on that extra time.
+ */
 const MAX_LEAD_MILLIS = 31 * 24 * 60 * 60_000;
 
 export class SteadyClock implements Clock {
@@ -30,14 +38,20 @@ export class SteadyClock implements Clock {
    * The monotonic time of the system clock's last step, or of the daemon's start if there has been no step.
    */
   #steppedAt: number;
-  /** The offset in use. Undefined after startup, until the time of the system clock has been accepted. */
+  /**
+   * The offset of the accepted time. Undefined after startup, because the first time of the system clock must
+   * be accepted just like a step.
+   */
   #offset: number | undefined;
   /**
    * The lowest and the highest offset that were in use before recent steps. {@link bounds} takes them into
    * account until the monotonic time `until`.
    */
   #recent = { lowest: Infinity, highest: -Infinity, until: 0 };
-  /** The monotonic time from which the first accepted time is trusted enough to delete data. */
+  /**
+   * The monotonic time until which no expired data is deleted after startup. Infinite until the first time of
+   * the system clock has been accepted.
+   */
   #startSettlesAt = Infinity;
 
   constructor(system: Clock) {
@@ -109,13 +123,17 @@ export class SteadyClock implements Clock {
   }
 
   /**
-   * Whether to accept a new offset of the system clock. It is never accepted if most parties disagree with
-   * it. Otherwise it is accepted after {@link UNCONFIRMED_MILLIS}, or as soon as one peer agrees with it and
-   * every peer is closer to the new time than to the old one.
+   * Whether to accept `offset` as the new offset of the system clock. `before` is the offset in use.
+   *
+   * - It is never accepted if a majority of the connected parties disagrees with it.
+   * - Otherwise it is accepted {@link UNCONFIRMED_MILLIS} after the step.
+   * - It is accepted earlier if at least one peer agrees with it, and every peer's clock is closer to the new
+   *   time than to the old time.
    */
   #isAccepted(offset: number, before: number, millis: number): boolean {
     const peers = [...this.#peers.values()];
     const agreeing = peers.filter((peer) => Math.abs(peer - offset) <= AGREEMENT_MILLIS).length;
+    // The `+ 1` is this party, which agrees with its own system clock.
     if (agreeing + 1 < peers.length - agreeing) return false;
     if (millis - this.#steppedAt >= UNCONFIRMED_MILLIS) return true;
     return agreeing > 0 && peers.every((peer) => Math.abs(peer - offset) < Math.abs(peer - before));

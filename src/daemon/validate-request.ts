@@ -27,7 +27,10 @@ import { encodeRequest } from './control-messages.js';
 
 /** A request as it was received, before any validation. */
 export interface ReceivedRequest {
-  /** A hash of the initiator's name and the content. It does not cover a quorum that is only proposed. */
+  /**
+   * A hash of the initiator's name and the content. If the requester left the choice of the quorum open, the
+   * quorum in `content` is only a proposal, and is not part of the hash.
+   */
   readonly id: string;
   readonly from: PartyName;
   /** When the initiator created the request, in milliseconds since 1970. */
@@ -38,8 +41,8 @@ export interface ReceivedRequest {
   /** Length of the encoded content. */
   readonly bytes: number;
   /**
-   * For a request within a batch operation: the hashes that prove that this id belongs to the batch operation
-   * in `facts`.
+   * Set if the request is part of a batch operation on many keys (`facts.lot`). These hashes are a Merkle
+   * proof that the batch operation includes the id of this request.
    */
   readonly lotProof?: string[] | undefined;
 }
@@ -51,7 +54,10 @@ export interface ValidRequest extends ReceivedRequest {
   readonly shownAt: readonly PartyName[];
   /** The messages to sign, as this party has decoded them. */
   readonly messages: readonly DecodedItem[];
-  /** The hash of the approval policy whose lists were used to decode the messages. */
+  /**
+   * The hash of the approval policy that was in force when the messages were decoded. Decoding depends on the
+   * policy, because it lists tokens, contracts and named addresses.
+   */
   readonly decodedUnder: string | undefined;
 }
 
@@ -63,11 +69,14 @@ export function describeRequest(from: PartyName, content: OperationRequest): Rec
   return { id, from, made: timeOf(content.nonce), content, operation, facts, bytes };
 }
 
-/** Returns the entries of a batch operation, or undefined for any other request. */
+/** Returns the entries of a batch operation, one for each key. Returns undefined for any other request. */
 export const entriesOf = (content: OperationRequest): readonly BatchEntry[] | undefined =>
   'entries' in content ? content.entries : undefined;
 
-/** Returns a copy of the request that is marked as part of the batch operation with the id `lot`. */
+/**
+ * Returns a copy of the request that is marked as part of a batch operation. `batchOperation` is the id of
+ * that batch operation.
+ */
 export const inBatchOperation = <R extends ReceivedRequest>(
   request: R,
   batchOperation: string,
@@ -104,9 +113,12 @@ export function identityOf({
 }
 
 /**
- * Validates and decodes a request. Throws `DISAGREEMENT`, `CONFIG` or `CONTENT` unless the request fits this
- * party's cluster file and keys, and both its initiator and this party take part in it. If the request goes
- * to every holder (`isToAll`), it is enough that this party is a holder.
+ * Validates and decodes a request. Throws `DISAGREEMENT`, `CONFIG` or `CONTENT` unless all of these are true:
+ *
+ * - The request is consistent with this party's `cluster.json` and keys.
+ * - The initiator takes part in the request.
+ * - This party takes part in the request. If the request goes to every holder (`isToAll`), it is enough that
+ *   this party is a holder.
  */
 export async function validateRequest(
   party: KeyHolder,
@@ -139,8 +151,9 @@ export function hasOtherHolders({ store }: KeyHolder, { participants: { sharing 
 }
 
 /**
- * Decodes an open request again. The proposed quorum is kept without a check, because each attempt checks its
- * own quorum. Throws like {@link validateRequest}.
+ * Decodes an open request again, after the approval policy or the key's holders have changed. The proposed
+ * quorum is kept without a check, because the quorum is checked whenever the request is run. Throws like
+ * {@link validateRequest}.
  */
 export async function decodeAgain(party: KeyHolder, request: ValidRequest): Promise<ValidRequest> {
   const { operation, content } = request;
@@ -164,8 +177,9 @@ export async function decodeAgain(party: KeyHolder, request: ValidRequest): Prom
 }
 
 /**
- * Returns `proposal`, updated with the result of {@link decodeAgain} for another proposal of the same
- * request.
+ * One request can exist in several copies, each with another proposed quorum. `decoded` is the result of
+ * {@link decodeAgain} for one copy. This function transfers that result to another copy, `proposal`, which
+ * keeps its own quorum.
  */
 export function withDecoding(proposal: ValidRequest, decoded: ValidRequest): ValidRequest {
   if (proposal.content === decoded.content) return decoded;
@@ -178,10 +192,15 @@ export function withDecoding(proposal: ValidRequest, decoded: ValidRequest): Val
 }
 
 /**
- * Whether the request must be refused while its key is still being recovered at this party. A resharing is
- * exempt if this party brings no share to it. A resharing without new holders is exempt if this party or a
- * trusted peer has requested it, so that a holder which delays the recovery can still be removed. Other peers
- * may not do that, because they could remove the only holder that knows of a freeze.
+ * Whether the request must be refused if this party has recovered the key from a backup, and still waits for
+ * the other holders to confirm the key's state.
+ *
+ * This applies to signing and to resharing. Two kinds of resharing are exempt:
+ *
+ * - This party does not contribute a share to the resharing.
+ * - The resharing adds no holders, and was requested by this party or by a peer that its operator trusts
+ *   (`--trust`). This makes it possible to remove a holder that delays the recovery. An untrusted peer may
+ *   not request it, because that peer could remove the only holder that knows of a freeze.
  */
 function mustWaitForRecovery({ store }: KeyHolder, { from, content, facts }: ReceivedRequest): boolean {
   if (content.operation !== 'reshare') return facts.quorum !== undefined;
@@ -190,8 +209,8 @@ function mustWaitForRecovery({ store }: KeyHolder, { from, content, facts }: Rec
 }
 
 /**
- * Returns the same request with other parties. Throws `DISAGREEMENT` unless the request allows these parties
- * and its initiator is among them.
+ * Returns a copy of the request in which `parties` take part. Throws `DISAGREEMENT` unless the request allows
+ * these parties and its initiator is among them.
  */
 export function withParties(
   party: KeyHolder,
@@ -210,7 +229,10 @@ export function withParties(
   return { id, from, made, content, operation, facts, bytes, participants, messages, shownAt, decodedUnder };
 }
 
-/** Returns the parties that receive a request while it waits for approvers. */
+/**
+ * Returns all parties that could take part in the request. While a request waits for approvers, it is sent to
+ * all of them.
+ */
 export const holdersOf = (
   { operation, participants }: Pick<ValidRequest, 'operation' | 'participants'>,
   party: KeyHolder,
@@ -223,7 +245,10 @@ const takesNoPart = (name: PartyName, parties: readonly PartyName[]): string =>
 export const signaturesOf = ({ messages }: ValidRequest): number =>
   messages.reduce((sum, { digests }) => sum + digests.length, 0);
 
-/** Splits a list that has one entry for each signature into one slice for each request. */
+/**
+ * Splits `list` into one slice for each request. `list` must have one entry for each signature of these
+ * requests, in order.
+ */
 export function partsOf<T>(requests: readonly ValidRequest[], list: readonly T[]): readonly (readonly T[])[] {
   let end = 0;
   return requests.map((request) => {
@@ -236,12 +261,16 @@ export function partsOf<T>(requests: readonly ValidRequest[], list: readonly T[]
 export const countSignatures = (requests: readonly ValidRequest[]): number =>
   requests.reduce((sum, request) => sum + signaturesOf(request), 0);
 
-/** Returns a string that is equal for two requests of one initiator exactly if they can share a session. */
+/**
+ * Returns a string for grouping the requests of one initiator. Two requests can share a session if and only
+ * if their strings are equal.
+ */
 export const sessionKindOf = ({ id, operation, facts: { key, quorum, receivers } }: ValidRequest): string =>
   operation.together === undefined ? id : [key, quorum, receivers].join(' ');
 
 /**
- * Converts a request into the form on which the operator, the approval hook or the approval policy decides.
+ * Converts a request into the form that the operator, the approval hook or the approval policy gets for its
+ * decision.
  */
 export function approvalRequest(request: ValidRequest): ApprovalRequest {
   const { id, from, content, operation, facts, shownAt, messages } = request;

@@ -1,6 +1,7 @@
 /**
  * The types that all approval modes share: a request as it is presented for a decision, and the decision
- * itself.
+ * itself. The approval mode (the setting `approval`) says who decides at this party: the operator, an
+ * approval hook, the approval policy, or the daemon automatically.
  */
 import type { OperationName } from '../../config/operations.js';
 import { type RiskFlag, riskFlagsOf } from '../../content/risk-flags.js';
@@ -14,7 +15,7 @@ export interface ApprovalRequest {
   /** The request id, as 64 hex digits. It is the hash of the initiator and the whole request. */
   readonly id: string;
   readonly from: PartyName;
-  /** The API client on whose behalf the initiator (`from`) claims to make the request. */
+  /** The API client for which the request is made. This is only a claim of the initiator (`from`). */
   readonly client?: string | undefined;
   /** A note from the requester. Its content is not verified. */
   readonly note?: string | undefined;
@@ -24,13 +25,14 @@ export interface ApprovalRequest {
   /** The id of the stored key that the request concerns, in hex. */
   readonly key?: string | undefined;
   /**
-   * The name that the request assigns to the key, or `null` for no name. Undefined if the operation does not
-   * set a name. A resharing sets the name only at new holders.
+   * The name that the request gives the key, or `null` for no name. Undefined if the operation does not set a
+   * name. In a resharing, only the new holders take this name. The existing holders keep the name that they
+   * have stored.
    */
   readonly name?: string | null | undefined;
   /**
-   * The id of the batch operation that this request belongs to. The approval of that batch operation covers
-   * this request.
+   * The id of the batch operation (one request for many keys) that this request belongs to. If the batch
+   * operation is approved, that approval also counts for this request.
    */
   readonly lot?: string | undefined;
   /** For a batch operation: the keys that it covers. */
@@ -46,17 +48,25 @@ export interface ApprovalRequest {
 /** A party's decision on a request, and who made it. */
 export interface Decision {
   readonly decision: 'approved' | 'rejected';
+  /**
+   * Who decided: the operator (`user`), the daemon's own logic (`rule`), the approval hook (`command`), or
+   * the approval policy (`policy`).
+   */
   readonly by: 'user' | 'rule' | 'command' | 'policy';
   /** The API client of this party that decided on behalf of the operator. */
   readonly client?: string | undefined;
   /** The rule of the approval policy that allows the request. */
   readonly rule?: string | undefined;
   /**
-   * All rules that together allow the request, if its inner calls match different rules. `rule` is the first
-   * of them.
+   * The names of all rules that are needed to allow the request. Set only if there are several, which happens
+   * when a transaction contains several calls and different rules allow them. `rule` is the first of these
+   * names.
    */
   readonly rules?: string[] | undefined;
-  /** The key names that the request assigns or frees. Set only if the approval policy allowed the request. */
+  /**
+   * The key names that the request gives to the key or takes away from it. Set only if the approval policy
+   * allowed the request.
+   */
   readonly names?: string[] | undefined;
   /** The reason for the decision, escaped and limited in length. */
   readonly reason?: string | undefined;
@@ -77,7 +87,7 @@ export const rejectionDecision = (by: Decision['by'], refusal: Refusal): Decisio
 const REFUSERS = { user: 'operator', command: 'hook', rule: 'check', policy: 'check' } as const;
 
 /**
- * Returns the structured reason for a rejection. If the decision has none, it is derived from `by` and
+ * Returns the structured reason for a rejection. If the decision has no `refusal`, builds one from `by` and
  * `reason`.
  */
 export const refusalOf = ({ refusal, by, reason = '' }: Decision): Refusal =>
@@ -87,12 +97,15 @@ export const refusalOf = ({ refusal, by, reason = '' }: Decision): Refusal =>
 export const decisionForRecord = ({ refusal: _, ...fields }: Decision): Omit<Decision, 'refusal'> => fields;
 
 /**
- * A function that decides on a request. Once the decision is not needed, the caller aborts `signal`, and the
- * promise rejects with the abort reason.
+ * A function that decides on a request. If the caller does not need the decision any more, it aborts
+ * `signal`. The promise then rejects with the abort reason.
  */
 export type Approval = (request: ApprovalRequest, signal: AbortSignal) => Promise<Decision>;
 
-/** Returns the risk flags of all the messages, or undefined if there are none. */
+/**
+ * Returns the risk flags of all the messages, or undefined if there are none. A risk flag names something in
+ * a message that makes it dangerous to sign.
+ */
 export function riskFlagsIn(messages: readonly DecodedItem[]): RiskFlag[] | undefined {
   const all = riskFlagsOf(...messages.map(({ riskFlags }) => riskFlags));
   return all.length === 0 ? undefined : [...all];

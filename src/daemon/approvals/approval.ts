@@ -1,5 +1,7 @@
 /**
- * Applies the approval mode from the settings, which decides whether this party takes part in a request.
+ * Decides whether this party takes part in a request. The approval mode (the setting `approval`) says who
+ * decides: the operator (`manual`), the approval policy (`policy`), an approval hook (`command`), or nobody,
+ * so that the daemon approves automatically (`auto`).
  *
  * An approval hook decides through its exit status: 0 approves, and any other status rejects. The request is
  * also rejected if the hook cannot be started, is killed, or times out. The first line that the hook prints
@@ -42,8 +44,9 @@ export interface ApprovalOptions {
   readonly manualApprovals: ManualApprovals;
   readonly policyApprovals?: Pick<PolicyApprovals, 'wait'> | undefined;
   /**
-   * The setting `approveAlso`: the sensitive operations and risk flags that `auto` mode or the approval hook
-   * may approve without a human.
+   * The setting `approveAlso`. It lists the sensitive operations and the risk flags that `auto` mode or the
+   * approval hook may approve without a human. A risk flag names something in a message that makes it
+   * dangerous to sign.
    */
   readonly also?: readonly ApproveAlsoValue[] | undefined;
   readonly environment?: Environment;
@@ -53,9 +56,9 @@ export interface ApprovalOptions {
 /**
  * Returns the decision function for the approval mode `rule`.
  *
- * In `auto` mode and with an approval hook, sensitive requests are rejected unless `approveAlso` lists them.
- * For example, a requester who can get raw digests signed can get any message signed, and a requester who can
- * reshare a key to other holders can steal it.
+ * In `auto` mode and with an approval hook, sensitive requests are rejected unless the setting `approveAlso`
+ * lists them. Two examples show why. A requester who can get a raw hash signed can get any message signed. A
+ * requester who can reshare a key to other holders can steal the key.
  */
 export function approvalOf(rule: ApprovalMode, options: ApprovalOptions): Approval {
   const decide = deciderOf(rule, options);
@@ -65,9 +68,9 @@ export function approvalOf(rule: ApprovalMode, options: ApprovalOptions): Approv
   return async (request, signal) => {
     const reason = whyApproverIsNeeded(request, allowed);
     if (reason !== undefined) return { decision: 'rejected', by: 'rule', reason };
-    // A hook that was not written for batch operations might approve one without understanding it. So unless
-    // `approveAlso` lists `lots`, accept the batch operation itself here. The hook is then asked about each
-    // key separately.
+    // A batch operation covers many keys, and a hook that was not written for batch operations might approve
+    // one without understanding it. So the hook sees a batch operation only if `approveAlso` lists `lots`.
+    // Otherwise the batch operation is approved here, and the hook is later asked about each key separately.
     if (isBatchOperation(request.operation) && !allowed.has('lots'))
       return { decision: 'approved', by: 'rule' };
     return await decide(knowsRiskFlags ? request : withBasicFacts(request), signal);
@@ -109,8 +112,9 @@ export function whyTooRisky(
 }
 
 /**
- * Reduces each message of the request to its basic decoded fields. This protects a hook that was written only
- * for payments and permits: with all fields, it could mistake another message for a payment and approve it.
+ * Replaces the decoded fields (`facts`) of each message with the reduced set `basicFacts`. The reduced set is
+ * for hooks that were written only for plain payments and token permits. If such a hook saw all fields, it
+ * could mistake another type of message for a payment, and approve it.
  */
 export const withBasicFacts = (request: ApprovalRequest): ApprovalRequest => ({
   ...request,

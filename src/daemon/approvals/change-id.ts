@@ -9,11 +9,11 @@ import { describeRequest } from '../validate-request.js';
 import type { PolicyChange } from './stored-changes.js';
 
 /**
- * Returns the request id of `change`. `content` is its decoded request.
+ * Returns the request id of `change`. `content` is the decoded form of `change.request`.
  *
- * A party may have missed a change that version 0.2 made and stored. That version computed the id
- * differently, as the hash of the initiator and the encoded request. So the old id is used if the first
- * approval is a valid signature over it.
+ * Version 0.2 computed request ids differently: as the hash of the initiator and the encoded request. A peer
+ * may still send a change that version 0.2 made, if this party has missed that change. So this function first
+ * computes the id as version 0.2 did, and returns it if the first approval is a valid signature over it.
  */
 export function idOfChange(policy: ApprovalPolicy, change: PolicyChange, content: OperationRequest): string {
   const stored = toHex(hash('request', [change.from, change.request]));

@@ -1,14 +1,17 @@
 /**
- * Evaluates a batch operation against the approval policy. The batch is allowed only if the request for each
- * of its keys is allowed.
+ * Evaluates a batch operation against the approval policy. A batch operation stands for many requests, one
+ * for each key. It is allowed only if every one of these requests is allowed.
  */
 import type { PolicyEvaluation, RuleRequest } from '../../approvals/rules.js';
 import { ruleOperationOf } from '../../config/operations.js';
 import type { ApprovalRequest } from './approval-request.js';
 
 /**
- * Uses the key names that the batch operation claims. This is safe because, before processing a key, each
- * holder compares the name with its own and evaluates the request again.
+ * Evaluates the request for each key with `judge`, and combines the results.
+ *
+ * The key names come from the initiator, and are not verified here. This is safe because each holder checks
+ * again before it processes a key: it compares the claimed name with the name that it has stored, and
+ * evaluates the request for that key again.
  */
 export function evaluateBatchOperation(
   { from, client, operation, parties, keys = [] }: ApprovalRequest,
@@ -20,6 +23,7 @@ export function evaluateBatchOperation(
     ...judge({ ...asked, key, keyName: name }),
   }));
   const open = judged.filter(({ decision }) => decision !== 'approved');
+  // Report on the key with the worst result: a rejected key if there is one, otherwise a waiting key.
   const { name, ...worst } = open.find(({ decision }) => decision === 'rejected') ?? open[0] ?? judged[0]!;
   const all = (field: 'rules' | 'approvers'): string[] => [...new Set(judged.flatMap((each) => each[field]))];
   if (open.length === 0) return { ...worst, rules: all('rules'), approvers: all('approvers') };

@@ -1,7 +1,11 @@
 /**
- * Keeps the approval policy and passkey enrolments in sync between daemons. Each daemon announces which
- * policy it has in force, sends a peer the policy changes that the peer missed, and forwards newly enrolled
- * passkeys.
+ * Keeps the approval policy and the new passkeys in sync between daemons:
+ *
+ * - Each daemon announces its approval policy to its peers, in a message called a *greeting*.
+ * - Each policy names the hash of the policy that it replaces, and is called the *successor* of that policy.
+ *   If a peer has missed a policy change, the daemon sends it the successor of its policy.
+ * - The daemon forwards each *enrolment*: the proof that an approver has used a new passkey at this party's
+ *   console.
  */
 
 import { fingerprintsIn } from '../../approvals/adoption.js';
@@ -25,7 +29,9 @@ import type { PolicyChange } from './stored-changes.js';
  */
 const DIFFERENCE_MILLIS = 10_000;
 
-/** The pause after each message from a peer that may cause a disk write. */
+/**
+ * The pause between two messages of the same peer. It applies only to messages that may cause a disk write.
+ */
 const PAUSE_MILLIS = 50;
 
 /** The information that a peer has sent about itself. */
@@ -47,23 +53,30 @@ export interface ExchangeOptions {
   /** Returns the origin of this party's console under the given approval policy. */
   readonly console?: ((policy: ApprovalPolicy | undefined) => string | undefined) | undefined;
   readonly logger: TransportLogger;
-  /** Called when `isBehind(party)` changes to false although this party's approval policy has not changed. */
+  /**
+   * Called when `isBehind(party)` changes to false without a change of this party's approval policy. The
+   * requests of `party` then do not have to wait for a missed policy change any longer.
+   */
   readonly caughtUp: (party: PartyName) => void;
 }
 
 export class ApprovalExchange {
-  /** A counter that increases whenever the rules or settings of this party or of a peer may have changed. */
+  /**
+   * A counter that increases whenever the rules or settings of this party or of a peer may have changed. If
+   * an API client repeats a refused call, it gets the stored refusal only while this counter is unchanged.
+   */
   rulesNumber = 0;
   readonly offers: PolicyOffers;
   readonly #options: ExchangeOptions;
   readonly #greetings = new Map<PartyName, Greeting>();
   /** One semaphore per peer, so that the messages of each peer are processed one at a time. */
   readonly #turns = new Map<PartyName, Semaphore>();
-  /** The peers that announced a different approval policy within the last {@link DIFFERENCE_MILLIS}. */
+  /** The peers that announced a policy other than this party's within the last {@link DIFFERENCE_MILLIS}. */
   readonly #differing = new Set<PartyName>();
   /**
-   * The peers that are known to have no successor of this party's approval policy, each with the hash of that
-   * policy. An entry is removed when the peer announces a different policy.
+   * The peers from which no successor of this party's approval policy can be expected. Each value is the hash
+   * of the policy that this party had when it found that out. An entry is removed when the peer announces a
+   * new policy.
    */
   readonly #exhausted = new Map<PartyName, string | undefined>();
   /** The connected peers. A peer's greeting arrives shortly after it is added here. */
@@ -113,10 +126,10 @@ export class ApprovalExchange {
 
   /**
    * Whether this party may have missed a policy change that allows a request of `initiator`. While that is
-   * possible, the request waits instead of being denied.
+   * possible, a request that the current policy would deny waits instead.
    *
-   * A peer can claim to have any policy. So the claim of a single peer delays only the requests of that peer,
-   * and delays other requests for a few seconds at most.
+   * A peer may lie about its policy. So if a single peer claims to have another policy, only that peer's own
+   * requests keep waiting. The requests of other parties wait for a few seconds at most.
    */
   isBehind(initiator: PartyName): boolean {
     const { self, cluster } = this.#options.context;
@@ -125,12 +138,14 @@ export class ApprovalExchange {
     if (this.#isStarting && [...this.#connected].some((peer) => !this.#greetings.has(peer))) return true;
     const parties = partiesOf(cluster);
     const peers = parties.filter((peer) => peer !== self);
+    // A peer is unconfirmed if it has sent no greeting, or if it may have a successor of this party's policy.
     const unconfirmed = peers.filter((peer) => !this.#greetings.has(peer) || this.#mayHaveSuccessor(peer));
-    // A policy change needs more than half of all parties. If the unconfirmed peers are not that many, they
-    // cannot have made a change without this party.
+    // A policy change needs more than half of all parties. If the unconfirmed peers are at most half, they
+    // cannot have made a change on their own.
     if (2 * unconfirmed.length <= parties.length) return false;
-    // A majority is unconfirmed. But a minority that can still sign may run on its own for days, and its
-    // callers need answers. So after startup, wait only if no peer at all has confirmed this party's policy.
+    // The unconfirmed peers are a majority, so they could have changed the policy. But they may just be
+    // offline for days, while the remaining parties can still sign and their callers need answers. So after
+    // startup, requests wait only if every peer is unconfirmed.
     return this.#isStarting || unconfirmed.length === peers.length;
   }
 
@@ -142,7 +157,7 @@ export class ApprovalExchange {
     return theirs !== own.hash && theirs !== own.previous && this.#exhausted.get(peer) !== own.hash;
   }
 
-  /** Notes that `peer` cannot supply a change that follows the approval policy with this hash. */
+  /** Records that `peer` cannot supply a successor of the approval policy whose hash is `hash`. */
   noChangeAfter(peer: PartyName, hash: string | undefined): void {
     if (hash === this.#ownHash && this.#mayHaveSuccessor(peer))
       this.#updateAndReportCaughtUp(() => this.#exhausted.set(peer, hash));
@@ -163,8 +178,8 @@ export class ApprovalExchange {
   }
 
   /**
-   * Returns the parties whose console has a different origin from the one in the approval policy. Approvals
-   * that are given at such a console do not count.
+   * Returns the parties whose console runs at an origin that the approval policy does not list for that
+   * party. Approvals that are given at such a console do not count.
    */
   partiesWithWrongConsole(): readonly PartyName[] {
     const { self, policyApprovals } = this.#options.context;
@@ -190,8 +205,8 @@ export class ApprovalExchange {
   }
 
   /**
-   * Records the first use of a new passkey at this party's console, and notifies all connected peers. Returns
-   * the passkey's fingerprint.
+   * Records that an approver has used a new passkey at this party's console, and sends this enrolment to all
+   * connected peers. Returns the passkey's fingerprint.
    */
   enrol(use: FirstUse): string {
     const { self, policyApprovals, post } = this.#options.context;
@@ -201,8 +216,9 @@ export class ApprovalExchange {
   }
 
   /**
-   * Handles the rejection of the proposed policy `text`: withdraws the invitations of its new passkeys, and
-   * notifies all connected peers.
+   * Called when the proposed policy `text` has been rejected. Its new passkeys lose the status "invited by an
+   * operator", so that commands accept them only when given their fingerprints. All connected peers are
+   * notified.
    */
   proposalRejected(text: string): void {
     const { policyApprovals, post } = this.#options.context;
@@ -211,7 +227,7 @@ export class ApprovalExchange {
       for (const use of policyApprovals.people.withdrawInvitations(new Set(fingerprints.keys())))
         for (const peer of this.#peersUp()) post(peer, 'enrolment', use);
     } catch (error) {
-      // Only log the error. The rejection must end its request even if the disk is full.
+      // Only log the error, because the rejected request must end even if the disk is full.
       if (!(error instanceof MpcError)) throw error;
       this.#options.logger.warn({ reason: error.message }, 'the rejection of new passkeys was not stored');
     }
@@ -232,9 +248,10 @@ export class ApprovalExchange {
       clock.after(DIFFERENCE_MILLIS, () => this.#reportDifference(peer));
     });
     await this.#inTurn(peer, () => {
-      // A peer can verify an enrolment only under the policy that the enrolment names, or while the consoles
-      // are moving. The peer's policy has just changed, so send the enrolments that it can verify from here
-      // on.
+      // The peer's policy has just changed, so the peer may be able to verify enrolments that it could not
+      // verify before. Send those enrolments. Normally, a peer can verify an enrolment only if it has the
+      // policy that the enrolment names. The exception is a move of the consoles to new addresses (`next` in
+      // the policy).
       if (isNews && before !== undefined) this.#sendEnrolments(peer, policy);
       this.offers.send(peer);
       if (policy !== policyApprovals.file.policy?.hash) this.#reconcilePolicy(peer, policy, isNews);
@@ -291,15 +308,16 @@ export class ApprovalExchange {
     const missed = policy && this.#changeFor(peer, policy);
     if (missed) post(peer, 'policy-change', missed);
     else if (policy !== undefined) post(peer, 'no-policy-change', { after: fromHex(policy)! });
-    // If the peer was sent a change, then the peer is the one that is behind. It announces a new policy after
-    // each change while it catches up, and there is no need to answer each announcement with a greeting.
+    // If `missed` was sent, then the peer is behind and this party is not. The peer sends a new greeting
+    // after each change that it applies, and these greetings need no greeting in reply.
     if (missed && policy === this.#greetings.get(peer)?.policy) this.noChangeAfter(peer, this.#ownHash);
     else if (isNews) this.#greet(peer);
   }
 
   /**
-   * Returns the stored change that follows `policy`, which `peer` has missed. An unreadable change file only
-   * causes a warning and does not stop the daemon, because the peer can get the change from another party.
+   * Returns the stored change that replaced the policy with the hash `policy`. `peer` has missed that change.
+   * If the file of the change is unreadable, logs a warning and returns undefined. The daemon does not have
+   * to stop, because the peer can get the change from another party.
    */
   #changeFor(peer: PartyName, policy: string): PolicyChange | undefined {
     try {
@@ -321,15 +339,15 @@ export class ApprovalExchange {
   }
 
   /**
-   * Runs `take`, the handler of a peer's message, after the earlier messages of that peer and a short pause.
-   * This prevents a peer from keeping the disk busy with a flood of messages.
+   * Runs `take`, the handler of a peer's message. The messages of one peer are handled one at a time, with a
+   * short pause between them. Otherwise a peer could keep the disk busy with a flood of messages.
    */
   async #inTurn(peer: PartyName, take: () => void): Promise<void> {
     const { clock, signal } = this.#options.context;
     const turns = this.#turns.get(peer) ?? new Semaphore(1);
     this.#turns.set(peer, turns);
     const turn = await turns.enter(signal).catch(() => undefined);
-    // The daemon has stopped.
+    // The wait for the turn fails only if the daemon has stopped.
     if (turn === undefined) return;
     clock.after(PAUSE_MILLIS, () => turn[Symbol.dispose]());
     this.#handleOrDrop(peer, take);

@@ -1,6 +1,10 @@
 /**
- * The daemon's side of the two operations that need the commitment of a majority of the parties: a change of
- * the approval policy, and `unfreeze`.
+ * The daemon's side of the two operations that a majority of the parties must commit to: a change of the
+ * approval policy, and `unfreeze`.
+ *
+ * A party commits by passing its *gate*, the last check that the request is still allowed. The party then
+ * signs a *gate record* as proof. The operation is stored together with the gate records and the approvals,
+ * so that a party that missed the operation can verify it later.
  */
 
 import { requestIdOf } from '../../approvals/freeze.js';
@@ -33,8 +37,9 @@ export function majorityInputs(
     initiator: from,
     isRecordOf: (party, record) => record?.party === party && identity.verify(record, digest) === 'current',
     async commit(gate) {
-      // Collect the approvals in the same tick in which the gate evaluates them. An approval that later
-      // expires, or whose approver is later suspended, must remain part of the proof.
+      // Collect the approvals with no `await` before `gate()`, so that they are exactly those that the gate
+      // evaluates. If they were collected later, the stored proof could lack an approval that has expired in
+      // the meantime, or whose approver has been suspended.
       const at = clock.now().getTime();
       const { approvers } = policyApprovals.judge(approvalRequest(request));
       const approvals = statements.decisions
@@ -72,16 +77,17 @@ export function majorityInputs(
 }
 
 /**
- * Whether this exact request was applied at this party, either in its own session or after a peer relayed it.
- * The answer is not affected by restarts or by later changes.
+ * Whether this party has applied exactly this request. The party may have taken part in the request, or a
+ * peer may have relayed the result to it afterwards. The answer is not affected by restarts or by later
+ * changes.
  */
 export function hasTakenEffect(
   { policyApprovals, store }: Pick<DaemonContext, 'policyApprovals' | 'store'>,
   id: string,
   content: OperationRequest,
 ): boolean {
-  // If the stored change cannot be read at the moment, return false. A request that has passed the gate then
-  // ends with an unknown outcome (`undecided`).
+  // If the file that stores the policy change cannot be read at the moment, return false. If the request has
+  // already passed the gate, it then ends with an unknown outcome (`undecided`).
   if (content.operation === 'approvals')
     return unlessFileFails(() => policyApprovals.file.hasApplied(id, content.text)) ?? false;
   return (

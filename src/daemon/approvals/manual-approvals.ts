@@ -1,7 +1,11 @@
 /**
- * Holds the requests that wait for a human decision. A request waits until the operator of this party
- * approves or rejects it, until it has the approvals that the approval policy requires, or until it ends for
- * another reason. A decision refers to a request by its id, which is the hash of its whole content.
+ * Holds the requests that wait for a human decision. A request waits until one of these happens:
+ *
+ * - The operator of this party approves or rejects it.
+ * - It has the approvals that the approval policy requires.
+ * - It ends for another reason.
+ *
+ * A decision refers to a request by its id, which is the hash of the request's whole content.
  */
 
 import { whenAborted } from '../../core/abort-signal.js';
@@ -14,8 +18,8 @@ const MAX_REASON = 200;
 const STOPPED_WAITING = new MpcError('INTERRUPTED', 'the request does not wait any more');
 
 /**
- * The error that ends a wait when the approval mode changes. The caller must then request a decision under
- * the new mode.
+ * The error that ends a wait when the approval mode changes. That mode is the setting that says who decides
+ * on requests. The caller must then ask for a decision again, under the new mode.
  */
 export const APPROVAL_MODE_CHANGED = new MpcError('INTERRUPTED', 'the approval mode has changed');
 
@@ -23,13 +27,15 @@ interface WaitingRequest {
   readonly by: 'user' | 'policy';
   readonly decide: (decision: Decision) => void;
   readonly end: (reason: MpcError) => void;
-  /** Notifies the listener that the request is waiting. Set to undefined after that notification. */
+  /** Tells the {@link WaitListener} that the request is waiting. Set to undefined once it has been called. */
   announce: (() => void) | undefined;
 }
 
 /**
- * Called when a request starts to wait. `over.signal` is aborted when the request stops waiting. The listener
- * gets the controller instead of the signal, because a signal takes no memory until it is first accessed.
+ * Called when a request starts to wait. `over.signal` is aborted when the request stops waiting.
+ *
+ * The listener gets the controller instead of its signal, to save memory. Node.js creates the signal only
+ * when `signal` is first read, and a listener may never read it.
  */
 export type WaitListener = (request: ApprovalRequest, over: Pick<AbortController, 'signal'>) => void;
 
@@ -55,8 +61,9 @@ export class ManualApprovals {
   }
 
   /**
-   * Waits for the decision of the operator or of the approval policy. See `Approval`. If `isQuiet` is true,
-   * the listener is not notified of the request until {@link announce} is called.
+   * Waits for the decision of the operator (`by` is `user`) or of the approval policy. If `signal` is
+   * aborted, rejects with the abort reason. If `isQuiet` is true, the listener is not notified of the request
+   * until {@link announce} is called.
    */
   wait(
     request: ApprovalRequest,
@@ -109,8 +116,8 @@ export class ManualApprovals {
   }
 
   /**
-   * Approves a request for the operator. `client` is the API client that decides on the operator's behalf, if
-   * any. Throws `USAGE` if no request with this id is waiting for the operator.
+   * Records the operator's approval of a request. `client` is set if an API client decides on the operator's
+   * behalf. Throws `USAGE` if no request with this id is waiting for the operator.
    */
   approve(id: string, client?: string): void {
     if (this.waitsForPolicy(id))

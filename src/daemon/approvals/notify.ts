@@ -1,6 +1,7 @@
 /**
- * Runs the `notify` script. The script gets one line of JSON on its standard input. The line contains the
- * fields of an event and, for a waiting request, the same fields that an approval hook gets.
+ * Runs the operator's notification script (the setting `notify`). The script gets one line of JSON on its
+ * standard input, which describes an event. If the event is about a request that waits for a decision, the
+ * line also has the fields that an approval hook gets.
  *
  * A failing script does not delay any request. If a request stops waiting while its notification is still
  * queued, the notification is dropped.
@@ -16,8 +17,8 @@ import { inputOf, runProgram } from './program.js';
 const MAX_RUNNING = 4;
 
 /**
- * The limits of the queue: the number of pending notifications, and the total size of their messages in
- * bytes.
+ * The limits of the queue. `count` is the number of pending notifications. `bytes` is the total size of the
+ * messages to sign in their requests.
  */
 const LIMITS = { count: 10_000, bytes: 64 * 1024 * 1024 };
 
@@ -35,7 +36,9 @@ export class Notifier {
   readonly #options: NotifierOptions;
   readonly #slots = new Semaphore(MAX_RUNNING);
   readonly #queued = { count: 0, bytes: 0 };
-  /** Whether a notification has been dropped since the queue was last empty. */
+  /**
+   * Whether a notification has been dropped because the queue was full. Reset when the queue is empty again.
+   */
   #isBehind = false;
 
   constructor(program: UserProgram | undefined, options: NotifierOptions) {
@@ -44,8 +47,8 @@ export class Notifier {
   }
 
   /**
-   * Queues a run of the script, if one is configured, and returns at once. The caller aborts `over` when the
-   * request stops waiting.
+   * Queues a run of the script, if one is configured, and returns at once. `fields` returns the fields of the
+   * event. The caller aborts `over` when the request stops waiting.
    */
   notify(request: ApprovalRequest | undefined, over?: AbortSignal, fields?: () => object): void {
     if (this.program === undefined) return;

@@ -1,12 +1,12 @@
 /**
  * Sends the text of the first approval policy to the other parties, so that their operators do not have to
- * copy a file. An offer has no effect by itself. The receiver keeps it in memory, unparsed, until the
- * operator reviews it with `approvals setup`.
+ * copy a file. Such a message is called an *offer*, and has no effect by itself. The receiving daemon only
+ * keeps the text in memory, unparsed, until its operator reviews it with the command `approvals setup`.
  */
 import type { PartyName } from '../../core/errors.js';
 import type { DaemonContext } from '../context.js';
 
-/** The hash of the approval policy that is in force at each connected peer. */
+/** For each connected peer, the hash of the approval policy that the peer says it has in force. */
 type Greetings = ReadonlyMap<PartyName, { readonly policy?: string | undefined }>;
 
 export class PolicyOffers {
@@ -51,8 +51,10 @@ export class PolicyOffers {
   }
 
   /**
-   * Returns the text of the policy in force if `peer` needs it: either the peer has no policy, or it still
-   * has the policy that this party's operator replaced by hand.
+   * Returns the text of this party's policy in force, if `peer` needs it. The peer needs it in two cases:
+   *
+   * - The peer has no policy.
+   * - This party's operator has replaced the policy by hand, and the peer still has the replaced policy.
    */
   #inForceFor(peer: PartyName): string | undefined {
     const { file } = this.#context.policyApprovals;

@@ -2,6 +2,9 @@
  * Decides on requests by the approval policy. A rule must allow the request as this party decoded it, and
  * enough approvers must have approved it with their passkeys. Each daemon evaluates every request itself,
  * including the requests that start at its own party.
+ *
+ * A rule can have daily limits. The *spend totals* record how much has been signed under each limit. While a
+ * session runs, its amounts are *reserved*, so that another session cannot use the same part of a limit.
  */
 
 import { changesOf, describeChange, newWarnings } from '../../approvals/changes.js';
@@ -32,8 +35,8 @@ import { type Verdict, verdictOf } from './verdict.js';
 export type StateFolder = Pick<SecretFolder, 'path' | 'read' | 'replace'>;
 
 /**
- * The approval policy's permission to run the requests of one session together. The amounts of the requests
- * are reserved against the daily limits until this object is disposed.
+ * The approval policy's permission to run several requests together in one session. The amounts of these
+ * requests stay reserved until this object is disposed.
  */
 export interface Admission extends Disposable {
   readonly judgements: readonly PolicyEvaluation[];
@@ -42,7 +45,7 @@ export interface Admission extends Disposable {
 }
 
 export class PolicyApprovals {
-  /** Whether the approval mode in the settings is `policy`. */
+  /** Whether the setting `approval` (the approval mode) is `policy`. */
   isInForce = false;
   readonly file: PolicyFile;
   readonly people: Enrolments;
@@ -57,8 +60,8 @@ export class PolicyApprovals {
   readonly #changes: PolicyChanges;
 
   /**
-   * `folder` is the state folder. Throws `CONFIG` or `FILE` if a file in that folder is invalid or
-   * unreadable.
+   * `folder` is the state folder. Throws `CONFIG` or `FILE` if the approval policy, or a related file in that
+   * folder, is invalid or unreadable.
    */
   constructor(context: PolicyContext, folder: StateFolder, waiting: ManualApprovals) {
     this.#context = context;
@@ -88,8 +91,9 @@ export class PolicyApprovals {
   decides(operation: string): boolean {
     if (this.isInForce || isForApproversOnly(operation)) return true;
     if (operation !== 'approvals' || !this.file.policy?.people.size) return false;
-    // In these two modes, approvers must decide on a policy change. Otherwise a single requester could get it
-    // approved automatically, and replace the rule for lifting freezes.
+    // In the approval modes `auto` and `command` (an approval hook), no human decides. A change of the policy
+    // (the operation `approvals`) must still go to the approvers. Otherwise a single requester could get a
+    // new policy approved automatically, and so replace the rule that says who may lift a freeze.
     const mode = this.#context.approvalMode();
     return mode === 'auto' || mode === 'command';
   }
@@ -103,20 +107,23 @@ export class PolicyApprovals {
   }
 
   /**
-   * The catalog (such as tokens and contracts) that the approval policy provides to the message decoders.
-   * Undefined unless the approval mode is `policy` and a policy is installed.
+   * The tokens, contracts and similar entries that the approval policy lists. They are used to decode the
+   * messages to sign. Undefined unless the approval mode is `policy` and a policy is installed.
    */
   get catalog(): Catalog | undefined {
     const { policy } = this.file;
     return this.isInForce && policy !== undefined ? catalogIn(policy) : undefined;
   }
 
-  /** The spend totals, which the recovery of a party needs. */
+  /**
+   * The spend totals. They are exposed because a party that has lost its state folder gets them from its
+   * peers.
+   */
   get spending(): Pick<Spending, 'spent' | 'inherit' | 'recent'> {
     return this.#spending;
   }
 
-  /** The labels that the lists of the approval policy give to addresses. */
+  /** The human-readable names that the approval policy gives to addresses, such as those of recipients. */
   get names(): ApprovalPolicy['names'] | undefined {
     return this.isInForce ? this.file.policy?.names : undefined;
   }
@@ -150,7 +157,10 @@ export class PolicyApprovals {
     return this.#waiting.waitsForPolicy(id);
   }
 
-  /** Decides on an open request, and waits for approvers if necessary. See `Approval`. */
+  /**
+   * Decides on an open request, and waits for approvers if necessary. If `signal` is aborted, rejects with
+   * the abort reason.
+   */
   async wait(request: ApprovalRequest, signal: AbortSignal): Promise<Decision> {
     throwIfAborted(signal);
     this.#context.statements().decisions.logged(request.id);
@@ -160,9 +170,10 @@ export class PolicyApprovals {
   }
 
   /**
-   * Evaluates a waiting request again, and ends its wait unless the verdict is still `wait`. If a reload has
-   * switched the approval mode to `policy`, a request that was waiting for the operator is handed over to the
-   * approval policy.
+   * Evaluates a waiting request again, and ends the wait if there is a decision.
+   *
+   * The request may be waiting for the operator, although a reload of the settings has since switched the
+   * approval mode to `policy`. Such a request is handed over to the approval policy.
    */
   settle(request: ApprovalRequest): void {
     if (this.decides(request.operation) && !this.#waiting.waitsForPolicy(request.id))
@@ -174,8 +185,8 @@ export class PolicyApprovals {
   }
 
   /**
-   * Whether the request waits only because this party may have missed a policy change that allows it.
-   * Approvers can do nothing about such a request, so they are not notified.
+   * Whether the request waits only because this party may have missed a policy change that allows the
+   * request. Approvers can do nothing about such a request, so they are not notified.
    */
   #awaitsCatchUp(request: ApprovalRequest): boolean {
     const verdict = this.isBehind(request.from) ? this.verdictOn(request) : undefined;
@@ -184,7 +195,7 @@ export class PolicyApprovals {
 
   /**
    * Records that an approver used a new passkey at the console of `party`. Returns the passkey's fingerprint.
-   * Throws `FORBIDDEN` if the proof of use is invalid.
+   * Throws `FORBIDDEN` if the passkey's signature in `use` is invalid.
    */
   enrol(party: PartyName, use: FirstUse): string {
     return this.people.addUse(this.#policy(), party, use);
@@ -202,7 +213,9 @@ export class PolicyApprovals {
     return describeChange(changesOf(before, after), newWarnings(before, after, unnamed));
   }
 
-  /** Returns the spend total that counts against a daily limit of `rule`, as a decimal number. */
+  /**
+   * Returns how much of a daily limit of `rule` has been used, as a decimal string. `sum` selects the limit.
+   */
   spent(rule: string, sum: TotalName): string {
     return this.#spending.spent(this.#policy(), rule, this.#context.clock.now(), sum);
   }
@@ -214,8 +227,8 @@ export class PolicyApprovals {
   }
 
   /**
-   * Applies the policy change of an approved request. Does nothing if the change is already applied, which
-   * happens when a faster peer has relayed it.
+   * Applies the policy change of an approved request. Does nothing if the change is already applied. That
+   * happens when a peer finished the request sooner, and has already relayed the change to this party.
    */
   change(id: string, text: string, change: PolicyChange): void {
     if (text === this.file.policy?.text || this.file.hasApplied(id, text)) return;
@@ -267,9 +280,10 @@ export class PolicyApprovals {
   }
 
   /**
-   * Converts the verdict to this party's decision. Returns undefined if the request must keep waiting. A
-   * request that waits only for another request's reservation to end counts as approved, because a
-   * reservation delays only the session.
+   * Converts the verdict to this party's decision. Returns undefined if the request must keep waiting.
+   *
+   * A request counts as approved if its only obstacle is an amount that another request has reserved. Such a
+   * request still has to wait, but later: {@link admit} does not let its session run until the amount fits.
    */
   decisionOn(request: ApprovalRequest): Decision | undefined {
     const by = 'policy';
@@ -286,8 +300,11 @@ export class PolicyApprovals {
   }
 
   /**
-   * Whether this party's earlier approval of the request is still valid. An approval that the approval policy
-   * gave becomes invalid if the approval mode changes so that the policy does not decide on the request.
+   * Whether this party's earlier approval of the request is still valid.
+   *
+   * - If the approval policy decides on the request, the policy must still approve it.
+   * - Otherwise the approval is valid unless the policy gave it. In that case the approval mode has changed
+   *   since, and the request needs a new decision.
    */
   upholds(request: ApprovalRequest): boolean {
     return this.decides(request.operation)
@@ -354,7 +371,7 @@ export class PolicyApprovals {
 }
 
 /**
- * Memoized so that each policy has a single catalog object. Most comparisons of catalogs are then a fast
- * identity check.
+ * Memoized, so that the same policy always gives the same catalog object. Most comparisons of two catalogs
+ * then need only a fast `===`.
  */
 const catalogIn = memoized((policy: ApprovalPolicy) => catalogOf(policy));

@@ -1,6 +1,10 @@
 /**
  * Validates changes of the approval policy. A change is either proposed by a request, or relayed by a peer
- * because this party missed it.
+ * because this party missed it. A new policy *follows* the policy whose hash it names in its field
+ * `previous`.
+ *
+ * A relayed change comes with *gate records*. A gate record is a party's signature that says that the change
+ * passed that party's final check.
  */
 
 import { checkPasskeyApproval } from '../../approvals/assertion.js';
@@ -19,7 +23,7 @@ import { contentOf, type PolicyChange, previousOf } from './stored-changes.js';
 export class PolicyChanges {
   readonly #context: PolicyContext;
   readonly #state: PolicyState;
-  /** For each peer, the request id of the missed change that the peer has sent. */
+  /** For each peer that has relayed a missed change, the request id of that change. */
   readonly #sent = new Map<PartyName, string>();
 
   constructor(context: PolicyContext, state: PolicyState) {
@@ -28,8 +32,9 @@ export class PolicyChanges {
   }
 
   /**
-   * Throws `CONFIG` or `DISAGREEMENT` unless `text` is a valid policy that can follow the policy in force.
-   * Each new passkey in `text` must have been used at the consoles of two parties.
+   * Throws `CONFIG` or `DISAGREEMENT` unless `text` is a valid policy that follows the policy in force. Each
+   * new passkey in `text` must have been used at the consoles of two parties. Otherwise a single party could
+   * add its own passkey under an approver's name.
    */
   checkNext(text: string): void {
     const [approver] = this.#unknownPasskeys(this.#state.file.next(text));
@@ -40,11 +45,12 @@ export class PolicyChanges {
   }
 
   /**
-   * Verifies and applies a change that this party missed. Valid gate records take precedence over any
-   * rejection or suspension that this party knows of.
+   * Verifies and applies a change that this party missed. Valid gate records prove that the change has taken
+   * effect at other parties. So the change is applied even if this party knows that an approver has rejected
+   * it, or that one of its approvers is suspended.
    *
    * Returns true if the change was applied. Returns false if the change does not follow the policy in force,
-   * or if more peers must confirm it first. Throws `UndecodableError`, `CONFIG`, `DISAGREEMENT` or
+   * or if more peers must send the same change first. Throws `UndecodableError`, `CONFIG`, `DISAGREEMENT` or
    * `FORBIDDEN` if the change can never be accepted.
    */
   takeMissed(sender: PartyName, change: PolicyChange): boolean {
@@ -69,8 +75,9 @@ export class PolicyChanges {
     });
     const isApproved = judgement.decision === 'approved';
     const gateRecords = genuineRecords(identity, id, change.gateRecords);
-    // If the operator decides on policy changes at this party, approvals are not required. This party's own
-    // gate record then proves that it agreed to the change, and was disconnected before it could apply it.
+    // If the operator decides on policy changes at this party, the change needs no approvals from approvers.
+    // This party's own gate record is then enough. It proves that this party agreed to the change, and was
+    // disconnected before it could apply the change.
     const hasAgreed =
       !this.#state.decides('approvals') &&
       gateRecords.some(
@@ -87,16 +94,16 @@ export class PolicyChanges {
   }
 
   /**
-   * Discards the changes that peers have sent. Called when a different policy comes into force, because those
-   * changes follow the previous policy.
+   * Forgets which changes the peers have sent. Called when a different policy comes into force, because those
+   * changes follow the policy that has just been replaced.
    */
   forget(): void {
     this.#sent.clear();
   }
 
   /**
-   * Returns the approvers who have a new passkey in the given policy that, as far as this party knows, has
-   * not been used at two consoles.
+   * Returns the approvers who have an unconfirmed passkey in the given policy. A passkey is confirmed if it
+   * is already in the policy in force, or if this party knows that it was used at two consoles.
    */
   #unknownPasskeys({ people }: ApprovalPolicy): readonly string[] {
     const old = this.#state.policy().people;

@@ -1,11 +1,12 @@
 /**
  * Manages the approval policy that is in force at this daemon: the file `approvals.json` in the state folder.
- * The full text of every policy that comes into force is written to the audit log, so that the approvals
- * given under it can be verified at any later time.
+ * Whenever a policy comes into force, its full text is written to the audit log. The approvals that were
+ * given under that policy can then be verified at any later time.
  *
- * A new policy must have no flaws (see `flawsOf`). In a policy that is already in force, here or at other
- * parties, flaws only cause warnings. An earlier version may have accepted that policy, and an upgrade must
- * never stop a daemon.
+ * A *flaw* in a policy is an address with a wrong checksum, or one of the policy's own test cases that fails
+ * (see `flawsOf`). A new policy must have no flaws. If a policy is already in force, here or at other
+ * parties, its flaws only cause warnings. The reason is that an earlier version may have accepted that
+ * policy, and an upgrade must never stop a daemon.
  */
 
 import { checkFlawless, flawsOf, readApprovalPolicy } from '../../approvals/flaws.js';
@@ -54,7 +55,7 @@ export class PolicyFile {
   #isByRequest = false;
   /**
    * The most recently proposed policy. It is cached because one request needs it several times, and running
-   * its tests can take a second.
+   * the test cases in a policy can take a second.
    */
   #proposed: ApprovalPolicy | undefined;
 
@@ -86,7 +87,10 @@ export class PolicyFile {
     return this.#isByRequest;
   }
 
-  /** The flaws and startup warnings of the policy in force, each with a hint on how to fix it. */
+  /**
+   * The warnings about the policy in force, such as its flaws. Each includes a hint on how to fix the
+   * problem.
+   */
   get warnings(): readonly string[] {
     return this.#warnings;
   }
@@ -119,8 +123,8 @@ export class PolicyFile {
   }
 
   /**
-   * Parses and checks the proposed policy `text`. Throws `CONFIG` or `DISAGREEMENT` unless it is the policy
-   * in force or a valid successor of that policy.
+   * Parses and checks the proposed policy `text`. It must be the policy in force, or a valid policy that
+   * names the policy in force as its `previous`. Otherwise throws `CONFIG` or `DISAGREEMENT`.
    */
   next(text: string): ApprovalPolicy {
     if (text === this.#policy?.text) return this.#policy;
@@ -159,9 +163,11 @@ export class PolicyFile {
   }
 
   /**
-   * Applies a change whose proof has been verified. For a missed change, `parties` are the peers that sent
-   * it. The audit record is the commit point: after a crash, the next start completes a change that has this
-   * record.
+   * Puts `policy` in force. The caller must have verified the proof in `change`. If this party missed the
+   * change, `parties` are the peers that relayed it.
+   *
+   * The change counts as made once its audit record is written. If the daemon crashes after that, the next
+   * start completes the change.
    */
   change(policy: ApprovalPolicy, id: string, change: PolicyChange, parties?: PartyName[]): void {
     const { hash, text, previous } = policy;
@@ -205,8 +211,9 @@ export class PolicyFile {
   }
 
   /**
-   * Returns the stored change that replaced the policy `previous`, and treats a damaged file as missing. A
-   * damaged proof must not stop the daemon. The damage is reported when a peer needs that change.
+   * Returns the stored change that replaced the policy with the hash `previous`. A damaged file is treated as
+   * missing, because it must not stop the daemon. The damage is reported later, when a peer needs that
+   * change.
    */
   #changeIfReadable(previous: string | null | undefined): StoredChange | undefined {
     try {
@@ -223,9 +230,9 @@ export class PolicyFile {
   }
 
   /**
-   * Marks the stored change as applied. If a later start finds the earlier policy on disk, this mark shows
-   * that the operator reinstalled it, and that the change was not interrupted by a crash. If the mark cannot
-   * be written, the next start tries again.
+   * Marks the stored change as applied. A later start may find the replaced policy on disk, and needs the
+   * mark to tell two cases apart. With the mark, the operator has reinstalled that policy. Without the mark,
+   * a crash has interrupted the change. If the mark cannot be written, the next start tries again.
    */
   #markApplied({ previous, text }: ApprovalPolicy): void {
     const stored = unlessFileFails(() => this.#changeIfReadable(previous));
@@ -253,7 +260,8 @@ export class PolicyFile {
     try {
       this.#folder.replace(APPROVALS_FILE, new TextEncoder().encode(text));
     } catch (error) {
-      // The previous policy stays in force, so record it again as the latest policy in the audit log.
+      // The audit log already names the new policy, but the previous policy stays in force. So write the
+      // previous policy to the log again.
       if (this.#policy !== undefined) this.#record(this.#policy);
       throw error;
     }
@@ -301,8 +309,9 @@ export function unlessFileFails<T>(act: () => T): T | undefined {
 }
 
 /**
- * Returns the record fields that `audit verify` needs to recompute the request id from the policy text.
- * Returns no fields for a change that version 0.2 made, because its id was computed differently.
+ * Returns the fields that the audit record of a change needs, so that the command `audit verify` can
+ * recompute the request id. Returns no fields for a change that version 0.2 made, because that version
+ * computed ids differently.
  */
 function proofOf(
   id: string,

@@ -19,7 +19,10 @@ export interface PolicyContext extends PolicyFileContext {
   readonly clock: Clock;
   readonly journal: Pick<Journal, 'table'>;
   readonly approvalMode: () => Settings['approval']['by'] | undefined;
-  /** Whether this party may have missed a policy change that allows a request of `initiator`. */
+  /**
+   * Whether this party may have missed a change of the approval policy. The answer is for the requests of
+   * `initiator`, because it depends on which policy that party says it has.
+   */
   readonly isBehind: (initiator: PartyName) => boolean;
   readonly statements: () => Statements;
 }

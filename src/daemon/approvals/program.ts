@@ -1,7 +1,7 @@
 /**
- * Runs an executable that the operator has configured: the approval hook or the `notify` script. The
- * executable gets one line of JSON on its standard input. It runs without a shell, in its own process group,
- * and the group is killed when the executable exits.
+ * Runs an executable that the operator has configured: the approval hook, or the notification script (the
+ * setting `notify`). The executable gets one line of JSON on its standard input. It runs without a shell, in
+ * its own process group. The whole group is killed when the executable exits.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { checkUserProgram, type UserProgram } from '../../config/settings.js';
@@ -23,7 +23,8 @@ const OUTPUT_MILLIS = 1_000;
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
- * Returns the environment without the variables that give access to a passphrase or to the service manager.
+ * Returns the environment without the variables that give access to the daemon's passphrase, or to the
+ * service manager (systemd).
  */
 function withoutSecrets(environment: Environment): Record<string, string> {
   const hidden = (name: string) => name.startsWith('ECDSA_MPC_') || HIDDEN.includes(name);
@@ -47,7 +48,7 @@ export interface ProgramOptions {
 export interface ProgramResult {
   readonly status: number | null;
   readonly killedBy: string | null;
-  /** Whether it was killed because it took too long. */
+  /** Whether the program was killed because it took too long. */
   readonly late: boolean;
   /** The first non-blank line that the program printed, or an empty string. */
   readonly line: string;
@@ -55,7 +56,7 @@ export interface ProgramResult {
 
 /**
  * Runs the program with `input`, and waits until it exits. Kills the program if `signal` is aborted. Throws
- * `FILE` if the program cannot be started, or if other users can modify it.
+ * `FILE` if the program cannot be started, or if other users of this machine can modify it.
  */
 export async function runProgram(
   user: UserProgram,
@@ -127,7 +128,10 @@ function waitForExit(child: ChildProcess): Promise<Pick<ProgramResult, 'status' 
 const notStarted = (cause: NodeJS.ErrnoException): MpcError =>
   new MpcError('FILE', cause.code ?? cause.message, { cause });
 
-/** Kills a program and the processes that it has started, unless they have left its process group. */
+/**
+ * Kills the program's process group. This ends the program and all its child processes that are still in the
+ * group.
+ */
 function killGroup(child: ChildProcess): void {
   if (child.pid === undefined) return;
   try {

@@ -22,7 +22,10 @@ const PROPOSE = 'to change the rules: ecdsa-mpc approvals propose FILE';
 const each = <F extends string>(remedy: string, ...fields: F[]): Record<F, string> =>
   Object.fromEntries(fields.map((field) => [field, remedy])) as Record<F, string>;
 
-/** For each field of a rule, the hint that the requester gets when that condition fails. */
+/**
+ * Each field of a rule in the approval policy sets one condition. This table has the hint that the requester
+ * gets when a request fails that condition.
+ */
 const REMEDIES: Readonly<Record<ConditionFailure['field'], string>> = {
   ...each('ask as a party and client that the rule names', 'from', 'client'),
   ...each('ask again during the hours of the rule', 'hours'),
@@ -43,7 +46,10 @@ const REMEDIES: Readonly<Record<ConditionFailure['field'], string>> = {
 };
 
 const reason = z.string().max(MAX_TEXT);
-/** The patterns are strict because both values are inserted into a command that the hint suggests. */
+/**
+ * A recipient that is missing from the address list `list` of the approval policy. The patterns are strict,
+ * because a hint inserts both values into a command that the user may run.
+ */
 const payee = z.strictObject({ address: z.string().regex(/^[0-9A-Za-z]{1,100}$/), list: approverField });
 const failure = z.strictObject({
   field: z.enum(Object.keys(REMEDIES) as ConditionFailure['field'][]),
@@ -52,10 +58,13 @@ const failure = z.strictObject({
 });
 
 export const refusalSchema = z.discriminatedUnion('type', [
-  /** No rule allows the request. The closest rule comes first. */
+  /**
+   * No rule of the approval policy allows the request. `rules` starts with the rule that comes closest to
+   * allowing it.
+   */
   z.strictObject({
     type: z.literal('policy'),
-    /** For a batch operation: the key that no rule allows. */
+    /** Set only for a batch operation on many keys: the key for which no rule allows the operation. */
     key: reason.exactOptional(),
     rules: z
       .array(
@@ -71,8 +80,10 @@ export const refusalSchema = z.discriminatedUnion('type', [
    * The remaining types of refusal:
    *
    * - `operator`, `hook`: the operator or the approval hook rejected the request.
-   * - `not-holder`: the party does not know the key, or does not know the requester as a holder of the key.
-   * - `check`: the request fails another check of the settings, the keys or its content.
+   * - `not-holder`: the refusing party does not know the key, or does not know the requester as a holder of
+   *   the key.
+   * - `check`: the request fails some other check. It conflicts with the party's settings or keys, or its
+   *   content is not acceptable.
    * - `not-admitted`: the request is too old or has already ended, or too many requests are open.
    */
   z.strictObject({ type: z.enum(['operator', 'hook', 'not-holder', 'check', 'not-admitted']), reason }),
@@ -80,7 +91,7 @@ export const refusalSchema = z.discriminatedUnion('type', [
 export type Refusal = z.output<typeof refusalSchema>;
 type Denial = Extract<Refusal, { type: 'policy' }>;
 
-/** Whether other rules or settings could allow the same request. */
+/** Whether the same request might succeed after a change of the rules or the settings. */
 export const isByRules = ({ type }: Refusal): boolean =>
   type === 'policy' || type === 'check' || type === 'not-holder';
 
@@ -91,7 +102,8 @@ export const policyRefusal = ({ nearest, key }: PolicyEvaluation): Denial => ({
     rule,
     failures: failures.slice(0, MAX_FAILURES).map((failed) => ({
       field: failed.field,
-      // Do not reveal the other clients that the rule names. They may be the clients of other keys.
+      // Do not reveal which other clients the rule names. They may belong to applications that use other
+      // keys.
       reason: failed.field === 'client' ? 'the rule is for other clients' : legible(failed.reason, MAX_TEXT),
       ...(failed.payee && payee.safeParse(failed.payee).success && { payee: failed.payee }),
     })),
@@ -139,9 +151,11 @@ interface RefusedRequest {
 }
 
 /**
- * Returns the error for this party's request when `party` refuses it. If a peer claims that an approver or
- * the approval policy rejected the request, that claim is not proven, so the message attributes the refusal
- * to the peer.
+ * Returns the error with which a request of this party fails when `party` refuses it. `party` may be this
+ * party itself.
+ *
+ * A peer may claim that an approver or the approval policy rejected the request, but it gives no proof. So
+ * for a peer, the message always begins with "PEER refused the request".
  */
 export function refusalError(party: PartyName, refusal: Refusal, request: RefusedRequest): MpcError {
   const text = legible(textOf(refusal), 2 * MAX_TEXT) || 'no reason is given';
@@ -163,15 +177,16 @@ function hintOf(
       ? `ask ${refusal.person} why`
       : `talk to ${refusal.person} before you ask again`;
   if (refusal.type === 'hook') return `${ask} about its approval hook`;
-  // This hint is safe even if the peer is lying, because `keys forget` erases nothing without a proof.
+  // This hint is safe even if the peer is lying. The command `keys forget` erases the share only after it has
+  // received proof of the resharing.
   if (refusal.type === 'not-holder' && key !== undefined)
     return `if the key was reshared without ${from}, erase the old share: ecdsa-mpc keys forget ${key}; otherwise ${ask}`;
   if (refusal.type === 'check' && party === from)
     return 'see whether the key or the approval policy has changed (ecdsa-mpc status), and make a new request';
   if (refusal.type !== 'policy') return ask;
   const failures = refusal.rules[0]?.failures ?? [];
-  // Suggest `add-payee` only for a recipient of this request. Otherwise a peer could make the hint recommend
-  // an address of its own choice.
+  // Suggest the command `add-payee` only for an address that this request really pays. Otherwise a peer could
+  // make the hint recommend an address of the peer's own choice.
   const recipients = messages
     .flatMap((read) => [read, ...(read.calls ?? [])])
     .flatMap(({ facts }) => facts.to ?? []);

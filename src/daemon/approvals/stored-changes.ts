@@ -1,6 +1,7 @@
 /**
- * Stores the proof of each change of the approval policy, so that it can be sent to parties that missed the
- * change. Each proof is in a file `approvals-HASH.change`, where HASH is the hash of the replaced policy.
+ * Stores each change of the approval policy, so that it can be sent to parties that missed it. A stored
+ * change consists of the request and the signatures that prove that it was approved. Each change is in a file
+ * `approvals-HASH.change`, where HASH is the hash of the replaced policy.
  */
 import { z } from 'zod';
 import { passkeyApprovalSchema } from '../../approvals/assertion.js';
@@ -23,8 +24,9 @@ export type PolicyChange = ControlBody<'policy-change'>;
 export const storedChange = CONTROL_SCHEMAS['policy-change'].extend({
   approvals: z.array(passkeyApprovalSchema).max(MAX_APPROVALS),
   /**
-   * The ids of the requests that have replaced this policy at this party. There are several if the operator
-   * reinstalled the policy in between. The id of the stored change is added once that change is in force.
+   * The ids of the requests that have replaced the policy HASH at this party. There can be several, because
+   * the operator can reinstall that policy, and another request can then replace it again. The id of the
+   * change in this file is added only once the change is in force.
    */
   applied: z.array(digest).max(MAX_APPLIED),
   version: z.literal(2),
@@ -55,8 +57,8 @@ export function contentOf({ request }: Pick<PolicyChange, 'request'>): Approvals
 }
 
 /**
- * Returns the hash of the policy that `text` claims to follow. Reads only that field, because validating the
- * whole policy is much slower.
+ * Returns the field `previous` of the policy `text`: the hash of the policy that it is meant to replace.
+ * Reads only that field, because validating the whole policy is much slower.
  */
 export function previousOf(text: string): string | undefined {
   try {

@@ -1,6 +1,7 @@
 /**
  * Computes the verdict of the approval policy on a request. The verdict is a pure function of its inputs. It
- * is computed again whenever an input changes, and once more at the gate.
+ * is computed again whenever an input changes, and a last time just before this party commits to the
+ * operation.
  */
 import type { PasskeyApproval } from '../../approvals/assertion.js';
 import type { KeyNames } from '../../approvals/key-names.js';
@@ -19,7 +20,7 @@ import { approverRefusal, policyRefusal, type Refusal } from './refusal.js';
 export interface VerdictInputs {
   readonly request: ApprovalRequest;
   readonly policy: ApprovalPolicy;
-  /** Whether this party may have missed a successor of `policy`. */
+  /** Whether this party may have missed a change that replaces `policy`. */
   readonly isBehind: boolean;
   readonly key: KeyNames;
   readonly approvals: readonly VerifiedApproval[];
@@ -28,17 +29,23 @@ export interface VerdictInputs {
   readonly spent: EvaluationInputs['spent'];
   readonly replaced?: EvaluationInputs['replaced'];
   /**
-   * Like `spent`, but also counts the amounts that other requests have reserved, and amounts that have
-   * expired only according to a time that the peers have not confirmed. Undefined if the result would be the
-   * same as `spent`.
+   * `spent` returns how much of a daily limit has been used. This function is a cautious version of `spent`,
+   * which also counts:
+   *
+   * - amounts that other requests have reserved while they run;
+   * - amounts that are more than a day old by this party's clock, but not yet by the time that the peers have
+   *   confirmed.
+   *
+   * Undefined if the result would be the same as that of `spent`.
    */
   readonly spentOrReserved: EvaluationInputs['spent'] | undefined;
   readonly now: Date;
 }
 
 /**
- * Whether a request is allowed, must wait, or is denied. `judgement` contains the rules and approvers that
- * allow the request, or the approvers that it is waiting for.
+ * Whether a request is allowed, must wait, or is denied. For an allowed request, `judgement` names the rules
+ * and approvers that allow it. For a waiting request, `judgement` names the approvers who can still approve
+ * it.
  */
 export type Verdict = { readonly judgement: PolicyEvaluation } & (
   | { readonly is: 'allow' }
@@ -50,8 +57,11 @@ export type Verdict = { readonly judgement: PolicyEvaluation } & (
 );
 
 /**
- * Computes the verdict. A suspension, a reservation or a possibly missed policy change can only delay a
- * request, and never causes a denial.
+ * Computes the verdict. Three obstacles may be temporary, so they make a request wait instead of denying it:
+ *
+ * - An approver is suspended.
+ * - Another request has reserved part of a daily limit.
+ * - This party may have missed a policy change.
  */
 export function verdictOf(inputs: VerdictInputs): Verdict {
   const { request, policy, key, approvals, rejection, suspended, spent, spentOrReserved, replaced, now } =
@@ -68,16 +78,16 @@ export function verdictOf(inputs: VerdictInputs): Verdict {
   const judgement = spentOrReserved === undefined ? strict : judgeWith({ now, replaced, suspended, spent });
   if (judgement.decision === 'approved') return { is: 'wait', until: 'reservation ended', judgement };
   const deny = (): Verdict => ({ is: 'deny', refusal: policyRefusal(judgement), judgement });
-  // Approvers decide on a batch operation as a whole, and are never asked about its individual keys. So the
-  // request for one key must not wait for them.
+  // This request is one part of a batch operation on many keys (`lot`). Approvers decide only on the batch
+  // operation as a whole, and are never asked about its parts. So this request must not wait for approvers.
   if (request.lot !== undefined) return deny();
   if (judgement.decision === 'waiting') return { is: 'wait', until: 'approved', judgement };
   if (suspended.size > 0) {
     const unsuspended = judgeWith({ now, replaced, spent });
     if (unsuspended.decision !== 'rejected') {
       const people = unsuspended.people.filter((person) => !suspended.has(person));
-      // Mark the rules that only a suspension blocks as waiting. Keep their reasons, which name the suspended
-      // approvers.
+      // If a rule refuses only because approvers are suspended, change its state to `waits`. Keep its
+      // reasons, because they name the suspended approvers.
       const verdicts = judgement.verdicts.map((each, i) =>
         unsuspended.verdicts[i]!.state === 'refuses' ? each : { ...each, state: 'waits' as const },
       );

@@ -1,6 +1,7 @@
 /**
- * Remembers the messages that approvers have rejected, so that a requester cannot submit them again to other
- * approvers unnoticed.
+ * Remembers the messages that approvers have rejected. If a new request contains such a message, the earlier
+ * rejection is shown with it. Otherwise a requester could quietly submit the same message again, and hope for
+ * other approvers.
  */
 import { z } from 'zod';
 import type { Journal, JournalTable } from '../../storage/journal/journal.js';
@@ -22,8 +23,8 @@ export const earlierRejectionSchema = z.strictObject({
 export type EarlierRejection = z.output<typeof earlierRejectionSchema>;
 
 /**
- * The key id of a request, and its messages as the audit log lists them: one line each, with the message type
- * first and the hash second.
+ * The key id of a request, and its messages as the audit log lists them. Each entry of `items` describes one
+ * message, and begins with `TYPE HASH`.
  */
 interface LoggedMessages {
   readonly key?: string | undefined;
@@ -31,8 +32,8 @@ interface LoggedMessages {
 }
 
 /**
- * Returns one table key for each message, made of the key id and the message hash. The same bytes therefore
- * match even under another message type or derivation path.
+ * Returns one table key for each message, made of the key id and the message hash. So a rejected message is
+ * recognised even if it comes back with another message type or derivation path.
  */
 const tableKeys = ({ key, items = [] }: LoggedMessages): string[] =>
   items.map((item) => `${key} ${item.split(' ')[1]}`);
@@ -53,7 +54,7 @@ export class EarlierRejections {
   /** Stores a rejection for each of the messages. It replaces any older rejection of the same message. */
   add(rejected: LoggedMessages, rejection: EarlierRejection): void {
     for (const key of tableKeys(rejected)) {
-      // If a second approver rejects the same request, or it is rejected again after a restart, keep the
+      // The same request can be rejected twice: by a second approver, or again after a restart. Keep the
       // first rejection.
       if (this.#table.get(key)?.id === rejection.id) continue;
       if (this.#keys.delete(key)) this.#table.delete(key);
@@ -68,8 +69,8 @@ export class EarlierRejections {
   }
 
   /**
-   * Returns the rejections of other requests that contained one of the messages of request `id`, newest
-   * first. Returns undefined if there are none.
+   * Returns the latest rejections of any of `messages`, newest first, or undefined if there are none. `id` is
+   * the request that contains `messages`. A rejection of that request itself is left out.
    */
   of(id: string, messages: LoggedMessages): EarlierRejection[] | undefined {
     if (this.#keys.size === 0) return undefined;

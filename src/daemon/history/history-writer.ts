@@ -1,11 +1,15 @@
 /**
- * Writes the history files. A request is added shortly after the audit record of its final state has reached
- * the disk. No operation waits for the history or fails because of it. After an error, the writer starts
- * again from the newest line in the files.
+ * Writes the history files: one file for each month, with one line for each request that has ended. The lines
+ * are derived from the audit log. A request is added shortly after the audit record of its final state has
+ * reached the disk. No operation waits for the history or fails because of it. After an error, the writer
+ * resumes from the newest line in the files.
  *
- * This folder holds what a daemon remembers about past requests in addition to the audit log: the history
- * files (here), the messages that approvers decided on (`kept-requests.ts`), and the messages that they
- * rejected (`earlier-rejections.ts`). `remember.ts` feeds the last two.
+ * This folder holds what a daemon remembers about past requests in addition to the audit log:
+ *
+ * - This file writes the history files.
+ * - `kept-requests.ts` stores the messages that approvers decided on.
+ * - `earlier-rejections.ts` remembers the messages that approvers rejected.
+ * - `remember.ts` passes each decision to those two stores.
  */
 import { setImmediate } from 'node:timers/promises';
 import type { Clock } from '../../core/clock.js';
@@ -31,8 +35,8 @@ export interface HistoryOptions {
   readonly nameOf: KeyNames;
   readonly clock: Clock;
   /**
-   * Called when the history cannot be written. A further write failure is reported only after a write has
-   * succeeded.
+   * Called when the history cannot be written. If several writes fail in a row, only the first failure is
+   * reported.
    */
   readonly failed: (error: MpcError) => void;
 }
@@ -88,7 +92,8 @@ export class HistoryWriter {
     const last = await durable().catch(() => undefined);
     if (last === undefined || clock.millis() > this.#deadline) return;
     const written = this.#position?.last;
-    // If the size is not as expected, somebody has removed or rewritten the file. Find the position again.
+    // If the file does not have the size that the writer left it with, somebody has removed or rewritten it.
+    // Find the position again.
     if (written !== undefined && sizeOf(written.path) !== written.size) this.#position = undefined;
     this.#position ??= this.#begin();
     for (const lines of this.#position.follower.read(last)) {
@@ -120,8 +125,8 @@ export class HistoryWriter {
   }
 
   /**
-   * Returns the text of a line. An invalid line is reported and skipped, so that it does not block the later
-   * ones.
+   * Returns the text of a history line. For an invalid line, reports the error and returns an empty string,
+   * so that the later lines can still be written.
    */
   #textOf(line: NewHistoryLine, position: HistoryPosition): string {
     const text = checkedTextOf({ ...line, n: position.n + 1 });

@@ -1,6 +1,6 @@
 /**
- * Stores the requests that approvers have decided on, exactly as the approvers saw them. They are kept
- * encrypted in the journal, for the time that the setting `keepMessages` gives.
+ * Stores the requests that approvers have decided on, exactly as the approvers saw them. They are kept in the
+ * journal, which is the daemon's encrypted key-value store. The setting `keepMessages` says for how long.
  */
 
 import { z } from 'zod';
@@ -22,8 +22,8 @@ export const keptSchema = z.strictObject({
       path: z.array(z.number()),
       message: z.instanceof(Uint8Array),
       summary: z.string(),
-      // The decoded form is stored too, because a later version or another token list might decode the
-      // message differently.
+      // The decoded form is stored too. Decoding the message again later might give a different result, for
+      // example after an upgrade, or after the list of known tokens has changed.
       fields: z.array(z.strictObject({ name: z.string(), value: z.string() })),
       marks: z.array(markSchema).optional(),
       title: z.string().optional(),
@@ -39,8 +39,8 @@ export type KeptRequest = z.output<typeof keptSchema>;
 const SWEEP_MILLIS = 3_600_000;
 
 /**
- * The table key contains the time at which the request was stored. Expiry is computed from that time, so a
- * changed setting also applies to requests that are already stored.
+ * The table key contains the time at which the request was stored, rather than an expiry time. So a change of
+ * `keepMessages` also applies to requests that are already stored.
  */
 const tableKey = (id: string, since: number): string => `${id} ${since}`;
 

@@ -1,6 +1,6 @@
 /**
- * Stores what a daemon needs to remember about a human decision in addition to its audit record: the messages
- * of the request, and any rejection.
+ * When a human decides on a request, the daemon writes an audit record. This file stores what the daemon must
+ * remember in addition to that record: the messages of the request, and whether they were rejected.
  */
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
@@ -24,8 +24,8 @@ export function rememberDecision(event: AuditEvent, context: DaemonContext, daem
   const { id, person, decision, reason } = event;
   const read = daemon.initiator.find(id)?.request ?? daemon.participant.find(id)?.valid;
   if (read !== undefined) context.kept.keep(read);
-  // Take the messages from the record or the audit log, because after a restart the request may not be in
-  // memory.
+  // Read the hashes of the rejected messages from the event or from the audit log. After a restart, the
+  // request itself may not be in memory.
   const messages = event.event === 'rejection' ? event : context.audit.unfinished().get(id)?.request;
   if (decision === 'rejected' && messages !== undefined)
     context.earlierRejections.add(messages, { id, person, time: context.clock.now().toISOString(), reason });

@@ -1,24 +1,28 @@
 /**
- * Computes the size of one presignature pool when the settings give no fixed size. The pool grows with the
- * number of signatures in the last few seconds, and shrinks when demand falls.
+ * Computes the size of one presignature pool, which is the stock of ready presignatures for one key and
+ * quorum. The pool grows with the number of signatures in the last few seconds, and shrinks when demand
+ * falls. This applies only if the settings give no fixed size.
  */
 
 /** The size of a pool that is new or idle. */
 export const MIN_POOL_SIZE = 4;
 
 /**
- * The maximum size of a pool, by multiplication protocol. Paillier presignatures are too expensive to create
- * many that may never be used.
+ * The maximum size of a pool, with oblivious transfer (`ot`) and with Paillier encryption. With Paillier,
+ * each presignature takes much more work, so fewer are created that might never be used.
  */
 export const MAX_POOL_SIZE = { ot: 128, paillier: 16 } as const;
 
 /** The maximum number of presignatures by which all pools together may exceed their minimum sizes. */
 export const MAX_EXTRA_PRESIGNATURES = 512;
 
-/** A pool grows to hold as many presignatures as were used within a window of this length. */
+/**
+ * Signatures are counted in time windows of this length. A pool grows until it is large enough for the
+ * signatures of one window.
+ */
 const WINDOW_MILLIS = 10_000;
 
-/** A pool is halved whenever half of its size has been sufficient for this long. */
+/** A pool is halved whenever demand has stayed at or below half of its size for this long. */
 export const SHRINK_MILLIS = 60_000;
 
 /**

@@ -1,14 +1,14 @@
 /**
- * Decides how many batches of presignatures are created in parallel. If the parties are far apart, one batch
- * can compute while the messages of another are in transit. If they are close together, parallel batches
- * would only use more CPU.
+ * Decides how many batches of presignatures are created in parallel. This number is the *pipeline depth*. If
+ * the network delay between the parties is high, one batch can compute while the messages of another are in
+ * transit. If the delay is low, parallel batches would only use more CPU.
  */
 import type { ClusterConfig } from '../../config/cluster.js';
 import type { PartyName } from '../../core/errors.js';
 
 /**
- * The maximum number of presignatures in one refill. It is limited because a signature that arrives in the
- * meantime has to wait for the CPU.
+ * The maximum number of presignatures in one batch. A signing request that arrives during a batch has to wait
+ * for the CPU, so a batch must not take too long.
  */
 export const BATCH = 32;
 
@@ -19,8 +19,8 @@ export const MAX_PIPELINE_DEPTH = 4;
 const ROUND_TRIPS = 3.5;
 
 /**
- * One more parallel batch is allowed for each such fraction of a batch's duration that is spent on the
- * network.
+ * The depth starts at 1. It rises by one for each eighth of a batch's duration that is spent waiting for the
+ * network. For example, a batch that waits for a quarter of its time gives a depth of 3.
  */
 const NETWORK_PART = 1 / 8;
 
@@ -30,8 +30,8 @@ const USUAL_MILLIS = 500;
 export interface PeerLatencies {
   readonly cluster: Pick<ClusterConfig, 'multiplication'>;
   /**
-   * Returns the shortest round trip to `peer` on the current connection, in milliseconds. The shortest is
-   * used because longer ones include processing time at both ends.
+   * Returns the shortest round-trip time to `peer` that was measured on the current connection, in
+   * milliseconds. The shortest is used because longer times include processing at both ends.
    */
   readonly roundTripTo?: ((peer: PartyName) => number | undefined) | undefined;
 }
@@ -39,7 +39,10 @@ export interface PeerLatencies {
 export class PipelineDepth {
   readonly #self: PartyName;
   readonly #distances: PeerLatencies;
-  /** The duration of the last full batch. It grows when the CPU is the bottleneck, which lowers the depth. */
+  /**
+   * The duration of the last full batch. If the CPU is the bottleneck, batches take longer. The network then
+   * accounts for a smaller part of the duration, so the depth falls.
+   */
   #millis = USUAL_MILLIS;
 
   constructor(self: PartyName, distances: PeerLatencies) {

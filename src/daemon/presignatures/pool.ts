@@ -1,8 +1,11 @@
 /**
- * The pool of precomputed presignatures, which exists in memory only (docs/security/protocol.md §8). Each
- * presignature has an owner: the party that asked for its creation. Only the owner chooses it for a
- * signature, so two signatures never use the same one. The other members of the quorum hold their parts of it
- * on behalf of the owner. There is one pool for each *kind*, which is a combination of key and quorum.
+ * The pools of precomputed presignatures, which exist in memory only (docs/security/protocol.md §8). There is
+ * one pool for each *kind*, which is a combination of key and quorum. A *refill* creates new presignatures
+ * for a pool.
+ *
+ * Each presignature has an owner: the party that asked for its creation. Only the owner can choose the
+ * presignature for a signature, so two signatures never use the same one. The other members of the quorum
+ * *hold* their parts of the presignature on behalf of the owner.
  *
  * This folder stores and replenishes presignatures. `refiller.ts` creates them, `demand.ts` sizes each pool,
  * `pipeline-depth.ts` decides how many batches run in parallel, and `helped-kinds.ts` tracks what peers have
@@ -19,8 +22,8 @@ import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { MAX_EXTRA_PRESIGNATURES, MIN_POOL_SIZE, PoolDemand } from './demand.js';
 
 /**
- * The maximum number of presignatures that are held for one peer. The oldest are wiped first. Their owner
- * finds out when it tries to use them.
+ * The maximum number of presignatures that this party holds for one peer. Above this limit, the oldest are
+ * wiped. The peer is not told, and finds out when it tries to use them.
  */
 export const MAX_HELD = 2048;
 
@@ -78,7 +81,7 @@ export class PresignaturePool implements Disposable {
 
   /**
    * Records that `count` signatures of this kind have started. The pool may grow up to the size `most`,
-   * within the limit for all pools together.
+   * unless the limit for all pools together is reached first.
    */
   used(kind: PresignatureTarget, count: number, most: number): void {
     const demand = this.#ready.get(kindName(kind))?.demand;
@@ -105,8 +108,8 @@ export class PresignaturePool implements Disposable {
   }
 
   /**
-   * Shrinks the pools to match the demand, and wipes the oldest surplus presignatures. `onDiscarded` is
-   * called with their names, so that the peers can be notified.
+   * Shrinks the pools to match the demand. If a pool then has too many presignatures, wipes the oldest.
+   * `onDiscarded` is called with the names of the wiped presignatures, so that the peers can be notified.
    */
   shrink(onDiscarded: (quorum: readonly PartyName[], names: Uint8Array[]) => void): void {
     const now = this.#clock.millis();
@@ -122,7 +125,10 @@ export class PresignaturePool implements Disposable {
     }
   }
 
-  /** Counts `count` presignatures of this kind as being created by a refill, until the result is disposed. */
+  /**
+   * Records that a refill is creating `count` presignatures of this kind. Dispose the result when the refill
+   * ends.
+   */
   expect(kind: PresignatureTarget, count: number): Disposable {
     const name = kindName(kind);
     const change = (by: number): void => {
@@ -141,25 +147,28 @@ export class PresignaturePool implements Disposable {
   }
 
   /**
-   * Waits as long as the pool is empty and running refills are creating at least `count` presignatures for
-   * it. Rejects with the signal's reason.
+   * Waits for running refills to put presignatures into an empty pool. Resolves when the pool is not empty,
+   * or when the refills are creating fewer than `count` presignatures. If `signal` is aborted, rejects with
+   * its reason.
    */
   refilled(kind: PresignatureTarget, count: number, signal: AbortSignal): Promise<void> {
     return this.#condition.until(() => this.level(kind) > 0 || this.coming(kind) < count, signal);
   }
 
   /**
-   * Returns the semaphore that lets at most `maxSessions` sessions create presignatures of this kind at a
-   * time. Waiting requests then share a session, which halves the cost of each presignature. Enter the
-   * semaphore immediately, because an unused one may be discarded.
+   * Returns a semaphore that lets at most `maxSessions` sessions create presignatures of this kind at a time.
+   * The requests that queue up in the meantime can then share one session, which halves the cost of each
+   * presignature.
+   *
+   * Enter the semaphore immediately, because a later call of this method may discard an unused semaphore.
    */
   turnOf(kind: PresignatureTarget, maxSessions = 1): Semaphore {
     const name = kindName(kind);
     const known = this.#turns.get(name);
     known?.resize(maxSessions);
     if (known !== undefined) return known;
-    // Discard unused semaphores. Clients choose the key and the quorum, so the map could otherwise grow
-    // without limit.
+    // Discard unused semaphores. Otherwise the map could grow without limit, because clients can ask for any
+    // combination of key and quorum.
     for (const [other, { isUnused }] of this.#turns) if (isUnused) this.#turns.delete(other);
     const turn = new Semaphore(maxSessions);
     this.#turns.set(name, turn);
@@ -182,8 +191,8 @@ export class PresignaturePool implements Disposable {
   }
 
   /**
-   * Wipes the pools that have not been requested for `millis` milliseconds. Of the others, keeps only the
-   * `most` pools that were requested most recently.
+   * Wipes the pools from which no presignature has been requested for `millis` milliseconds. If more than
+   * `most` pools remain, also wipes the least recently requested ones.
    */
   forget(millis: number, most: number): void {
     for (const [name, { presignatures, wantedAt }] of this.#ready) {
@@ -213,14 +222,14 @@ export class PresignaturePool implements Disposable {
     }));
   }
 
-  /** Returns the number of presignatures of `owner` for which this party holds a part. */
+  /** Returns how many presignatures this party holds for `owner`. */
   heldFor(owner: PartyName): number {
     return this.#held.get(owner)?.size ?? 0;
   }
 
   /**
-   * Adds presignatures that this party owns to their pool, which disposes them from now on. Wipes them if
-   * that pool has been removed.
+   * Adds presignatures that this party owns to their pool. The pool becomes responsible for disposing them.
+   * If the pool has been removed in the meantime, wipes the presignatures.
    */
   add(kind: PresignatureTarget, presignatures: readonly Presignature[]): void {
     const ready = this.#ready.get(kindName(kind));
@@ -229,8 +238,8 @@ export class PresignaturePool implements Disposable {
   }
 
   /**
-   * Removes and returns the `count` oldest presignatures of this kind that belong to the same sharing.
-   * Returns an empty list if there are not enough. The caller must dispose them.
+   * Removes and returns `count` presignatures of this kind, oldest first. All of them belong to the same
+   * sharing of the key. Returns an empty list if there are not enough. The caller must dispose them.
    */
   take(kind: PresignatureTarget, count: number): readonly Presignature[] {
     const ready = this.#ready.get(kindName(kind));
@@ -247,7 +256,10 @@ export class PresignaturePool implements Disposable {
     return [];
   }
 
-  /** Stores this party's parts of presignatures that `owner` owns. The pool disposes them from now on. */
+  /**
+   * Stores this party's parts of presignatures that `owner` owns. The pool becomes responsible for disposing
+   * them.
+   */
   hold(owner: PartyName, presignatures: readonly Presignature[]): void {
     const held = this.#held.get(owner) ?? new Map<string, Presignature>();
     this.#held.set(owner, held);
@@ -289,7 +301,7 @@ export class PresignaturePool implements Disposable {
     this.#drop(({ binding }) => binding.quorum.includes(peer));
   }
 
-  /** Wipes the presignatures of a key, except those that belong to one of the sharings in `kept`. */
+  /** Wipes the presignatures of a key, except those that belong to the sharings whose ids are in `kept`. */
   keep(keyId: Uint8Array, kept: readonly Uint8Array[]): void {
     this.#drop(
       ({ binding }) =>
@@ -299,7 +311,7 @@ export class PresignaturePool implements Disposable {
 
   /**
    * Wipes the presignatures that a change of the key has made unusable. `key` is the new state of the key, or
-   * undefined if it is gone.
+   * undefined if this party does not store the key any more.
    */
   keyChanged(keyId: Uint8Array, key: StoredKey | undefined): void {
     const isOfUse = key?.terms.state === 'enabled';

@@ -1,6 +1,9 @@
 /**
- * Refills the presignature pools for this party's own requests, and helps its peers to refill theirs. There
- * is one pool for each *kind*, which is a combination of key and quorum.
+ * Refills the pools of ready presignatures that this party keeps for its own requests, and helps its peers to
+ * refill theirs. There is one pool for each *kind*, which is a combination of key and quorum.
+ *
+ * All parties of the quorum create a batch of presignatures together, and each stores its part of them. The
+ * party that asked for the batch is the *owner*, and only the owner can use these presignatures.
  */
 
 import { anyOf } from '../../core/abort-signal.js';
@@ -22,34 +25,39 @@ import { BATCH, MAX_PIPELINE_DEPTH } from './pipeline-depth.js';
 import { kindName, MAX_HELD } from './pool.js';
 
 /**
- * The maximum number of presignatures for which local work is precomputed. It is small because that work is
- * slow with Paillier.
+ * Part of the work for a presignature needs no peer, and can be done while the daemon is idle. This is the
+ * maximum number of presignatures of one kind for which that is done. The number is small because the work is
+ * slow with Paillier encryption.
  */
 const AHEAD = 8;
 
-/** A pool counts as quiet when no signature has been requested from it for this long. */
+/** A pool counts as quiet when no presignature has been requested from it for this long. */
 const QUIET_MILLIS = 250;
 
 /**
- * Replaces {@link QUIET_MILLIS} for a small refill that is worth postponing. It is longer than the average
- * gap between requests at a rate that makes a pool grow.
+ * Used instead of {@link QUIET_MILLIS} when a small refill is postponed (see `#isDue`). If a pool is busy
+ * enough to grow, the average gap between its requests is shorter than this. So the refill does not start in
+ * such a gap.
  */
 const LONG_QUIET_MILLIS = 5_000;
 
 /**
- * The maximum number of batches that one peer may have requested at a time. Half of them wait while this
- * party finishes the others.
+ * The maximum number of unfinished batches that one peer may have requested from this party. At most half of
+ * this number run at once, and the others wait.
  */
 const MAX_HELPING = 2 * MAX_PIPELINE_DEPTH;
 
-/** The pause before the next refill if another operation has exclusive use of the key at a peer. */
+/**
+ * The pause before the next refill, if a refill failed because another operation has locked the key at a
+ * peer.
+ */
 const BUSY_MILLIS = 1_000;
 
 /** The pause after a failed refill of a pool. Each further failure doubles it. */
 const PAUSE_MILLIS = 5_000;
 const LONGEST_PAUSE_MILLIS = 300_000;
 
-/** A pool is wiped if no signature has been requested from it for this long. */
+/** A pool is wiped if no presignature has been requested from it for this long. */
 const UNUSED_MILLIS = 6 * 3_600_000;
 
 type RefillerContext = Pick<
@@ -80,7 +88,8 @@ export class PoolRefiller implements Disposable {
   /** The batches that are being created for this party. */
   readonly #own = new Set<PresignatureBatch>();
   /**
-   * The batches for each peer. Only the first {@link MAX_PIPELINE_DEPTH} of a peer run, and the rest wait.
+   * The batches that this party helps to create, by owner. For each owner, only the first
+   * {@link MAX_PIPELINE_DEPTH} batches run, and the rest wait.
    */
   readonly #helping = new Map<PartyName, readonly PresignatureBatch[]>();
   readonly #condition = new Condition();
@@ -104,14 +113,14 @@ export class PoolRefiller implements Disposable {
   }
 
   /**
-   * Starts to refill the pools that are due, the emptiest first. Call this whenever there may be something to
-   * do.
+   * Starts to refill the pools that are due, the emptiest first. Call this whenever a refill may have become
+   * necessary or possible.
    */
   refillIfDue(): void {
     const { settings, pool, pipelineDepth, isUp, self } = this.#context;
     if (this.#over.signal.aborted) return;
-    // Do this first, because the rest may have to wait for peers. A pairwise setup that a refresh has erased
-    // must not stay in memory in the meantime.
+    // Do this before the early return below, which can be taken for as long as a batch waits for a peer. If a
+    // refresh has erased a pairwise setup from the disk, that setup must not stay in memory all that time.
     this.#dropUseless();
     if (settings.presignatures === undefined) this.#shrink();
     if ([...this.#own].some(({ quorum }) => pipelineDepth.of(quorum) <= this.#own.size)) return;
@@ -162,15 +171,15 @@ export class PoolRefiller implements Disposable {
   }
 
   /**
-   * Whether a pool should be refilled now. Refilling takes CPU time away from signing. A pool therefore
-   * normally waits until no operation is running, and until it is either quiet or three quarters empty. There
-   * are two exceptions:
+   * Whether a pool should be refilled now. Refilling takes CPU time away from signing, so a pool is normally
+   * refilled only when no operation is running. The pool must also be quiet, or more than three quarters
+   * empty. There are two exceptions:
    *
-   * - If requests have had to wait for presignatures, creating them is the bottleneck. A full batch is then
-   *   started immediately, while those requests are signed. If the pool is too small for a full batch, the
-   *   sessions create their own presignatures.
-   * - If the parties are far apart, the CPU is mostly idle and a refill takes long. The refill then starts
-   *   when the pool is half empty.
+   * - A request has found the pool empty, so creating presignatures is the bottleneck. A full batch then
+   *   starts immediately, in parallel with the signing. If the pool is too small for a full batch, each
+   *   signing session creates its own presignatures instead.
+   * - The network delay between the parties is high. The CPU is then mostly idle, and a refill takes long. So
+   *   the refill starts as soon as the pool is half empty.
    */
   #isDue(kind: PresignatureTarget): boolean {
     const { pool, pipelineDepth, settings, running, cluster } = this.#context;
@@ -189,8 +198,9 @@ export class PoolRefiller implements Disposable {
     )
       return true;
     if (!running.isIdle || this.#listeners.isBusy()) return false;
-    // Postpone a small refill. With `ot`, a batch of one costs as much as several presignatures in a large
-    // batch, and a pool that has grown is likely to get more requests soon.
+    // Postpone a small refill, so that a later batch can be larger. With oblivious transfer (`ot`), a
+    // presignature costs several times as much alone as in a large batch. And a pool that has grown is likely
+    // to get more requests soon.
     const hasGrown = settings.presignatures === undefined && size > MIN_POOL_SIZE;
     const canWait = isSmall && hasGrown && cluster.multiplication === 'ot';
     return pool.quietFor(kind) >= (canWait ? LONG_QUIET_MILLIS : QUIET_MILLIS) || 4 * level < size;
@@ -204,8 +214,8 @@ export class PoolRefiller implements Disposable {
   }
 
   /**
-   * Resolves when this party holds the named presignatures of `peer`, or when all batches that are currently
-   * being created for `peer` have ended.
+   * Resolves when this party has its parts of the named presignatures of `peer`. Also resolves when the parts
+   * cannot arrive any more: all batches that were unfinished for `peer` at the time of the call have ended.
    */
   async waitUntilHeld(peer: PartyName, names: readonly Uint8Array[]): Promise<void> {
     const batches = this.#helpingFor(peer);
@@ -228,8 +238,8 @@ export class PoolRefiller implements Disposable {
   }
 
   /**
-   * Aborts the batch `id`, because a peer has reported that it cannot take part in it, or has abandoned its
-   * own batch.
+   * Aborts the batch `id`, because the peer `from` has reported a failure. Either the peer cannot take part
+   * in this party's batch, or it has abandoned its own batch.
    */
   failed(from: PartyName, id: string, report: ControlBody<'failed'>): void {
     for (const batch of [...this.#own, ...this.#helpingFor(from)])
@@ -237,8 +247,8 @@ export class PoolRefiller implements Disposable {
   }
 
   /**
-   * Aborts all batches that involve `peer`, which has lost its state. Otherwise a session that has not begun
-   * yet would wait until it times out.
+   * Aborts all batches that involve `peer`, because that peer has restarted or is unreachable. Otherwise a
+   * batch whose session has not begun yet would wait for the peer until it times out.
    */
   lost(peer: PartyName, error: MpcError): void {
     for (const batch of [...this.#own, ...[...this.#helping.values()].flat()])
@@ -331,8 +341,9 @@ export class PoolRefiller implements Disposable {
   }
 
   /**
-   * Creates presignatures for `owner`, together with the rest of the quorum. The owner passes `begin`, which
-   * asks the peers to start. It is called as soon as the owner has the shared lock on the key.
+   * Creates presignatures for `owner`, together with the rest of the quorum. `begin` is passed only if this
+   * party is the owner, and asks the peers to start. It is called as soon as this party holds the key's lock
+   * in shared mode.
    */
   async #presign(
     owner: PartyName,
@@ -374,11 +385,12 @@ export class PoolRefiller implements Disposable {
     });
   }
 
-  // The methods below precompute the parts of the next multiplications that need no input from a peer.
+  // The methods below use idle time. They precompute the values for future presignatures that need no input
+  // from a peer.
 
   /**
-   * Wipes the precomputed values for pairwise setups that have been erased, and for kinds that no party needs
-   * any more.
+   * Wipes the precomputed values of a kind if its pairwise setup has been erased, or if no party needs that
+   * kind any more.
    */
   #dropUseless(): void {
     const kinds = this.#kinds();

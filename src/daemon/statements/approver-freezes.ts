@@ -1,6 +1,9 @@
 /**
  * Handles the freezes that approvers issue, and the completed `unfreeze` requests that lift them. Both are
- * stored in the file `freezes`.
+ * stored in the file `freezes` in the state folder.
+ *
+ * Both are also *statements*: signed decisions that daemons relay to each other. If a statement from a peer
+ * cannot be accepted yet, it is *deferred*: the daemon keeps it in memory and tries it again later.
  */
 
 import {
@@ -22,7 +25,7 @@ import { creationTimeOf } from '../../storage/audit/request-id.js';
 import { holdersOfKey, policyOf, type StatementsContext } from './context.js';
 import type { StatementOf, StatementRules } from './statement.js';
 
-/** Returns the peers that have sent this statement and whose copy is still deferred. */
+/** Returns the peers that have sent this same statement before, and whose copies are still deferred. */
 type SendersOf = (statement: StatementOf<'unfreeze'>) => readonly PartyName[];
 
 export class ApproverFreezes {
@@ -38,8 +41,8 @@ export class ApproverFreezes {
   }
 
   /**
-   * Freezes and unfreezes are also relayed back to their sender, so that the sender can show at which parties
-   * the key is frozen.
+   * `audience` does not exclude the sender, here or in `unfreeze`. The sender gets its own statement back as
+   * a receipt, so that it can show at which parties the key is frozen.
    */
   readonly freeze: StatementRules<StatementOf<'freeze'>> = {
     subject: ({ freeze }) => freeze.key,
@@ -56,8 +59,11 @@ export class ApproverFreezes {
   };
 
   /**
-   * Returns all stored freezes and unfreezes, or only those of one key. Freezes come first. Otherwise, if a
-   * key has an old lifted freeze and a new freeze, the receiver would briefly treat the key as unfrozen.
+   * Returns all stored freezes and unfreezes, or only those of one key.
+   *
+   * Freezes come first, because the receiver applies the list in order. Suppose that a key's old freeze was
+   * lifted, and the key was then frozen again. If the unfreeze came first, the receiver would treat the key
+   * as unfrozen until the new freeze arrives.
    */
   held(key?: string): StatementOf<'freeze' | 'unfreeze'>[] {
     const active = (key === undefined ? this.#freezes.keys : [key]).flatMap((each) =>
@@ -71,8 +77,9 @@ export class ApproverFreezes {
   }
 
   /**
-   * Verifies and applies a completed `unfreeze`. Its approvals may have become invalid since. That is
-   * acceptable, because the gate records prove that they were valid at the time.
+   * Verifies and applies a completed `unfreeze`. Its approvals count even if they have since expired, or
+   * their approvers have been suspended. That is safe because of the gate records. These are signatures with
+   * which a majority of the parties confirm that the approvals were valid at the time.
    */
   #lift(statement: StatementOf<'unfreeze'>, sender: PartyName): boolean {
     const { identity, keys } = this.#context;
@@ -84,8 +91,8 @@ export class ApproverFreezes {
     const approvals = approvalsOf(policy, lifting);
     const isApproved = (now: Date): boolean =>
       evaluatePolicy(policy, request, approvals, { now, spent: () => '0' }).decision === 'approved';
-    // Try both the time of the request and the current time, because the rule's `hours` may have started
-    // after the request was made.
+    // A rule may apply only at certain hours of the day, and those hours may have begun after the request was
+    // made. So try both the time of the request and the current time.
     if (![new Date(creationTimeOf(lifting.nonce)), this.#context.clock.now()].some(isApproved))
       throw new MpcError('FORBIDDEN', 'the unfreeze is not approved');
     const gateRecords = genuineRecords(identity, id, lifting.gateRecords ?? []);
@@ -120,9 +127,11 @@ export class ApproverFreezes {
       if (policy === undefined) throw uncounted(`${self} has no approval policy`);
       checkFreeze(policy, freeze);
     } catch (error) {
-      // The freeze cannot be verified, perhaps because its approver has since been removed. Accept it anyway
-      // if enough other holders have it, or if a trusted peer has it during a recovery. One peer is normally
-      // not enough, because a removed passkey could then keep freezing the key through that peer.
+      // The freeze cannot be verified, perhaps because its approver has since been removed from the approval
+      // policy. Accept it anyway in two cases. Either enough other holders have the freeze. Or this party is
+      // recovering the key from a backup, and a peer that its operator trusts (`--trust`) has the freeze.
+      // Normally one peer is not enough, because that peer could keep freezing the key with a removed
+      // passkey.
       witnesses = parties.filter((peer) => freezes.isHeldBy(peer, freeze));
       const enough = Math.min(parties.length - 1, Math.floor(parties.length / 2) + 1);
       const losses = recoveryStateOf(store);

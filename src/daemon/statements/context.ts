@@ -1,4 +1,7 @@
-/** The parts of the daemon that the statement classes depend on. */
+/**
+ * The parts of the daemon that the classes in this folder depend on. These classes handle *statements*: the
+ * signed decisions of approvers and operators that daemons relay to each other.
+ */
 import type { PasskeyApproval } from '../../approvals/assertion.js';
 import type { Enrolments } from '../../approvals/enrolments.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
@@ -41,16 +44,17 @@ export interface DecidedRequests {
   /** Returns the peers at which the request may be open. */
   readonly peersOf: (id: string) => readonly PartyName[];
   /**
-   * Writes an open request to the audit log, unless it is already there. Returns the fields from which its id
-   * is computed, and all parties that could take part in it. Returns undefined if the request is not open.
+   * Writes an open request to the audit log, unless it is already there. Returns undefined if the request is
+   * not open. In the result, `request` has the fields from which the id is computed, and `holders` lists all
+   * parties that could take part.
    */
   readonly record: (
     id: string,
   ) => { readonly request: RequestIdentity; readonly holders: readonly PartyName[] } | undefined;
   readonly review: (id: string) => void;
   /**
-   * Ends the request because an approver rejected it. Throws `USAGE` if the request has already passed the
-   * gate.
+   * Ends the request because an approver rejected it. Throws `USAGE` if that is too late, because this party
+   * has already committed to the operation.
    */
   readonly refuse: (id: string, rejection: PasskeyApproval) => void;
 }
@@ -66,7 +70,10 @@ export function policyOf({ self, policyApprovals }: StatementsContext): Approval
   });
 }
 
-/** Returns the parties of all sharings of the key that are stored at this party. */
+/**
+ * Returns the holders of the key. If this party stores several sharings of the key, the holders of all of
+ * them are included.
+ */
 export const holdersOfKey = ({ store }: StatementsContext, key: string): readonly PartyName[] => [
   ...new Set(
     store.list([fromHex(key) ?? new Uint8Array()])[0]?.sharings.flatMap(({ sharing }) => sharing.parties),
@@ -74,8 +81,8 @@ export const holdersOfKey = ({ store }: StatementsContext, key: string): readonl
 ];
 
 /**
- * Returns the other parties of the cluster. Use this to filter the names in a stored sharing or rejection,
- * which may include parties that have left the cluster.
+ * Returns the other parties of the cluster. A stored sharing or rejection may name parties that have since
+ * left the cluster, so use this list to filter such names.
  */
 export const peersIn = ({ self, cluster }: StatementsContext): readonly PartyName[] =>
   partiesOf(cluster).filter((name) => name !== self);

@@ -1,9 +1,15 @@
 /**
- * Verifies and stores the approvals and rejections that approvers give. Both are written to the audit log.
+ * Verifies and stores the approvals and rejections that approvers give. Both are written to the audit log,
+ * and are relayed to peers. If a decision from a peer causes a `FORBIDDEN` error here, the caller *defers*
+ * it: it keeps the decision in memory and tries it again later.
  *
  * An approval is kept for as long as its request is open. A rejection is relayed for 31 days, even to holders
  * that never saw the request. Otherwise the initiator could send those holders the request with only its
  * approvals, and hide the rejection.
+ *
+ * An API client's Ethereum transaction can be moved to another nonce, which takes a new request. The old
+ * request is then a *predecessor* of the new one, and the new request is its *successor*. A rejection of a
+ * request also stops its successors.
  */
 
 import { z } from 'zod';
@@ -35,15 +41,17 @@ import { identitySchema, type StatementOf, type StatementRules } from './stateme
 const MAX_MILLIS = 31 * 24 * 3_600_000;
 
 /**
- * How far an initiator's clock may be ahead. The audit log remembers only the most recently dated requests,
- * and refuses older ones. So rejections of requests dated far in the future could make this party refuse
- * current requests.
+ * How far in the future a rejected request may be dated.
+ *
+ * The audit log remembers a limited number of each initiator's requests: those with the latest dates. This
+ * party refuses any request that is older than the remembered ones. So without this limit, a flood of
+ * rejections with future dates could make this party refuse current requests.
  */
 const AHEAD_MILLIS = 5 * 60_000;
 
 /**
- * The maximum number of rejections by one approver that are accepted from peers, counting only rejections
- * whose requests could still be open.
+ * The maximum number of one approver's rejections that this party accepts from peers. A rejection stops
+ * counting against this limit once its request must have expired.
  */
 export const MAX_RELAYED = 1_024;
 
@@ -76,16 +84,13 @@ export class Decisions {
   readonly #requests: DecidedRequests;
   readonly #prohibitions: Prohibitions;
   readonly #open = new Map<string, RequestDecisions>();
-  /**
-   * For each open request that has predecessors, their ids. A predecessor is an earlier request for the same
-   * transaction with a different nonce.
-   */
+  /** The ids of the predecessors of each open request that has any. */
   readonly #predecessors = new Map<string, readonly string[]>();
   /** The rejections that this party relays, keyed by request id. */
   readonly #relayed: JournalTable<z.output<typeof relayedRejection>>;
   /**
-   * For each approver, the request ids of their entries in `#relayed`, oldest first. Each id has the time at
-   * which this daemon stored the entry or loaded it from the journal.
+   * For each approver, the ids of the requests in `#relayed` that this approver has rejected, oldest first.
+   * Each id maps to the time at which this daemon stored the rejection, or loaded it at startup.
    */
   readonly #quotas = new Map<string, Map<string, number>>();
 
@@ -155,8 +160,8 @@ export class Decisions {
   }
 
   /**
-   * Starts writing the request's approvals to the audit log, including those already received. Called once
-   * the request itself is in the log and the approval policy decides on it.
+   * Starts writing the request's approvals to the audit log, including those already received. Called when
+   * the request itself is in the log, and only if the approval policy is responsible for deciding on it.
    */
   logged(id: string): void {
     const open = this.#open.get(id);
@@ -178,8 +183,9 @@ export class Decisions {
   }
 
   /**
-   * Returns the approvals of these requests, for sending to peers. This includes approvals that have expired
-   * or are suspended here, because a peer's clock or suspensions may differ.
+   * Returns the approvals of these requests, for sending to peers. An approval is included even if it has
+   * expired here, or if its approver is suspended here. It may still be valid at a peer, whose clock or list
+   * of suspended approvers can differ.
    */
   approvals(ids: Iterable<string> = this.#open.keys()): StatementOf<'approval'>[] {
     const all: StatementOf<'approval'>[] = [];
@@ -217,9 +223,9 @@ export class Decisions {
     const { person, decision, signature } = approval;
     const open = this.#open.get(id);
     if (open === undefined && sender === self) throw notOpen();
-    // Ignore an approval for a request that is not open, because the initiator sends the approvals again
-    // together with the request. Also ignore it if the audit log already has the request's result, which can
-    // happen while the session is closing.
+    // Ignore an approval in two cases. If the request is not open here, nothing is lost: the initiator sends
+    // the approvals again together with the request. If the audit log already has the request's result, the
+    // approval comes too late. That can happen while the session is closing.
     if (open === undefined || (open.isLogged && !audit.unfinished().has(id))) return false;
     open.given ??= new Map();
     const isKnown = [...open.given.values()].some((each) => each.approval.signature === signature);
@@ -235,16 +241,17 @@ export class Decisions {
       throw uncounted(why);
     }
     const earlier = open.given.get(`${person} ${console}`);
-    // While the earlier approval is valid, a second one would only fill the audit log. If a peer sent the
-    // second one, throw so that it is deferred, because the earlier approval may be about to expire here too.
+    // The approver has already approved at this console. While that earlier approval is valid, a second one
+    // would only fill the audit log. If the second one comes from a peer, throw so that it is deferred. The
+    // earlier approval may have expired at that peer, and may be about to expire here too.
     if (earlier !== undefined && !this.#whyInvalid(earlier.approval)) {
       if (sender === self) return false;
       throw uncounted('an earlier one still counts');
     }
     if (earlier === undefined && open.given.size >= MAX_APPROVALS)
       throw uncounted(`the request has ${MAX_APPROVALS} approvals already`);
-    // Limit the approvals per approver. Otherwise a peer that has one passkey could fill the audit log with
-    // approvals that expire immediately.
+    // Limit how often one approver can approve a request. Otherwise a peer that controls one passkey could
+    // fill the audit log with approvals that expire immediately.
     open.counts ??= new Map();
     const count = open.counts.get(person) ?? 0;
     if (count >= MAX_APPROVALS) throw uncounted(`they have approved the request ${count} times`);
@@ -256,8 +263,8 @@ export class Decisions {
   }
 
   /**
-   * Verifies and stores a rejection. A rejection is valid regardless of the expiry time and the approval
-   * policy that it names, and regardless of this party's approval mode.
+   * Verifies and stores a rejection. Unlike an approval, a rejection counts even if it has expired, or if it
+   * names another approval policy. It also counts if this party does not decide by the approval policy.
    */
   #takeRejection(statement: StatementOf<'rejection'>, sender: PartyName): boolean {
     const { self, audit, emit } = this.#context;
@@ -276,7 +283,7 @@ export class Decisions {
     const console = checkRejection(policy, id, approval);
     if (open?.rejection !== undefined) return false;
     // A suspended approver cannot reject a policy change or an unfreeze. Otherwise a thief with a stolen
-    // passkey could block the removal of that passkey, and keep its freezes in force.
+    // passkey could block the removal of that passkey, and could keep every freeze in force.
     if (ruleOperationOf(operation) === 'approvals' && this.#prohibitions.suspended.has(person)) {
       if (sender !== self) return false;
       const what = operation === 'unfreeze' ? 'the lifting of a freeze' : 'a change of the approval policy';
@@ -306,8 +313,8 @@ export class Decisions {
   }
 
   /**
-   * Whether it is safe to ignore the rejection of a request that is not open here. That is the case if
-   * neither the request, nor any successor that the rejection would stop, can still begin at this party.
+   * Whether it is safe to ignore the rejection of a request that is not open here. It is safe if the request
+   * can never begin at this party, and no successor needs to be stopped.
    */
   #hasEnded({ id, request }: StatementOf<'rejection'>): boolean {
     const { audit, cluster, clock, settings } = this.#context;
@@ -316,8 +323,8 @@ export class Decisions {
     const [end, made] = [begun.endOf(id), creationTimeOf(request.nonce)];
     if (end === undefined && made > begun.forgotten) return false;
     if (end === 'done' || end === 'signing' || this.#storedRejection(request.from, id)) return true;
-    // A successor exists only for an Ethereum transaction of an API client, which can be moved to another
-    // nonce. The successor expires at the same time as the original request.
+    // The request itself is over, but a successor may still arrive. That is possible only for an Ethereum
+    // transaction of an API client, and only until the original request would have expired.
     const isMovable = request.client !== undefined && request.items?.[0]?.startsWith('ethereum ');
     const mayFollow = isMovable && boundsOf(clock).earliest < made + settings.requestTimeoutMillis;
     return !mayFollow && this.#successorsOf(id).length === 0;
@@ -325,7 +332,7 @@ export class Decisions {
 
   /**
    * Applies extra limits to the rejection of a request that this party has never seen. Otherwise a peer that
-   * has one passkey could fill the audit log with rejections of invented requests.
+   * controls one passkey could fill the audit log with rejections of invented requests.
    */
   #checkUnseen({ request, approval }: StatementOf<'rejection'>, hasQuota: boolean): void {
     if (!hasQuota) throw new MpcError('FORBIDDEN', `${approval.person} has rejected too many requests`);
@@ -334,8 +341,8 @@ export class Decisions {
   }
 
   /**
-   * Returns whether the approver's quota allows another rejection. If the quota is full, first evicts
-   * rejections whose requests have expired.
+   * Returns whether the approver has room for another rejection under {@link MAX_RELAYED}. If the limit is
+   * reached, first removes the approver's oldest rejections, provided that their requests have expired.
    */
   #evictAndCheckQuota(approval: PasskeyApproval): boolean {
     const { clock, settings } = this.#context;
@@ -365,7 +372,10 @@ export class Decisions {
     this.#quotaOf(approval).set(id, clock.millis());
   }
 
-  /** Writes a decision to the audit log, unless it is already there because it was given before a restart. */
+  /**
+   * Writes a decision to the audit log, unless it is already there. It can be there if it was given before a
+   * restart.
+   */
   #record(id: string, approval: PasskeyApproval): void {
     const { audit, record } = this.#context;
     const logged = audit.unfinished().get(id)?.approvals;

@@ -1,7 +1,13 @@
 /**
- * The stored state of one party's prohibitions of one subject, and the rules for when such a prohibition is
- * in force. A prohibition is the suspension of an approver, or an operator's freeze of a key. Its subject is
- * that approver or key, and its author is the party that signed it.
+ * The stored state of prohibitions, and the rules for when a prohibition is in force.
+ *
+ * - A *prohibition* is the suspension of an approver, or an operator's freeze of a key.
+ * - Its *subject* is that approver or key.
+ * - Its *author* is the party that signed it. Each author gives rising numbers to its prohibitions of a
+ *   subject.
+ * - A *lifting* is a signed statement with which the author ends its prohibitions of a subject.
+ * - An operator can *overrule* a peer's suspension. The suspension then has no effect at that operator's
+ *   party.
  */
 import { z } from 'zod';
 import { LIFTING_ID_BYTES } from '../../approvals/assertion.js';
@@ -15,7 +21,8 @@ export type Lifting = StatementOf<'lifting'>;
 export type UnsignedStatement = Omit<Prohibition, 'signed'> | Omit<Lifting, 'signed'>;
 
 /**
- * A prohibition whose signature this party could not verify. Its author and its number are unverified claims.
+ * A prohibition that a peer has relayed, and whose signature this party could not verify. So `author` and
+ * `number` are only claims of that peer.
  */
 const relayedSchema = z.strictObject({ author: z.string(), number: z.int(), isOverruled: z.boolean() });
 export type RelayedProhibition = z.output<typeof relayedSchema>;
@@ -32,29 +39,33 @@ export const prohibitionEntrySchema = z.strictObject({
   number: z.int(),
   lifted: z.int(),
   /**
-   * The latest signed prohibition, if any. A peer's suspension that was stored by version 0.3 is also `null`,
-   * until that peer has signed it.
+   * The latest prohibition with its signature, or `null` if there is none. Version 0.3 stored suspensions
+   * without signatures. For such a suspension by a peer, this field is `null` until the peer sends a signed
+   * one.
    */
   prohibition: prohibitionSchema.nullable(),
   lifting: partyLiftingSchema.nullable(),
   /**
-   * `overruled` is the number of the prohibition that this party's operator overruled with `--off`.
-   * `isIgnored` says whether the operator also passed `--ignore` for this author.
+   * `overruled` is the number of the suspension that this party's operator has overruled, with the command
+   * `approvals suspend --off`. `isIgnored` is true if the operator also passed `--ignore` for this author.
+   * All of the author's suspensions of this approver then have no effect here.
    */
   overruled: z.int(),
   isIgnored: z.boolean(),
   /**
-   * Whether the prohibition was issued from the current state folder. If so, a lifting that was signed by an
-   * earlier, lost state folder does not end it.
+   * Whether this party issued the prohibition with its current state folder. The party may have lost an
+   * earlier state folder, and peers may still send it liftings from that time. If this flag is set, such a
+   * lifting does not end the prohibition.
    */
   isGivenHere: z.boolean(),
   /**
-   * The unverifiable prohibitions that this entry's author has relayed, oldest first. They count only because
-   * that party vouches for them.
+   * The prohibitions that the party `author` has relayed for others, and whose signatures could not be
+   * verified. The oldest comes first. They count only because the relaying party vouches for them.
    */
   relayed: z.array(relayedSchema).default([]),
   /**
-   * Whether this party recovered the key from a backup. If so, its lost state folder may have frozen the key.
+   * Whether this party has recovered the key from a backup. If so, it may have frozen the key before it lost
+   * its state folder, and have no record of that freeze.
    */
   isRecovered: z.boolean().default(false),
   /** Version 0.4 stored this field. It has no effect. */
@@ -95,13 +106,17 @@ export const isLater = (one: Lifting, other: Lifting | null): boolean =>
 
 export const isUnlifted = ({ number, lifted }: ProhibitionEntry): boolean => number > lifted;
 
-/** Whether the prohibition that the entry's author issued itself is in force at this party. */
+/**
+ * Whether the author's own prohibition is in force at this party. The prohibitions in `relayed` are not
+ * considered.
+ */
 export const isProhibitionInForce = (entry: ProhibitionEntry): boolean =>
   isUnlifted(entry) && entry.number !== entry.overruled && !entry.isIgnored;
 
 /**
- * Whether the entry already accounts for the author's prohibition with this number, because that prohibition
- * is stored, superseded, lifted or overruled. A relayed copy then adds nothing.
+ * Whether the entry already accounts for the author's prohibition with this number. That is the case if the
+ * prohibition is stored, lifted or overruled, or if a later one has replaced it. A relayed copy of that
+ * prohibition then adds nothing.
  */
 export const covers = (entry: ProhibitionEntry, number: number): boolean =>
   number <= Math.max(entry.number, entry.lifted, entry.overruled);

@@ -1,17 +1,32 @@
 /**
- * Handles the statements that parties sign: prohibitions and their liftings. A prohibition is the suspension
- * of an approver, or an operator's freeze of a key. Its subject is that approver or key, and its author is
- * the party that signed it.
+ * Handles prohibitions and their liftings. Both are *statements*: signed decisions that daemons relay to each
+ * other. A party signs them with its TLS key.
+ *
+ * - A *prohibition* is the suspension of an approver, or an operator's freeze of a key.
+ * - Its *subject* is that approver or key.
+ * - Its *author* is the party that signed it. Each author gives rising numbers to its prohibitions of a
+ *   subject.
+ * - A *lifting* ends its author's prohibitions of a subject, up to a given number. An approval counts only if
+ *   its passkey challenge includes the ids of the approver's latest liftings. So approvals from before a
+ *   lifting stay invalid.
+ * - An operator can *overrule* a peer's suspension. The suspension then has no effect at that operator's
+ *   party.
+ * - A statement that cannot be accepted yet is *deferred*: it is kept in memory and tried again later.
+ * - A *former freeze* is a freeze that this party issued before it lost its state folder.
  *
  * For each author and subject, only the latest prohibition and the latest lifting are stored. As a result, no
- * author can fill the disk, and a replayed statement changes nothing. Parties that received different
- * liftings also agree once they have relayed them to each other.
+ * author can fill the disk, and a replayed statement changes nothing. If two parties have received different
+ * liftings, both end up with the latest one once they have exchanged them.
  *
- * A signature cannot be verified after the cluster gets a new CA, or after its author leaves the cluster. A
- * prohibition must survive both events, so it is then attributed to the peer that relays it. Anybody could
- * invent an unverifiable statement, so it never has more effect than a statement that the peer could sign
- * itself. The only exception is that each peer may restore one former freeze per key of a party that is
- * recovering. An unverifiable lifting has no effect, and is deferred.
+ * A signature becomes *unverifiable* when the cluster gets a new certificate authority (CA), or when the
+ * author leaves the cluster. A prohibition must survive both events. But anybody could invent an unverifiable
+ * statement, so its effect is limited:
+ *
+ * - A suspension counts as if the peer that relays it had issued it. That peer could suspend the approver
+ *   anyway.
+ * - A freeze has no effect, with one exception. While this party is recovering, each peer may restore one
+ *   former freeze for each key.
+ * - A lifting has no effect, and is deferred.
  */
 import { liftingsIn, MAX_LIFTINGS, type PasskeyApproval } from '../../approvals/assertion.js';
 import { approverField } from '../../approvals/enrolments.js';
@@ -45,21 +60,22 @@ type SignedStatement = Prohibition | Lifting;
 type PartyStatement = SignedStatement | StatementOf<'relayed-suspension'>;
 
 /**
- * A rate limit, because an author could otherwise fill the audit log by alternately suspending and lifting.
- * `BURST` changes are accepted at once, and after that one change per `CHANGE_MILLIS`.
+ * The rate limit on an author's statements. Without it, an author could fill the audit log by suspending an
+ * approver and lifting the suspension, again and again. Up to `BURST` changes are accepted without delay, and
+ * after that one change per `CHANGE_MILLIS`.
  */
 const BURST = 32;
 const CHANGE_MILLIS = 60_000;
 
 /**
- * The maximum number of unknown subjects that are stored per author. A subject is unknown if the approval
- * policy does not name the approver, or if the key is not stored here.
+ * The maximum number of unknown subjects for which one author's prohibitions are stored. An approver is
+ * unknown if the approval policy does not name them. A key is unknown if it is not stored here.
  */
 export const MAX_UNKNOWN = { suspension: 256, 'operator-freeze': 10_000 } as const;
 
 /**
- * Limits on the unverifiable suspensions of one approver that one peer relays: how many may be in force
- * (`holding`), and how many are stored in total (`stored`).
+ * Limits on the unverifiable suspensions that one peer may relay for one approver. `holding` is how many may
+ * be in force at once. `stored` is how many are stored in total.
  */
 export const MAX_RELAYED = { holding: 4, stored: 64 } as const;
 
@@ -81,8 +97,8 @@ interface ProhibitionListeners {
 
 export class Prohibitions {
   /**
-   * The suspended approvers whom the approval policy names. If no policy is installed, all suspended
-   * approvers.
+   * The approvers who are suspended at this party. Only approvers that the approval policy names are
+   * included, unless no policy is installed.
    */
   readonly suspended = new Set<string>();
   /** Called when the operator of a peer freezes a key. This party's audit log does not record that event. */
@@ -95,7 +111,10 @@ export class Prohibitions {
     suspension: new Map(),
     'operator-freeze': new Map(),
   };
-  /** For each rate limit, the time on the monotonic clock at which its full burst is available again. */
+  /**
+   * For each rate limit, the time at which it allows a full `BURST` of changes again. The time is that of the
+   * monotonic clock.
+   */
   readonly #refilledAt = new Map<string, number>();
   #preferred = '';
 
@@ -125,15 +144,18 @@ export class Prohibitions {
   };
 
   /**
-   * Runs at startup. Signs the suspensions that version 0.3 stored without a signature, and the freezes that
-   * commands changed while no daemon was running.
+   * Runs at startup, and signs the statements that are still missing:
+   *
+   * - Version 0.3 stored suspensions without a signature.
+   * - The operator may have frozen or unfrozen keys while no daemon was running.
    */
   start(): void {
     const { self, policyApprovals, store, sync } = this.#context;
     policyApprovals.people.moveSuspensions((suspensions) => {
       for (const { person, by, times, state } of suspensions) {
-        // The author and its peers derive the same number for a migrated suspension, so an overruled
-        // suspension stays overruled.
+        // Version 0.3 counted how often a suspension was repeated (`times`). The author uses that count as
+        // the number of its signed suspension. A peer that has overruled the suspension stores the same count
+        // in `overruled`. So the suspension stays overruled when the signed one arrives.
         const number = state === 'stands' ? Math.max(1, times) : 0;
         const own = by === self && number > 0;
         this.#store(this.#entry('suspension', person, by), {
@@ -155,7 +177,8 @@ export class Prohibitions {
   }
 
   /**
-   * Returns the statements of one type that this party relays: all of them, or only those about one subject.
+   * Returns the statements that this party relays for one type of prohibition, including the liftings. If
+   * `subject` is given, returns only the statements about that subject.
    */
   held(of: ProhibitionEntry['of'], subject?: string): PartyStatement[] {
     let certificate: string | undefined;
@@ -167,8 +190,8 @@ export class Prohibitions {
     };
     return this.#all(of, subject).flatMap((entry) => {
       // Sign this party's statements again, in case its certificate has been replaced. But do so only for
-      // statements that it issued itself. A statement that merely has this party's name may come from the
-      // thief of a TLS key.
+      // statements that this party really issued. Any other statement in its name may come from somebody who
+      // stole its TLS key.
       if (entry.isGivenHere) entry.prohibition &&= signedAgain(entry.prohibition);
       if (
         entry.author === this.#context.self &&
@@ -177,8 +200,8 @@ export class Prohibitions {
       )
         entry.lifting = signedAgain(entry.lifting);
       const { prohibition, lifting } = entry;
-      // Relay an overruled prohibition only while its signature can be verified. Otherwise the receivers
-      // would attribute it to this party, which has overruled it.
+      // Relay an overruled prohibition only while its signature can be verified. The receivers would treat an
+      // unverifiable one as this party's own prohibition, although this party has overruled it.
       const isRelayed =
         prohibition !== null && (isProhibitionInForce(entry) || this.#statusOf(prohibition) !== 'invalid');
       return [
@@ -192,10 +215,11 @@ export class Prohibitions {
   /**
    * Describes the suspension state of an approver:
    *
-   * - `suspendedBy`: the parties because of which the approver is suspended here.
-   * - `relayedBy`: the parties in `suspendedBy` that have only relayed a suspension.
+   * - `suspendedBy`: the parties that have issued or relayed a suspension that is in force here.
+   * - `relayedBy`: those parties in `suspendedBy` that have only relayed a suspension.
    * - `ignored`: the parties whose suspensions of this approver are ignored.
-   * - `liftings`: the ids of the liftings that an approval must include to be valid here or at a peer.
+   * - `liftings`: the ids of the liftings that an approval must include, so that it is valid here and at the
+   *   peers.
    */
   describe(person: string): Record<'suspendedBy' | 'relayedBy' | 'ignored' | 'liftings', string[]> {
     const all = this.#all('suspension', person);
@@ -210,8 +234,8 @@ export class Prohibitions {
   }
 
   /**
-   * Returns the authors of the approver's suspensions that are in force here. For a relayed suspension, this
-   * is the claimed author.
+   * Returns the authors of the approver's suspensions that are in force here. For an unverifiable suspension,
+   * returns the author that it claims to have, not the peer that relayed it.
    */
   authorsOf(person: string): PartyName[] {
     return this.#all('suspension', person).flatMap((entry) =>
@@ -222,8 +246,8 @@ export class Prohibitions {
   }
 
   /**
-   * The suspended approvers whom the approval policy does not name. They remain suspended if a later policy
-   * names them again.
+   * The suspended approvers who are not in the approval policy. If a later policy adds them again, they are
+   * still suspended.
    */
   get unnamed(): string[] {
     return [...this.#entries.suspension.keys()].filter(
@@ -233,7 +257,7 @@ export class Prohibitions {
 
   /**
    * Returns the lifting ids to include in a passkey challenge. The console may not know which approver will
-   * sign, so the list has the liftings of all approvers, up to `MAX_LIFTINGS`.
+   * sign. So the list has the liftings of all approvers, up to `MAX_LIFTINGS`.
    */
   liftings(): readonly string[] {
     const everybody = this.#liftingIds([...policyOf(this.#context).people.keys()]);
@@ -241,8 +265,8 @@ export class Prohibitions {
   }
 
   /**
-   * Ensures that the next challenges include this approver's liftings, even if the liftings of all approvers
-   * do not fit.
+   * Puts this approver's liftings first in the next challenges. They are then included even if a challenge
+   * has no room for the liftings of all approvers.
    */
   prefer(person: string): void {
     this.#preferred = person;
@@ -264,9 +288,10 @@ export class Prohibitions {
   }
 
   /**
-   * If `isOn` is true, suspends an approver. Otherwise lifts this party's suspension of the approver, and
-   * overrules the suspensions of all peers, at this party only. Future suspensions of the approver by the
-   * peers in `ignored` are overruled too. Throws `USAGE` if the approver is unknown.
+   * Suspends an approver if `isOn` is true. Throws `USAGE` if the approver is unknown.
+   *
+   * If `isOn` is false, lifts this party's own suspension of the approver, and overrules the suspensions that
+   * peers have issued. For the peers in `ignored`, future suspensions of this approver are overruled too.
    */
   suspend(person: string, isOn: boolean, ignored: readonly PartyName[] = [], reason?: string): void {
     const { self, record, sync } = this.#context;
@@ -274,8 +299,9 @@ export class Prohibitions {
       throw new MpcError('USAGE', `the approval policy names nobody called ${quoted(person, 40)}`, {
         hint: 'list its approvers: ecdsa-mpc approvals show',
       });
-    // Find the suspensions that peers attribute to a lost state folder of this party. The lifting must cover
-    // their numbers too, so that it ends them at the peers that had verified them.
+    // Peers may have relayed unverifiable suspensions in this party's name, from before it lost its state
+    // folder. Collect their numbers. The lifting must reach up to those numbers, or the suspensions would
+    // stay in force at the peers that once verified them.
     const earlier = this.#all('suspension', person)
       .flatMap((entry) => this.#relayedInForce(entry))
       .flatMap(({ author, number }) => (author === self ? this.#capClaimedNumber(number) : []));
@@ -283,8 +309,9 @@ export class Prohibitions {
     for (const entry of this.#all('suspension', person)) {
       if (entry.author !== self && (isOn ? entry.isIgnored : isProhibitionInForce(entry)))
         this.#store(entry, { overruled: entry.number, isIgnored: false });
-      // Also overrule the suspensions that were deferred because of the quota. Otherwise one of them would
-      // take effect in place of those just overruled.
+      // Also overrule the relayed suspensions that are deferred because the peer reached
+      // `MAX_RELAYED.holding`. Overruling the others makes room, so a deferred one would otherwise take
+      // effect at its next try.
       if (!isOn) this.#overrule(entry, this.#deferredClaims(person, entry.author));
     }
     const own = this.#entry('suspension', person, self);
@@ -313,8 +340,8 @@ export class Prohibitions {
   }
 
   /**
-   * Brings this party's signed statements about the key in line with the file `freezes`, which is the source
-   * of truth for the operator's freezes.
+   * Signs a freeze or a lifting if this party's statements about the key do not match the file `freezes`.
+   * That file in the state folder is the source of truth for the freezes of this party's operator.
    */
   keyChanged(key: string): void {
     const { self, store } = this.#context;
@@ -332,8 +359,8 @@ export class Prohibitions {
     { of: type, author, subject, number: last, lifting }: ProhibitionEntry,
     above: number,
   ): Prohibition {
-    // The number is at least the current time in seconds, so that the numbers of a new state folder are
-    // higher than those of a lost one.
+    // The number is at least the current time in seconds. So even if this party loses its state folder, its
+    // new numbers are higher than those that it used before.
     const number = Math.max(last, lifting?.number ?? 0, above, this.#seconds) + 1;
     return this.#sign({ type, author, subject, number });
   }
@@ -345,8 +372,8 @@ export class Prohibitions {
   }
 
   /**
-   * Overrules, at this party, the prohibitions that the entry's author has relayed. `deferred` contains
-   * further ones from that peer that are not stored yet.
+   * Overrules the unverifiable prohibitions that the peer `entry.author` has relayed. `deferred` contains
+   * more such prohibitions from the same peer, which are not stored yet.
    */
   #overrule(entry: ProhibitionEntry, deferred: readonly PartyStatement[] = []): void {
     const all = [...entry.relayed, ...deferred].slice(-MAX_RELAYED.stored);
@@ -366,8 +393,9 @@ export class Prohibitions {
   }
 
   /**
-   * Updates the stored entry if `statement` is signed under a newer certificate of its author than the stored
-   * statement is.
+   * Handles the case that the author has a new certificate: `statement` is signed under the author's current
+   * certificate, and a stored statement is signed under another one. Updates the stored entry as described
+   * below.
    */
   #compareSignatures(statement: SignedStatement): void {
     const entry = this.#entry(prohibitionTypeOf(statement), statement.subject, statement.author);
@@ -380,9 +408,9 @@ export class Prohibitions {
     // certificate.
     if (statement.type === 'lifting' ? isRenewalOf(lifting) : isRenewalOf(prohibition))
       this.#store(entry, statement.type === 'lifting' ? { lifting: statement } : { prohibition: statement });
-    // The stored lifting has become unverifiable, so discard it. After a new CA, the author's new state
-    // folder cannot verify the liftings of the lost folder, and may therefore use lower numbers. If the old
-    // lifting were kept, it would end prohibitions that were issued after it.
+    // The stored lifting has become unverifiable because of a new CA, so discard it. If the author has also
+    // lost its state folder, it cannot verify its own old lifting, and may continue with lower numbers. The
+    // old lifting would then wrongly end the author's new prohibitions.
     else if (
       lifting !== null &&
       statement.number <= lifting.number &&
@@ -412,8 +440,9 @@ export class Prohibitions {
   }
 
   /**
-   * Accepts an unverifiable suspension as if `sender` had issued it, and counts it against a quota of
-   * `sender`. This gives the sender no extra power, because any party can suspend an approver anyway.
+   * Accepts an unverifiable suspension as if `sender` had issued it, within the limits of
+   * {@link MAX_RELAYED}. This gives the sender no extra power, because any party can suspend an approver
+   * anyway.
    */
   #takeRelayed(statement: PartyStatement, sender: PartyName): boolean {
     const { author, subject, number } = statement;
@@ -429,8 +458,8 @@ export class Prohibitions {
     const holding = this.#relayedInForce(entry);
     if (holding.length >= MAX_RELAYED.holding)
       throw forbidden(`${sender} has relayed too many suspensions of ${subject}`);
-    // Use a rate limit that is separate from the one for the sender's own statements, because an honest
-    // sender also relays suspensions that a dishonest party has invented.
+    // Relayed suspensions have their own rate limit. An honest sender also relays suspensions that a
+    // dishonest party has invented, and those must not use up the limit for the sender's own statements.
     this.#count(`relayed by ${sender}`, sender, holding.length > 0);
     const ended = entry.relayed.filter((each) => !holding.includes(each));
     const relayed = [...ended, ...holding, { author, number, isOverruled: false }];
@@ -442,9 +471,13 @@ export class Prohibitions {
 
   /**
    * Handles a freeze that names this party as its author, but is not signed under this party's current
-   * certificate. The freeze may come from a lost state folder, or it may be invented. So each peer is
-   * believed only once per key, and only during a recovery, that is, if this party has recovered the key or
-   * does not have it yet.
+   * certificate. It may be a real former freeze, or the sender may have invented it. So the sender is
+   * believed only if all of these are true:
+   *
+   * - This party has recovered the key from a backup, or does not have the key yet.
+   * - This party has a new state folder, and the sender has not yet finished reporting what it knows about
+   *   the lost one.
+   * - The sender has not claimed a former freeze of this key before.
    */
   #takeFormerFreeze({ author, subject, number }: Prohibition, sender: PartyName): boolean {
     const entry = this.#entry('operator-freeze', subject, sender);
@@ -462,7 +495,10 @@ export class Prohibitions {
     return false;
   }
 
-  /** Restores this party's former freezes that peers have relayed, once the key is stored here. */
+  /**
+   * Freezes the key again if a peer has reported a former freeze of it. Does nothing until the key is stored
+   * here.
+   */
   #restoreFreeze(key: string): void {
     const { self, store } = this.#context;
     const claims = this.#all('operator-freeze', key).filter(
@@ -471,9 +507,9 @@ export class Prohibitions {
     const [listed] = claims.length === 0 ? [] : store.list([fromHex(key)!]);
     if (listed === undefined) return;
     const own = this.#entry('operator-freeze', key, self);
-    // A peer can learn the id of a new key before this party stores it, and could claim a former freeze. If
-    // the key was generated or imported in this state folder, no lost folder can have frozen it, so reject
-    // such claims.
+    // Claims are also stored for keys that this party does not have yet. A peer could abuse that: it can
+    // learn the id of a new key before this party stores the key. But if the key was generated or imported
+    // with the current state folder, it cannot have a former freeze. So overrule the claims.
     if (
       !own.isRecovered &&
       listed.sharings.some(({ origin }) => origin === 'keygen' || origin === 'import')
@@ -481,8 +517,8 @@ export class Prohibitions {
       for (const entry of claims) this.#overrule(entry);
       return;
     }
-    // Use a number above all claimed ones, because peers replace the former freeze only with one that has a
-    // higher number.
+    // Use a number above all claimed numbers. Otherwise the peers would keep the former freeze, because they
+    // replace a stored freeze only with one that has a higher number.
     const prohibition = this.#signNextProhibition(
       own,
       Math.max(...claims.map(({ relayed }) => relayed[0]!.number)),
@@ -501,17 +537,20 @@ export class Prohibitions {
    */
   #freezeAgain(own: ProhibitionEntry, prohibition: Prohibition, peers: readonly PartyName[]): void {
     const { keys, clock } = this.#context;
-    // Write the file `freezes` before the journal entry. After a crash in between, a journal entry without a
-    // freeze in the file would be lifted at the next start.
+    // Write the file `freezes` first (`keys.freezer.freeze`), and store the entry afterwards. In the other
+    // order, a crash could leave an entry without a freeze in the file. The next start would then sign a
+    // lifting (see `keyChanged`).
     this.#index(Object.assign(own, { number: prohibition.number, prohibition, isGivenHere: true }));
     keys.freezer.freeze(own.subject, clock.now(), peers);
     this.#store(own, {});
   }
 
   /**
-   * Verifies and stores a lifting. A lifting that is signed under a replaced certificate does not end any
-   * prohibition. It still invalidates earlier approvals, as it does at the parties that received it before
-   * the certificate was replaced.
+   * Verifies and stores a lifting.
+   *
+   * If the author's certificate has been replaced since it signed the lifting, the lifting ends no
+   * prohibition. But it still invalidates the approvals from before the lifting. The parties that received
+   * the lifting earlier treat those approvals as invalid too.
    */
   #takeLifting(lifting: Lifting, sender: PartyName): boolean {
     const { of, author, subject, number } = lifting;
@@ -521,7 +560,8 @@ export class Prohibitions {
     if (isStored && number <= entry.lifted) return false;
     const status = this.#statusOf(lifting);
     // An unverifiable lifting is deferred even if it is older than the stored one. It may be the latest
-    // lifting that its sender knows, so challenges must still include it.
+    // lifting that its sender knows. The sender then accepts only approvals that include its id, so passkey
+    // challenges must still contain that id.
     const isDeferred = status === 'invalid' && !isStored;
     if (!isLatest && !isDeferred && (number <= entry.lifted || status !== 'current')) return false;
     this.#check(lifting, status, sender);
@@ -559,23 +599,25 @@ export class Prohibitions {
   #check(statement: SignedStatement, status: SignatureStatus, sender: PartyName): void {
     const { self, clock } = this.#context;
     const { type, author, subject, number } = statement;
-    // Honest numbers are close to the time in seconds. Rejecting numbers above the time in milliseconds
-    // ensures that nobody can exhaust a party's numbers.
+    // An honest party's numbers are close to the current time in seconds. A forged statement with the highest
+    // possible number would leave its author no higher number to use. So refuse any number above the current
+    // time in milliseconds.
     if (number > clock.now().getTime()) throw forbidden(`the number of the ${type} is too high`);
     if (status === 'invalid') throw forbidden(`the signature of ${author} on the ${type} cannot be checked`);
     const of = prohibitionTypeOf(statement);
     const mayComeLater = of === 'suspension' ? approverField.safeParse(subject).success : author === self;
     this.#checkSubject(this.#entry(of, subject, author), mayComeLater);
-    // A thief with this party's former TLS key could suspend approvers in its name again and again, and the
-    // operator cannot ignore their own party. So refuse such a statement if the operator ignores its sender.
+    // A thief with this party's former TLS key could suspend approvers in this party's name, again and again.
+    // The operator cannot stop that by ignoring the author, because the author is the operator's own party.
+    // So refuse such a statement if the operator ignores the peer that sends it.
     if (status === 'replaced' && author === self && this.#isIgnored(subject, sender))
       throw forbidden(`the ${type} is signed under a replaced certificate of ${self}`);
   }
 
   /**
-   * Throws `FORBIDDEN` unless the entry may be stored. An unknown subject is accepted, up to a quota, if
-   * `mayComeLater` is true. This is needed because a removed approver may be added again, and a lost key may
-   * be recovered.
+   * Throws `FORBIDDEN` unless the entry may be stored. If `mayComeLater` is true, an unknown subject is
+   * accepted too, up to {@link MAX_UNKNOWN}. The subject may become known later: a removed approver may be
+   * added again, and a lost key may be recovered.
    */
   #checkSubject({ of, subject, author }: ProhibitionEntry, mayComeLater: boolean): void {
     const isKnown =
@@ -589,8 +631,9 @@ export class Prohibitions {
   }
 
   /**
-   * Counts a change against the rate limit of the entry's author. The limit can delay a change only if
-   * `mayWait` is true, which callers set only for a lifting or a repeated prohibition.
+   * Counts a change against the rate limit of the entry's author. If the limit is exceeded and `mayWait` is
+   * true, throws `FORBIDDEN`, so that the statement is deferred. Callers set `mayWait` only for a lifting, or
+   * for a prohibition that has no new effect. So the limit never delays a prohibition that matters.
    */
   #rateLimit({ of, author, subject }: ProhibitionEntry, mayWait: boolean): void {
     this.#count(of === 'suspension' ? author : `${author} ${subject}`, author, mayWait);
@@ -605,8 +648,9 @@ export class Prohibitions {
   }
 
   /**
-   * Returns each party's latest lifting for the approver. The liftings of a party that has left the cluster
-   * are excluded and invalidate no approval, because parties that joined later never receive them.
+   * Returns each party's latest lifting for the approver. A party that has left the cluster is left out, so
+   * its liftings invalidate no approval. Parties that joined later never receive those liftings, and so could
+   * not include them in their challenges.
    */
   #liftingsOf(person: string): Lifting[] {
     return this.#all('suspension', person).flatMap(({ author, lifting }) =>
@@ -615,9 +659,12 @@ export class Prohibitions {
   }
 
   /**
-   * Returns the ids of the verified liftings, followed by the ids of the unverifiable ones, which may be
-   * valid at their senders. The senders with the fewest unverifiable liftings come first, so that one peer
-   * cannot displace the liftings of others with a flood of invented ones.
+   * Returns the ids of the liftings for these approvers. The verified liftings come first. The unverifiable
+   * ones follow, because they may be valid at the peers that sent them.
+   *
+   * The unverifiable liftings are grouped by sender, and the sender with the fewest comes first. A challenge
+   * has limited room, so one peer could otherwise push out the liftings of other peers with a flood of
+   * invented ones.
    */
   #liftingIds(people: readonly string[]): string[] {
     const bySender = new Map<PartyName, Lifting[]>();
@@ -634,8 +681,8 @@ export class Prohibitions {
   }
 
   /**
-   * Returns the unverifiable suspensions of the approver that `sender` has relayed, and that were deferred
-   * because they exceed its quota.
+   * Returns the unverifiable suspensions of the approver that `sender` has relayed, and that are deferred
+   * because `sender` has exceeded its limits.
    */
   #deferredClaims(person: string, sender: PartyName): PartyStatement[] {
     return (this.#listeners.deferred(person).get(sender) ?? []).flatMap((each) =>
@@ -646,8 +693,8 @@ export class Prohibitions {
   }
 
   /**
-   * Returns the unverifiable prohibitions that the entry's author has relayed and that are still in force,
-   * that is, not overruled, lifted or superseded.
+   * Returns the unverifiable prohibitions that the peer `entry.author` has relayed, and that are still in
+   * force. A prohibition is not in force if it was overruled, lifted or replaced by a later one.
    */
   #relayedInForce({ of, subject, relayed }: ProhibitionEntry): RelayedProhibition[] {
     return relayed.filter(
@@ -677,7 +724,10 @@ export class Prohibitions {
     return Math.floor(this.#context.clock.now().getTime() / 1000);
   }
 
-  /** Caps an unverified number from a peer, so that the peer cannot exhaust this party's numbers. */
+  /**
+   * Caps a number that a peer has claimed. This party must continue with a higher number, so a huge claim
+   * would otherwise leave it no valid number to use.
+   */
   #capClaimedNumber(number: number): number {
     return Math.min(number, 2 * this.#seconds);
   }

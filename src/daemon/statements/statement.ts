@@ -1,6 +1,12 @@
 /**
  * The wire format of statements, which are the signed decisions of approvers and operators that daemons relay
  * to each other (docs/security/protocol.md §12).
+ *
+ * A *prohibition* is the suspension of an approver, or an operator's freeze of a key. Its *subject* is that
+ * approver or key, and its *author* is the party that signed it.
+ *
+ * If a statement from a peer cannot be accepted yet, it is *deferred*: the daemon keeps it in memory and
+ * tries it again later.
  */
 import { z } from 'zod';
 import { receivedApprovalSchema, receivedDecisionSchema } from '../../approvals/assertion.js';
@@ -32,8 +38,11 @@ export const prohibitionSchema = z.discriminatedUnion('type', [
 ]);
 
 /**
- * A lifting ends its author's prohibitions of the subject, up to and including `number`. The random nonce
- * makes its id unpredictable, so an approval that was signed before the lifting cannot include that id.
+ * A lifting ends its author's prohibitions of the subject, up to and including `number`.
+ *
+ * After a suspension is lifted, the approver's approvals count only if they include the id of the lifting.
+ * The random nonce makes that id unpredictable. So an approval that was signed before the lifting never
+ * counts.
  */
 export const partyLiftingSchema = z.strictObject({
   type: z.literal('lifting'),
@@ -53,7 +62,10 @@ export const statementSchema = z.discriminatedUnion('type', [
     request: identitySchema.exactOptional(),
   }),
   ...prohibitionSchema.options,
-  /** A suspension whose signature the sender could not verify, or never received. */
+  /**
+   * A suspension that is relayed without a signature. The sender could not verify the signature, or never
+   * received one.
+   */
   z
     .strictObject({ type: z.literal('relayed-suspension'), subject: approverField, ...byParty })
     .omit({ signed: true }),
@@ -71,16 +83,17 @@ export type StatementOf<T extends Statement['type']> = Extract<Statement, { type
 export const MAX_STATEMENTS = 128;
 
 /**
- * The maximum number of suspended approvers that a party reports. No approval policy can contain more
- * approvers than this.
+ * The maximum number of approvers in each list of the message `suspended`. No approval policy can contain
+ * more approvers than this.
  */
 export const MAX_REPORTED = 1_024;
 const approvers = z.array(approverField).max(MAX_REPORTED);
 
 export const STATEMENT_SCHEMAS = {
   /**
-   * Statements that the sender has stored. When the sender sends all statements that concern the receiver,
-   * `first` and `last` mark the first and the last message of that list.
+   * Statements that the sender has stored. Sometimes the sender sends the complete list of statements that
+   * concern the receiver, which can take several messages. `first` and `last` then mark the first and the
+   * last of those messages.
    */
   statements: z.strictObject({
     statements: z.array(statementSchema).max(MAX_STATEMENTS),
@@ -93,8 +106,8 @@ export const STATEMENT_SCHEMAS = {
    */
   'statements-wanted': z.strictObject({}),
   /**
-   * The approvers who are suspended at the sender. `byReceiver` lists those whom only the receiver has
-   * suspended, and `byOthers` lists the rest.
+   * The approvers who are suspended at the sender. `byReceiver` lists the approvers that were suspended only
+   * by the receiver of this message. `byOthers` lists the rest.
    */
   suspended: z.strictObject({ byReceiver: approvers, byOthers: approvers }),
 } as const;
@@ -104,13 +117,13 @@ export interface StatementRules<S> {
   /** The request, approver or key that the statement is about. */
   subject(statement: S): string;
   /**
-   * Returns a key for deduplication. If a peer has several deferred statements with the same type, subject
-   * and slot, only the latest is kept.
+   * Returns a string that is used to drop duplicates. If a peer sends several statements with the same type,
+   * subject and slot, only the last one stays deferred.
    */
   slot(statement: S): string;
   /**
-   * Checks the signature and the quota, and stores the statement. Returns whether the statement is new.
-   * Throws `FORBIDDEN` if it cannot be accepted at the moment.
+   * Verifies the signature, checks the limits on such statements, and stores the statement. Returns whether
+   * the statement is new. Throws `FORBIDDEN` if it cannot be accepted at the moment.
    */
   take(statement: S, sender: PartyName): boolean;
   /** The parties to which the statement is relayed. */

@@ -1,16 +1,18 @@
 /**
- * The replicated set of statements (docs/security/protocol.md §12). Statements are signed, so any peer may
- * deliver them, and a statement that is missing from a peer's list is not thereby revoked.
+ * The set of statements, of which every daemon keeps a copy (docs/security/protocol.md §12). A *statement* is
+ * a signed decision of an approver or operator, such as an approval, a freeze or the suspension of an
+ * approver. Because statements are signed, any peer may deliver them. A peer cannot revoke a statement by
+ * leaving it out.
  *
- * A party relays each statement that is new to it, and sends all its statements on each new connection.
- * Approvals are the exception: they are sent together with their request. A statement that cannot be accepted
- * at the moment is deferred. It is retried after each relevant change, and once a minute.
+ * A party relays each statement that is new to it. On each new connection, it sends all its statements except
+ * approvals, which are sent together with their request. A statement that cannot be accepted at the moment is
+ * *deferred*: it is kept in memory, and retried after each relevant change and once a minute.
  *
- * This folder verifies, stores and relays the signed decisions of approvers and operators:
+ * This folder verifies, stores and relays statements:
  *
  * - `statement.ts` defines their wire format.
  * - `decisions.ts` handles approvals and rejections.
- * - `prohibitions.ts` handles suspensions, the freezes of operators, and their liftings.
+ * - `prohibitions.ts` handles suspensions, the freezes of operators, and the statements that lift them.
  * - `approver-freezes.ts` handles the freezes of approvers.
  * - `suspension-reports.ts` tracks which approvers are suspended at each peer.
  */
@@ -36,20 +38,25 @@ import { SuspensionReports } from './suspension-reports.js';
 const RETRY_MILLIS = 60_000;
 
 /**
- * Size limits, measured as JSON: the total size of one peer's deferred statements, and the size at which a
- * message counts as full.
+ * `MAX_DEFERRED_BYTES` limits the total size of one peer's deferred statements. `MESSAGE_BYTES` is the size
+ * at which a message counts as full. Both sizes are measured as JSON.
  */
 export const MAX_DEFERRED_BYTES = 1024 * 1024;
 const MESSAGE_BYTES = 128 * 1024;
 const sizeOf = (statement: Statement): number => JSON.stringify(statement).length;
 
 interface PeerStatements {
-  /** The peer's deferred statements, keyed first by subject, and then by type and slot. */
+  /**
+   * The peer's deferred statements. The outer key is the subject: the request, approver or key that a
+   * statement is about. The inner key is the statement's type and `slot` (see {@link StatementRules}), which
+   * duplicates share.
+   */
   readonly deferred: Map<string, Map<string, Statement>>;
   bytes: number;
   /**
-   * `hasOverflowed`: whether one of the peer's statements was dropped because the buffer was full.
-   * `wantsAll`: whether the peer dropped one of this party's statements, and has asked for all of them again.
+   * `hasOverflowed`: whether this party dropped one of the peer's statements, because it had no room to defer
+   * it. `wantsAll`: whether the peer dropped one of this party's statements, and has asked for all of them
+   * again.
    */
   hasOverflowed: boolean;
   wantsAll: boolean;
@@ -80,8 +87,8 @@ export class Statements {
   readonly #peers = new Map<PartyName, PeerStatements>();
   #timer: Disposable | undefined;
   /**
-   * The subjects whose deferred statements are retried once the current statement has been added. An
-   * `undefined` entry means all subjects.
+   * The subjects whose deferred statements must be retried. The retries run once the statement that is being
+   * added is done. An `undefined` entry means all subjects.
    */
   readonly #due = new Set<string | undefined>();
   #isAdding = false;
@@ -138,14 +145,15 @@ export class Statements {
     const rules = this.#rules[statement.type];
     this.#adding(() => {
       const isNew = rules.take(statement, sender);
-      // Relay before applying, so that a rejection reaches the initiator before this party's refusal does. If
-      // the initiator saw only the refusal, it would ask another quorum.
+      // Relay before applying. Applying an approver's rejection makes this party refuse the request, and the
+      // initiator must get the rejection before that refusal. If the initiator saw only the refusal, it would
+      // ask another quorum.
       if (isNew) this.#relay([statement], sender);
       rules.apply?.(statement, isNew);
     });
   }
 
-  /** Adds a decision from this party's console. */
+  /** Adds an approval or a rejection that an approver has given at this party's console. */
   decide(id: string, approval: PasskeyApproval): void {
     this.add({ type: isRejection(approval) ? 'rejection' : 'approval', id, approval });
   }
@@ -167,8 +175,10 @@ export class Statements {
   }
 
   /**
-   * Sends all relevant statements to a peer that has just connected. Rejections are sent first. If a
-   * suspension arrived first, the peer might ignore a rejection that the approver gave before being
+   * Sends a peer that has just connected all statements that concern it.
+   *
+   * Rejections are sent before suspensions, because a suspended approver cannot reject a policy change or an
+   * unfreeze. In the other order, the peer might ignore a rejection that the approver gave before being
    * suspended.
    */
   linkUp(peer: PartyName, approvals: readonly Statement[] = []): void {
@@ -186,8 +196,8 @@ export class Statements {
   }
 
   /**
-   * Handles a `statements` message. Returns whether this party has received the complete list of statements
-   * from `peer`.
+   * Handles a `statements` message. Returns true if the message completes the list of all statements from
+   * `peer`, and no suspension or freeze in that list had to be dropped.
    */
   received(peer: PartyName, { statements, first, last }: ControlBody<'statements'>): boolean {
     const freezes = freezesOf(this.#context.store);
@@ -239,8 +249,8 @@ export class Statements {
     if (statements.length === 0 && !isAll) return;
     const parts: Statement[][] = [[]];
     let bytes = 0;
-    // Skip statements that fail the schema. Earlier versions stored some with timestamps that no peer
-    // accepts.
+    // Skip statements that do not match the schema. Earlier versions stored some statements with timestamps
+    // that no peer accepts.
     for (const statement of statements.filter((each) => statementSchema.safeParse(each).success)) {
       if (bytes >= MESSAGE_BYTES || parts.at(-1)!.length === MAX_STATEMENTS) {
         parts.push([]);
@@ -261,8 +271,9 @@ export class Statements {
 
   #relay(statements: readonly Statement[], sender = this.#context.self): void {
     const { isUp } = this.#context;
-    // Approvals are also queued for a peer that is not connected. An interrupted connection may resume, and
-    // in that case the request and its approvals are not sent again.
+    // An approval is queued even for a peer that is not connected at the moment. If the interrupted
+    // connection resumes, the request and its approvals are not sent again, so the peer would otherwise miss
+    // this approval.
     for (const statement of statements)
       for (const peer of this.#rules[statement.type].audience(statement, sender))
         if (peersIn(this.#context).includes(peer) && (isUp(peer) || statement.type === 'approval'))
@@ -311,8 +322,8 @@ export class Statements {
     const [subject, slot] = this.#subjectAndSlotOf(statement);
     const slots = peer.deferred.get(subject) ?? new Map<string, Statement>();
     const bytes = peer.bytes + sizeOf(statement) - (slots.has(slot) ? sizeOf(slots.get(slot)!) : 0);
-    // Suspensions and freezes get a larger limit. A recovery waits for them, so old rejections must not be
-    // able to crowd them out.
+    // Suspensions and freezes get a larger limit, so that old rejections cannot use up their room. A party
+    // that is recovering from a backup must receive all suspensions and freezes before it can use its keys.
     const isProhibition = ['suspension', 'relayed-suspension', 'operator-freeze', 'freeze'].includes(
       statement.type,
     );

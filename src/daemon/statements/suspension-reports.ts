@@ -1,7 +1,10 @@
 /**
- * Reports to the peers which approvers are suspended at this party, and stores the reports of the peers.
- * Parties can differ, because an operator can overrule a suspension at their own party only. A request then
- * waits at some parties but not at others. The reports are not verified, and are used only for display.
+ * Reports to the peers which approvers are suspended at this party, and stores the reports of the peers. The
+ * approvals of a suspended approver do not count.
+ *
+ * The parties can disagree on who is suspended, because an operator can override a peer's suspension locally.
+ * A request may then wait at some parties but not at others. The reports are not verified, and are used only
+ * for display.
  */
 import type { PartyName } from '../../core/errors.js';
 import type { ControlBody } from '../control-messages.js';
@@ -45,9 +48,10 @@ export class SuspensionReports {
   }
 
   /**
-   * Returns the connected peers that report the approver as suspended. Pass `isLifted` if this party has just
-   * lifted its own suspension. The reports do not reflect that yet, so suspensions that only this party
-   * issued are then left out.
+   * Returns the connected peers that report the approver as suspended.
+   *
+   * Pass `isLifted` if this party has just lifted its own suspension of the approver. The reports do not
+   * reflect that yet. So a peer is then left out if this party's suspension is the only one that it reported.
    */
   peersWith(person: string, isLifted = false): PartyName[] {
     return peersIn(this.#context).filter((peer) => {
