@@ -1,13 +1,18 @@
 /**
- * The Merkle tree over the ids of the requests in a batch operation (docs/security/protocol.md §12). The id
- * of the batch operation is computed from the root, and the record of each request holds its Merkle proof. A
- * log therefore grows only with the keys that are actually requested, not with all keys that a batch
- * operation lists.
+ * A batch operation, such as `refresh --all`, makes one request for each of many keys, under a single
+ * approval. This file builds the Merkle tree over the ids of those requests (docs/security/protocol.md §12).
+ *
+ * The id of the batch operation is computed from the root of the tree. The audit record of each request holds
+ * a Merkle proof that the request belongs to the batch operation. The audit log therefore need not list all
+ * ids, and grows only with the requests that are actually made.
  */
 import { toHex } from '../../core/bytes.js';
 import { hash } from '../../core/transcript.js';
 
-/** Hashes two nodes. The tag ensures that an inner node cannot be mistaken for a request id. */
+/**
+ * Hashes two nodes into their parent. The hash includes the tag `lot`, so that a parent cannot be mistaken
+ * for a request id.
+ */
 const nodeOf = (one: string, other: string): string => toHex(hash('lot', [one, other].toSorted()));
 
 export class BatchMerkleTree {
@@ -23,8 +28,8 @@ export class BatchMerkleTree {
   }
 
   /**
-   * The only entry in `items` of the batch operation's request: the word `lot`, the root, and the number of
-   * keys.
+   * The text that stands for the whole tree: the word `lot`, the root, and the number of keys. The audit
+   * record of the batch operation has this text as the only entry of its field `items`.
    */
   get item(): string {
     return `lot ${this.#levels.at(-1)![0]} ${this.#levels[0]!.length}`;
@@ -36,6 +41,6 @@ export class BatchMerkleTree {
   }
 }
 
-/** Whether `proof` leads from the request `id` to the root in `item`, the item of a batch operation. */
+/** Whether `proof` leads from the request `id` to the root in `item` (see {@link BatchMerkleTree.item}). */
 export const isInBatchOperation = (id: string, proof: readonly string[], item = ''): boolean =>
   item.startsWith(`lot ${proof.reduce((node, sibling) => nodeOf(node, sibling), id)} `);

@@ -1,10 +1,11 @@
 /**
  * Remembers which requests of one initiator must never start again, because signing has begun or because they
- * have reached a final state.
+ * have reached a final state. This file calls all such requests "begun".
  *
  * The newest requests are stored by id. For all older ones there is a single cutoff time: every request that
  * was created up to that time counts as begun. Memory use therefore stays small however many requests there
- * are, and a jump of the clock cannot make a request usable again.
+ * are. The cutoff never moves back and does not depend on this party's clock, so a jump of that clock cannot
+ * make a request usable again.
  */
 import { type AuditEventOf, FAILED_STATES, MAX_REJECTIONS } from './record.js';
 
@@ -45,8 +46,8 @@ export class BegunRequests {
   }
 
   /**
-   * The latest rejections by approvers, by request id. They are sent as proof to an initiator that missed
-   * them.
+   * The latest rejections by approvers, by request id. If the initiator sends a rejected request again, this
+   * party answers with the signed rejection as proof.
    */
   get rejections(): ReadonlyMap<string, SignedRejection> {
     return this.#rejections;
@@ -79,8 +80,11 @@ export class BegunRequests {
   }
 
   /**
-   * Adds a request. If it is already stored, only `signing` and `done` overwrite its final state. `made`
-   * defaults to 0 for requests of format 1, which have no creation time and can no longer be created.
+   * Adds a request. If the request is already stored, its final state changes only if `end` is `signing` or
+   * `done`.
+   *
+   * `made` is the creation time. It defaults to 0, because the oldest audit logs (format 1) record no
+   * creation time. That is safe, because this version cannot create requests of that format.
    */
   add(id: string, made = 0, end: FinalEnd = 'done'): void {
     const name = idPrefixOf(id);
@@ -88,9 +92,9 @@ export class BegunRequests {
     else if (end === 'signing' || !this.#createdAt.has(name)) this.#ends.set(name, end);
     this.#createdAt.set(name, made);
     if (this.#createdAt.size <= MAX_BEGUN) return;
-    // Drop requests by creation time, not in the order in which they began. Otherwise a request that was
-    // created while the initiator's clock was ahead could move the cutoff into the future, and all new
-    // requests would be refused until then.
+    // Drop the requests with the earliest creation times, not those that began first. A request that began
+    // long ago may have a creation time in the future, if the initiator's clock was ahead. Dropping it would
+    // move the cutoff into the future, and all new requests would be refused until then.
     const latest = [...this.#createdAt].toSorted(([, one], [, other]) => other - one);
     this.forget(latest[KEPT]![1]);
     this.#createdAt = new Map(latest.slice(0, KEPT).reverse());
@@ -101,7 +105,10 @@ export class BegunRequests {
     this.#forgotten = Math.max(this.#forgotten, until);
   }
 
-  /** Returns all requests that are stored by id, as one list for each `begun` record. */
+  /**
+   * Returns all requests that are stored by id, split into lists. The audit log writes each list as one
+   * `begun` record when it starts a new file.
+   */
   lists(): string[][] {
     const entries = Array.from(this.#createdAt, ([name, made]) => {
       const end = this.#ends.get(name);

@@ -1,6 +1,7 @@
 /**
- * Reads one file of an audit log and checks its hash chain: each record must follow the previous one. The
- * first record either marks the start of a daemon, or follows the last record of an earlier file.
+ * Reads one file of an audit log and checks its hash chain: each record must have the next number, and
+ * contain the hash of the previous record. The first record of a file either marks the start of a daemon
+ * (`opened`), or follows the last record of an earlier file (`continued`).
  */
 import { type PartyName, throwIfAborted } from '../../core/errors.js';
 import { trimmedLine } from '../../core/saved-text.js';
@@ -9,8 +10,11 @@ import { newerVersion } from '../files/files.js';
 import { type AuditRecord, type LogHead, MAX_RECORD_BYTES, NEWER, readRecord, startOf } from './record.js';
 
 /**
- * The result of reading a line: a valid record, a record that breaks the chain (both fields are set), or no
- * record (only `problem` is set).
+ * The result of reading a line. There are three cases:
+ *
+ * - A valid record: only `record` is set.
+ * - A record that breaks the chain: both fields are set.
+ * - A line that is not a record: only `fault` is set.
  */
 export interface CheckedLine {
   readonly record?: AuditRecord | undefined;
@@ -18,8 +22,8 @@ export interface CheckedLine {
 }
 
 /**
- * Checks the hash chain of one file, line by line. After an error it continues from the number and hash in
- * the invalid line, so that one modification is reported as one error.
+ * Checks the hash chain of one file, line by line. After a record that breaks the chain, the check continues
+ * from that record's number and hash. Otherwise one modification would make all later lines invalid too.
  */
 export class HashChainChecker {
   #party: PartyName | undefined;
@@ -86,8 +90,8 @@ export interface LogLine extends CheckedLine {
   /** The line number, starting at 1. */
   readonly number: number;
   /**
-   * The length of an incomplete last line, which is still being written or whose writer was killed. Such a
-   * line counts neither as a record nor as an error.
+   * The length of an incomplete last line. The daemon is still writing that line, or was killed while writing
+   * it. Such a line counts neither as a record nor as an error.
    */
   readonly unfinishedBytes?: number;
 }
@@ -101,7 +105,8 @@ const WRAPPED =
 
 /**
  * Yields the lines of the log at `path`, checked by `chain`. A daemon may be appending to the file meanwhile.
- * A copy of a log may have another encoding, empty lines, and spaces around its records.
+ * Other text encodings, empty lines and spaces around records are accepted, because copying a log can
+ * introduce them.
  *
  * Throws `FILE` if the log cannot be read or was written by a newer version. Throws the reason of `signal` if
  * it is aborted.
@@ -124,6 +129,8 @@ export async function* readLog(
     }
     const read = chain.read({ bytes });
     if (read.fault === NEWER) throw newerVersion(path);
+    // An editor or a mail program may have wrapped a long record. The first part then starts with a brace but
+    // is not a record, and the following lines have no opening brace.
     const isRest: boolean = isCut && read.record === undefined && bytes?.[0] !== BRACE;
     isCut = isRest || (read.record === undefined && bytes?.[0] === BRACE);
     yield isRest ? { number, fault: WRAPPED } : { number, ...read };

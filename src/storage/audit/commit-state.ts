@@ -1,20 +1,24 @@
 /**
- * How far this party has gone with a request. This decides whether the request can still be stopped, and
- * whether a failure is definite. The audit log and the open requests in memory use the same three states:
+ * How far this party has gone with a request. The state determines whether the request can still be stopped,
+ * and whether a failure proves that the request had no effect.
+ *
+ * The states refer to the "gate": a party's last check of a request, just before the party does something
+ * that it cannot undo (docs/develop/requests.md#the-gate). The audit log and the open requests in memory use
+ * the same three states:
  *
  * - `uncommitted`: this party has not passed the gate. A rejection or a cancellation still stops the request.
- * - `committed`: this party has passed the gate of an operation other than signing, which may have taken
- *   effect. The audit log has a `committed` record.
- * - `partial-released`: this party has passed the gate of a signature, so its partial signature may have
- *   left. It never creates another one for this request. The audit log has a `signing` record.
- *
- * src/storage/README.md says what must be on the disk before a request leaves the first state.
+ * - `committed`: this party has passed the gate of an operation other than signing. The operation may have
+ *   taken effect. The audit log has a `committed` record.
+ * - `partial-released`: this party has passed the gate of a signing, so it may have sent its partial
+ *   signature. It never creates another partial signature for this request. The audit log has a `signing`
+ *   record.
  */
 export type CommitState = 'uncommitted' | 'committed' | 'partial-released';
 
 /**
- * Returns the furthest state in any of these views of one request, such as the open request and its entry in
- * the audit log. A view is undefined if it does not know the request.
+ * Returns the most advanced state among several views of one request. For example, one view is the open
+ * request in memory, and another is what the audit log says. Pass undefined for a source that does not know
+ * the request.
  */
 export function commitStateOf(
   ...views: readonly ({ readonly commitState: CommitState } | undefined)[]

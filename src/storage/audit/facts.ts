@@ -1,15 +1,19 @@
 /**
- * Fits the decoded fields of a request into an audit record. A record holds at most 4 KiB of them. If there
- * are more, it also holds the number of omitted values and a hash of all values.
+ * Fits what a party decoded from the messages of a request into one audit record. The record has two lists,
+ * each with one entry for each message:
  *
- * Each message has an entry in `facts` (its decoded fields) and one in `decodings` (everything else that
- * rules evaluate).
+ * - `facts`: the decoded fields, such as recipient and amount.
+ * - `readings`: everything else that approval rules evaluate, such as risk flags and inner calls. An inner
+ *   call is a contract call inside a message, such as one payment of a batch.
+ *
+ * The two lists together may take 4 KiB. If values must be omitted, the record also holds their number and a
+ * hash of the complete lists.
  */
 import { asciiJson } from '../../core/untrusted.js';
 import type { AuditEventOf } from './record.js';
 import { hashOfContent } from './request-id.js';
 
-/** The maximum combined size of `facts` and `decodings` in a record, in bytes. */
+/** The maximum combined size of `facts` and `readings` in a record, in bytes. */
 export const MAX_FACT_BYTES = 4096;
 
 type RecordedFactsFields = Pick<
@@ -20,8 +24,8 @@ export type MessageFacts = RecordedFactsFields['facts'][number];
 export type RecordedDecoding = NonNullable<RecordedFactsFields['readings']>[number];
 
 /**
- * Packs the inner calls of a message for its entry in `decodings`. The calls of a batch usually have the same
- * chain, account and token, so fields that are equal in all calls are stored once, in `shared`.
+ * Packs the inner calls of a message for the message's entry in `readings`. The calls of a batch usually have
+ * the same chain, account and token, so fields that are equal in all calls are stored once, in `shared`.
  */
 export function packCalls(calls: readonly MessageFacts[]): Pick<RecordedDecoding, 'shared' | 'calls'> {
   const [first = {}] = calls;
@@ -68,7 +72,10 @@ const countOf = (json: unknown): number =>
 class ByteBudget {
   constructor(private bytes: number) {}
 
-  /** Reserves space for a value, given as the JSON that it adds. Returns false if the value does not fit. */
+  /**
+   * Reserves the space that `json` takes when it is serialized, plus a comma. Returns false if that does not
+   * fit.
+   */
   tryReserve(json: unknown): boolean {
     const bytes = asciiJson(json).length + 1;
     if (bytes > this.bytes) return false;
@@ -81,15 +88,15 @@ class ByteBudget {
 type FullAndKeptFacts = readonly [whole: MessageFacts, kept: MessageFacts];
 
 /**
- * Returns as much of `facts` and `decodings` as fits into a record. A value is either recorded in full or
- * omitted. Space is assigned in this order:
+ * Returns as much of `all` (for the field `facts`) and `read` (for the field `readings`) as fits into a
+ * record. A value is either recorded in full or omitted. Space is assigned in this order:
  *
  * - risk flags
- * - the amounts and change paths of PSBTs
+ * - for Bitcoin transactions (PSBTs): the amounts, and the derivation paths of the keys that receive change
  * - the decoded fields of the messages
- * - their inner calls
- * - the rest of `decodings`
- * - call arguments
+ * - the inner calls of the messages
+ * - the rest of `readings`
+ * - the arguments of contract calls
  */
 export function boundedFacts(
   all: readonly MessageFacts[],
@@ -104,8 +111,8 @@ export function boundedFacts(
     ({ grave: riskFlags }): RecordedDecoding =>
       riskFlags && quota.tryReserve({ grave: riskFlags }) ? { grave: riskFlags } : {},
   );
-  // Amounts and change paths come before recipients, because the blockchain shows the recipients of a
-  // transaction, but not the paths of its change.
+  // Amounts and change paths get space before recipients do. The recipients of a transaction can be looked up
+  // on the blockchain later, but the change paths cannot.
   const first = all.map((message, at) =>
     read[at]?.change
       ? keepFacts(
@@ -142,8 +149,8 @@ export function boundedFacts(
 }
 
 /**
- * Returns the decoded fields that fit into the quota. Single values come before lists, so that a thousand
- * recipients cannot displace the amount.
+ * Returns the decoded fields that fit into `quota`. Single values get space before lists do, so that a list
+ * of a thousand recipients cannot push out the amount.
  */
 function keepFacts(message: MessageFacts, quota: ByteBudget): MessageFacts {
   const kept: MessageFacts = {};
@@ -161,8 +168,9 @@ function keepFacts(message: MessageFacts, quota: ByteBudget): MessageFacts {
 }
 
 /**
- * Keeps the inner calls from the first one on, without gaps, so that each call keeps its position. Only the
- * last call that is kept may lack decoded fields.
+ * Copies as many inner calls into `kept` as fit. Stops at the first call that does not fit completely,
+ * because skipping a call would shift the positions of the later ones. Only the last copied call may lack
+ * decoded fields. Arguments are left to {@link keepArguments}.
  */
 function keepCalls(
   { shared, calls }: RecordedDecoding,
@@ -192,7 +200,9 @@ function keepRest(whole: RecordedDecoding, kept: RecordedDecoding, quota: ByteBu
   return basicFacts && rest.basicFacts ? [[basicFacts, rest.basicFacts]] : [];
 }
 
-/** An argument is kept with all its values, or not at all. */
+/**
+ * Copies the call arguments that fit into `kept`. Each argument is copied with all its values, or not at all.
+ */
 function keepArguments([whole, kept]: FullAndKeptFacts, quota: ByteBudget): void {
   const entries: [string, string[]][] = [];
   for (const [name, values] of Object.entries(whole.arguments ?? {})) {

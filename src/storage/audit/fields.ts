@@ -1,4 +1,7 @@
-/** The schemas of the fields in audit records. The records themselves are defined in record.ts. */
+/**
+ * The schemas of the fields in audit records. record.ts defines the records themselves, and lists the
+ * numbered formats of the audit log ("format 1" is the oldest).
+ */
 
 import { z } from 'zod';
 import { isDisplayText } from '../../core/display-name.js';
@@ -12,9 +15,9 @@ export const MAX_ITEMS = 64;
 const MAX_REASON = 500;
 
 /**
- * Matches characters that move the cursor or hide or reverse text, and unpaired surrogates. They are listed
- * by code point, because Unicode character classes differ between versions of Node.js, and every version must
- * accept the same logs.
+ * Matches unpaired surrogates, and characters that move the cursor, hide text or reverse text. The pattern
+ * lists code points and uses no Unicode character classes. Those classes differ between versions of Node.js,
+ * and every version must accept the same logs.
  */
 const UNPRINTABLE =
   // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what this is about
@@ -41,14 +44,14 @@ export const id = z.string().regex(/^(?:[0-9a-f]{2}){4,32}$/, 'not an id');
 export const key = hex(16);
 export const epoch = z.int().min(0).max(0xffffffff);
 export const digest = hex(32);
-/** A DER or Schnorr signature, in hex. Only the logs of receivers contain it. */
+/** A DER or Schnorr signature, in hex. Only the parties that receive the finished signature record it. */
 export const signature = z.string().regex(/^(?:[0-9a-f]{2}){8,72}$/, 'not a signature');
 export const count = z.int().min(1);
 export const time = z.iso.datetime({ precision: 3 });
 export const moment = z.int().min(0);
 /**
- * Formats a recorded timestamp as an ISO 8601 date. A peer may have chosen a time after the year 9999, which
- * is clamped to the end of that year.
+ * Formats a recorded timestamp as an ISO 8601 date. A peer can choose any timestamp, so a time after the year
+ * 9999 is clamped to the end of that year.
  */
 export const clampedDate = (millis: number): string => new Date(Math.min(millis, MAX_TIME)).toISOString();
 export const reason = z
@@ -61,19 +64,22 @@ const base64url = (bytes: number) =>
   z.string().regex(new RegExp(`^[\\w-]{1,${Math.ceil((bytes * 4) / 3)}}$`), 'not base64url');
 
 /**
- * A signature made with a party's TLS key, and the party's certificate (DER). The CA issues these
- * certificates directly, so no intermediate certificates are needed.
+ * A signature made with a party's TLS key, and the party's certificate (DER). The cluster's certificate
+ * authority issues these certificates directly, so no intermediate certificates are needed.
  */
 export const partySignature = z.strictObject({
   party,
   certificate: base64url(12 * 1024),
   signature: base64url(5 * 1024),
 });
+/**
+ * The signatures by which parties confirm that they have committed to a request. See
+ * approvals/gate-records.ts.
+ */
 export const gateRecords = z.array(partySignature).max(MAX_PARTIES);
 
 /**
- * An approver's approval or rejection, with everything needed to verify it again. See
- * daemon/approvals/assertion.ts.
+ * An approver's approval or rejection, with everything needed to verify it again. See approvals/assertion.ts.
  */
 export const passkeyApproval = {
   person: z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'not the name of an approver'),
@@ -88,8 +94,8 @@ export const passkeyApproval = {
 
 const { decision: _decision, until: _until, ...assertion } = passkeyApproval;
 /**
- * A passkey's signature, with the approver and the hash of the approval policy under which it was made. See
- * approvals/freeze.ts.
+ * The fields of {@link passkeyApproval} without `decision` and `until`. They prove that an approver froze a
+ * key. See approvals/freeze.ts.
  */
 export const passkeyAssertion = assertion;
 
@@ -105,7 +111,10 @@ export const passkeyDecision = { ...passkeyApproval, reason: reason.min(1).max(2
 export { FAILED_STATES } from '../../core/request-states.js';
 
 const transactionHash = z.string().regex(/^0x[0-9a-f]{64}$/, 'not the hash of a transaction');
-/** See `SentTransaction`. */
+/**
+ * The state of an Ethereum transaction that this party sends. See `SentTransaction` in
+ * core/sent-transaction.ts.
+ */
 export const recordedTransaction = z.strictObject({
   hash: transactionHash,
   nonce: z.number().min(0),
@@ -119,7 +128,10 @@ export const transactionField = recordedTransaction.extend({
 });
 
 export const MAX_PREDECESSORS = 64;
-/** The ids of earlier requests for the same payment with other transaction nonces, oldest first. */
+/**
+ * When a payment must be signed with another transaction nonce, it gets a new request. This field lists the
+ * ids of the earlier requests for the same payment, oldest first.
+ */
 export const predecessorsField = z.array(digest).min(1).max(MAX_PREDECESSORS);
 
 /** The fields that describe a request. From format 4 on, request-id.ts computes the id from these fields. */
@@ -135,8 +147,8 @@ export const request = {
   quorum: parties.optional(),
   receivers: parties.optional(),
   /**
-   * One line for each message to sign: its message type, SHA-256 and length, and the path if a derived key
-   * signs.
+   * One text for each message to sign, with the message's type, SHA-256 and length. If a derived key signs,
+   * the derivation path follows.
    */
   items: z
     .array(z.string().regex(/^[a-z-]{1,32} [0-9a-f]{64} \d{1,10}( [0-9/]{1,120})?$/, 'not a message'))
@@ -144,24 +156,26 @@ export const request = {
     .optional(),
   nonce: hex(16).optional(),
   /**
-   * Set if any quorum may sign. Names the party that receives the signatures, or is `all`. `quorum` and
-   * `receivers` are then only the first proposal.
+   * Set if the request allows any quorum to sign. The value is the party that receives the signatures, or
+   * `all`. In such a request, `quorum` and `receivers` are only the initiator's first proposal.
    */
   receiver: party.optional(),
   noteHash: digest.optional(),
+  /** The hash of any further fields that the operation has. */
   details: digest.optional(),
-  /** If this field is set, `details` is the hash of these ids. */
+  /** The earlier requests for the same payment. If this field is set, `details` is the hash of their ids. */
   predecessors: predecessorsField.optional(),
   /**
-   * The name of the key at this party, or the name of a new key. The id covers neither this field nor
-   * `newName`.
+   * The name of the key at this party, or the name of a new key. Neither this field nor `newName` is an input
+   * of the request id.
    */
   keyName: keyName.optional(),
   /** The new name, if the request renames a stored key. */
   newName: keyName.optional(),
   /**
-   * The id of the batch operation whose approval covers the request. `lotProof` is the Merkle proof that the
-   * request belongs to it. See batch-merkle-tree.ts.
+   * Set if the request is part of a batch operation on many keys, which is approved as a whole. `lot` is the
+   * id of the batch operation, and `lotProof` is the Merkle proof that the request belongs to it. See
+   * batch-merkle-tree.ts.
    */
   lot: digest.optional(),
   lotProof: z.array(digest).max(16).optional(),
@@ -183,26 +197,36 @@ export const erasure = {
   why: z.enum(['replaced', 'left', 'deleted']),
   /** The id (`shid`) of the newer sharing. */
   successor: digest.optional(),
-  /** Whether the erasure relies on other parties or on the operator. */
+  /** Who vouches that the share may be erased: other parties, or this party's operator. */
   by: z.enum(['parties', 'operator']),
   /**
-   * The parties that proved that they hold a share of the newer sharing, or that agree that the waiting
-   * period of a deleted key is over.
+   * The parties that vouch for the erasure. Either they proved that they hold a share of the newer sharing,
+   * or they agree that the waiting period before the key's deletion is over.
    */
   parties: parties.optional(),
 };
 
+/**
+ * Who decided on a request at this party: the requester (`asker`), the operator (`user`), the daemon's own
+ * settings (`rule`), the approval hook (`command`), or the approval policy (`policy`).
+ */
 export const decider = z.enum(['asker', 'user', 'rule', 'command', 'policy']);
 
-/** The settings that determine which records a log must contain. */
+/** The daemon's settings that determine which records its log must contain. */
 export const settings = {
-  /** The approval mode. */
+  /**
+   * How this party decides on requests: by asking the operator (`manual`), by approving automatically
+   * (`auto`), by the approval hook (`command`), or by the approval policy (`policy`).
+   */
   approval: z.enum(['manual', 'auto', 'command', 'policy']),
-  /** Whether notes and decoded fields are recorded. */
+  /** Whether the log records the requester's note and the decoded fields of each message. */
   facts: z.boolean(),
 };
 
-/** The decoded fields of one message by name, exactly as rules evaluate them. See content/message-type.ts. */
+/**
+ * The decoded fields of one message, by name. These are exactly the values that approval rules evaluate. See
+ * `DecodedFields` in content/message-type.ts.
+ */
 export const messageFacts = z.record(
   z.string().regex(/^[a-z][A-Za-z]{0,31}$/, 'not the name of a fact'),
   z.union([
@@ -221,19 +245,23 @@ export const messageFacts = z.record(
 export const paths = z.array(z.string().regex(/^(m|[0-9/*]{1,120})$/, 'not a path'));
 
 /**
- * Everything that rules evaluate about one message, apart from its decoded fields. See `Reading` in
- * content/message-type.ts.
+ * Everything that approval rules evaluate about one message, apart from its decoded fields. See
+ * `DecodedMessage` in content/message-type.ts.
  */
 export const decoded = z.strictObject({
   grave: words.optional(),
   signer: z.string().optional(),
-  /** The paths of the keys that sign. Omitted if only the key that the item names signs. */
+  /**
+   * The derivation paths of the keys that sign. Omitted if the only path is the one in the message's entry in
+   * `items`.
+   */
   paths: paths.optional(),
   change: paths.optional(),
   basicFacts: messageFacts.optional(),
   /**
-   * `calls` holds the decoded fields of each inner call, with its `grave` and `purse`. Fields that are equal
-   * in all calls are stored once, in `shared`.
+   * `calls` has one entry for each contract call inside the message, such as each payment of a batch. An
+   * entry holds the call's decoded fields, its risk flags (`grave`) and its `purse` (see `InnerCall` in
+   * content/message-type.ts). Fields that are equal in all calls are stored once, in `shared`.
    */
   shared: messageFacts.optional(),
   calls: z.array(messageFacts).optional(),

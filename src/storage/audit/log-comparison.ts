@@ -1,11 +1,14 @@
 /**
  * Compares the audit logs of several parties. All logs must describe each request in the same way, and each
  * log must contain the requests in which its party took part. A log that was truncated, lost or copied too
- * early lacks some requests. These are reported as missing, not as errors.
+ * early lacks some requests. These requests are reported as missing, not as errors.
  *
- * A request that names no quorum may have several attempts with different quorums, and each holder may have
- * received a different proposal. For such a request, the signers of one attempt must agree with each other,
- * no party may release partial signatures in two attempts, and at most one attempt may produce a signature.
+ * A request that names no quorum lets the initiator try several quorums in turn. Each try is an "attempt".
+ * The logs may then name different quorums, and these rules apply instead:
+ *
+ * - The signers of one attempt must agree with each other.
+ * - No party may release partial signatures in two attempts.
+ * - At most one attempt may produce a signature.
  */
 import type { PartyName } from '../../core/errors.js';
 import { asciiJson } from '../../core/untrusted.js';
@@ -13,7 +16,7 @@ import { unpackCalls } from './facts.js';
 import type { AuditEventOf, AuditRecord } from './record.js';
 import { type ComparedFields, comparedFieldsOf, difference, presignaturesOf } from './request-tracker.js';
 
-/** An error in a log, and its location. If `file` is missing, the error concerns all logs. */
+/** An error in a log, and its location. If `file` is undefined, the error concerns all logs. */
 export interface LogProblem {
   readonly file?: string | undefined;
   readonly line?: number;
@@ -34,7 +37,10 @@ export interface SignatureCounts {
   readonly made: number;
   /** The number of signatures that appear in the logs of all their signers. */
   readonly confirmed: number;
-  /** The ids of the requests for which partial signatures were released, but no log records a signature. */
+  /**
+   * The ids of the requests with an unknown outcome: partial signatures were released, but no log records a
+   * signature.
+   */
   readonly undecided: readonly string[];
 }
 
@@ -45,9 +51,12 @@ export interface RecordLocation {
 }
 
 /**
- * The progress of a request at one party, according to that party's log. `ended` means that the request ended
- * before the party released its partial signature. `shared` and `shared, and failed` mean that the party
- * released it.
+ * The progress of a request at one party, according to that party's log:
+ *
+ * - `open`: the party has not released its partial signature, and has not recorded a refusal or a failure.
+ * - `ended`: the request ended before the party released its partial signature.
+ * - `shared`: the party released its partial signature.
+ * - `shared, and failed`: the party released its partial signature, and then recorded a failure.
  */
 type PartyProgress = 'open' | 'ended' | 'shared' | 'shared, and failed';
 
@@ -60,16 +69,25 @@ interface LoggedAttempt {
 
 interface LoggedRequest {
   facts: ComparedFields;
-  /** The recipients, contracts and names in the messages, if the logs record decoded fields. */
+  /**
+   * The values of the decoded fields in {@link PAYEES}, for all messages. Set only if the logs record decoded
+   * fields.
+   */
   payees?: Map<string, string>;
   /** The location of the first record that mentions the request. */
   readonly first: RecordLocation;
   /** The time of the latest record that mentions the request. */
   time: string;
   readonly parts: Map<PartyName, PartyProgress>;
-  /** Set only if any quorum may sign the request. Otherwise there is one attempt, which `facts` describes. */
+  /**
+   * Set only if the request names no quorum. Otherwise there is exactly one attempt, and `facts` describes
+   * it.
+   */
   attempts?: LoggedAttempt[];
-  /** The record in which a signer reports the signature. `signed` is the attempt that produced it. */
+  /**
+   * `done` is the location of the record in which a signer reports the signature. `signed` is the attempt
+   * that produced the signature.
+   */
   done?: RecordLocation;
   signed?: LoggedAttempt | undefined;
   /** Whether a holder was notified that other parties signed without it. */
@@ -138,9 +156,12 @@ export class LogComparison {
   }
 
   /**
-   * Evaluates the requests collected so far, and then drops them and the presignatures from memory. Keeps
-   * those that later records may still mention, according to `comesLater`. `parties` lists the parties whose
-   * logs were supplied.
+   * Evaluates the requests collected so far, and then drops them and their presignatures from memory.
+   *
+   * - `parties` lists the parties whose logs were supplied.
+   * - `lost` gives, for each party, the time up to which its records are known to be lost.
+   * - `comesLater` says whether later records may still mention a request id or a presignature. If so, that
+   *   request or presignature stays in memory for a later call.
    */
   settle(
     parties: readonly PartyName[],
@@ -185,7 +206,8 @@ export class LogComparison {
   }
 
   /**
-   * Returns, for each of `parties`, the evaluated requests that its log lacks although the party took part.
+   * Describes, for each of `parties`, the requests in which the party took part but which are not in its log.
+   * Covers only the requests that {@link settle} has evaluated.
    */
   missing(parties: readonly PartyName[]): MissingRecords[] {
     return parties.flatMap((party) => {
@@ -199,8 +221,9 @@ export class LogComparison {
 }
 
 /**
- * Converts a record of a command without a daemon into the equivalent record of a request. Such a command has
- * no request id, so its first presignature, which all signers record, is used as the id.
+ * Some commands sign without a daemon, and write their own types of record. Converts such a record into the
+ * equivalent record of a request. A command has no request id, but all its signers record the same
+ * presignatures. The first presignature is therefore used as the id.
  */
 function asRequestRecord(
   record: AuditRecord & { event: 'command' | 'command-signed' },
@@ -213,9 +236,10 @@ function asRequestRecord(
 /**
  * Returns the fields of a record that must be equal in all logs.
  *
- * The epoch is compared only in `signing` records. Other records hold the epoch in which the party finished,
- * and that can differ: a party that exited before it could notify the others finishes again with them, and
- * another refresh may have happened in between.
+ * The epoch is compared only in `signing` records. Other records hold the epoch in which the party finished
+ * the request, and that epoch can differ between honest parties. For example, a party finishes and then exits
+ * before it can notify the others. It later finishes the request again together with them, and another
+ * refresh may have raised the epoch in between.
  */
 function comparableFacts(record: AuditRecord, { attempts }: LoggedRequest): ComparedFields {
   const facts = comparedFieldsOf(record);
@@ -226,19 +250,23 @@ function comparableFacts(record: AuditRecord, { attempts }: LoggedRequest): Comp
 }
 
 /**
- * The decoded fields that are equal at every party. Assets, amounts and hosts are not compared, because they
- * depend on each party's own lists.
+ * The decoded fields that are equal at every party. Assets, amounts and hosts are not compared, because each
+ * party decodes them with the lists in its own configuration, such as its list of tokens.
  */
 const PAYEES = ['to', 'contract', 'names'];
 /**
- * With these risk flags, the recipient also depends on a party's own lists, so it is not compared. The lists
- * determine which argument of a call is the recipient, and which output is not change.
+ * If a message has one of these risk flags, its recipient is not compared. The recipient then depends on each
+ * party's own configuration, which determines:
+ *
+ * - which argument of a contract call is the recipient
+ * - which output of a Bitcoin transaction is a payment, and which is change
  */
 const LIST_DEPENDENT_FLAGS = ['calls', 'other-scripts'];
 
 /**
- * Returns the messages of a record and their inner calls, each with a title. A call's title includes the
- * number of calls, because a party with other lists may decode a different number.
+ * Returns the messages of a record and the contract calls inside them, each with a title. Only entries with
+ * equal titles are compared. A call's title includes the number of calls, because a party with another
+ * configuration may decode a different number of calls from the same message.
  */
 const messagesAndCallsOf = ({ facts, readings: decodings }: AuditRecord & { event: 'facts' }) =>
   facts.flatMap((each, at) => {
@@ -342,8 +370,8 @@ const hasSigned = ({ parts, signed }: LoggedRequest, party: PartyName): boolean 
   signed?.signers.has(party) ?? hasReleasedPartial(parts.get(party));
 
 /**
- * Describes how the log of `party`, a member of the quorum, contradicts the signature. Returns undefined if
- * it does not.
+ * `party` is a member of the quorum that produced a signature. Describes how the log of `party` contradicts
+ * that signature. Returns undefined if there is no contradiction.
  */
 function contradictionOf(logged: LoggedRequest, party: PartyName): string | undefined {
   const part = logged.parts.get(party);
@@ -354,7 +382,8 @@ function contradictionOf(logged: LoggedRequest, party: PartyName): string | unde
 }
 
 /**
- * Whether a receiver may have a signature. False only if the logs of all receivers say that signing failed.
+ * Whether the signature may exist. False only if every party that was to receive the signature has logged
+ * that signing failed.
  */
 const mayBeSigned = (logged: LoggedRequest): boolean =>
   attemptsOf(logged).some(
@@ -363,8 +392,8 @@ const mayBeSigned = (logged: LoggedRequest): boolean =>
   );
 
 /**
- * Whether the log of `party` lacks records that it must have for a request. This follows from the order of
- * writes:
+ * Whether the log of `party` lacks records that it must have for a request. The other logs can prove this,
+ * because parties write and send in a fixed order:
  *
  * - An initiator records its request before it sends the request to other parties.
  * - An initiator records its partial signature before it notifies holders that they were not needed.

@@ -4,16 +4,16 @@
  * chain.ts for the hash chain and log-comparison.ts for the comparison between parties.
  *
  * The log is `audit.log` in the state folder. It holds every request, decision and signature in hash-chained
- * records. One `sync` makes all records durable that were appended before it. The daemon records an action
- * before it performs it: for example, it syncs the `signing` record first, and only then sends the partial
+ * records. A call of `sync` writes all appended records to the disk. The daemon records an action before it
+ * performs the action. For example, it syncs the `signing` record first, and only then sends the partial
  * signature.
  *
- * Nothing is ever overwritten. A crash can damage only the last write (see last-write.ts), and the daemon has
- * not yet acted on that write.
+ * Nothing is ever overwritten. A crash can damage only the last write (a "torn write", see last-write.ts),
+ * and the daemon has not yet acted on that write.
  *
  * A full file is renamed to `audit-DATE-N.log`, where N is the number of its last record. The next file
- * continues the hash chain, and starts with all the state that the daemon needs from the earlier files, so a
- * daemon never reads those again.
+ * continues the hash chain. Its first records "carry over" all the state that the daemon still needs, such as
+ * the open requests. A daemon therefore never needs the earlier files to start.
  */
 
 import { dirname, join } from 'node:path';
@@ -48,8 +48,8 @@ export const auditFiles = (folder: string): string[] =>
     .map((name) => join(folder, name));
 
 /**
- * A file is full after this many bytes of new records. That is about 10,000 signatures, which a starting
- * daemon reads in a second or two.
+ * A file is full after this many bytes of new records. That is enough for about 10,000 signatures. A daemon
+ * reads such a file in a second or two when it starts.
  */
 const FULL_BYTES = 16 * 1024 * 1024;
 
@@ -65,8 +65,9 @@ const CARRIED: ReadonlySet<AuditEvent['event']> = new Set(['continued', 'carried
 /** The open audit log of one party. Appends records, and tracks the state of the requests in them. */
 export class AuditLog implements Disposable {
   /**
-   * The source of the records' timestamps. A daemon sets its own clock here, because `audit verify` evaluates
-   * each decision at the time of its record.
+   * The source of the records' timestamps. A daemon replaces it with the clock that the daemon uses for its
+   * decisions. The two must agree, because `audit verify` checks each decision again for the time in its
+   * record.
    */
   clock: Pick<Clock, 'now'> = systemClock;
   readonly #file: AppendOnlyFile;
@@ -111,7 +112,7 @@ export class AuditLog implements Disposable {
     }
   }
 
-  /** Reads all records. Returns the number of bytes after the last one. */
+  /** Reads all records. Returns the length of a torn write at the end of the file, or 0 if there is none. */
   #read(): number {
     const chain = new HashChainChecker(this.party);
     let end = 0;
@@ -137,9 +138,12 @@ export class AuditLog implements Disposable {
   }
 
   /**
-   * Whether a crash can explain the invalid line at offset `start`. The blocks of a write reach the disk in
-   * any order, so an interrupted write can contain zero bytes. These count as a torn write only if the log is
-   * intact up to the start of the last write.
+   * Whether a crash can explain the invalid line at offset `start`. `hashes` are the hashes of the valid
+   * records before that line.
+   *
+   * The blocks of a write reach the disk in any order, so a torn write can contain zero bytes. But zero bytes
+   * can also come from other damage. They count as a torn write only if the log is intact up to the start of
+   * the last write.
    */
   #isTorn({ bytes, isWhole }: FileLine, start: number, hashes: readonly string[]): boolean {
     using file = new BlockFile(this.#file.path);
@@ -155,8 +159,8 @@ export class AuditLog implements Disposable {
   #repair(bytes: number): void {
     using file = new BlockFile(this.#file.path);
     const torn = file.read(file.size - bytes, bytes);
-    // Save complete lines in a separate file. If the zero bytes came from damage and not from a crash, these
-    // lines may be the records of real signatures.
+    // If the removed bytes include complete lines, save the bytes in a separate file. They may only look like
+    // a torn write, and really be damaged records of actual signatures.
     if (torn.includes('\n'))
       putInPlace(join(dirname(file.path), `torn-write-${this.#head.n}-${Date.now()}`), torn, SECRET);
     this.#file.cut(this.#file.length - bytes);
@@ -185,8 +189,8 @@ export class AuditLog implements Disposable {
   }
 
   /**
-   * Returns the requests of the initiator `from` that must never start again, because this party may have
-   * released its partial signature or because they have reached a final state.
+   * Returns the requests of the initiator `from` that must never start again. For each of them, this party
+   * may have released its partial signature, or the request has reached a final state.
    */
   begun(from: PartyName): Pick<BegunRequests, 'has' | 'endOf' | 'forgotten' | 'rejections'> {
     return this.#requests.begun(from);
@@ -202,7 +206,8 @@ export class AuditLog implements Disposable {
   }
 
   /**
-   * Whether the pairwise setup with this id (hex) was invalidated by a failed check, but could not be erased.
+   * Whether the pairwise setup with this id (hex) must never be used again, but may still be on the disk.
+   * That happens if a peer failed a security check of the setup, and erasing the setup failed.
    */
   isVoid(setup: string): boolean {
     return this.#requests.isVoid(setup);
@@ -217,12 +222,14 @@ export class AuditLog implements Disposable {
   }
 
   /**
-   * Appends the record of `event`. The next {@link sync} writes it to the disk. Unprintable characters in a
-   * reason are replaced by question marks. The first event of a log, and the first one after `closed`, must
-   * be `opened`.
+   * Appends the record of `event`. The next {@link sync} writes it to the disk. Unprintable characters in the
+   * event's `reason` are replaced by question marks. The first event of a log must be `opened`, and so must
+   * the first event after `closed`.
    *
-   * Throws `BUG` and writes nothing if `audit verify` would report the event as an error. If the file is
-   * full, calls `beforeWriting`, and then immediately writes the pending records and starts the next file.
+   * If the file is full, this method first calls `beforeWriting`. It then writes the pending records without
+   * waiting for a sync, and starts the next file.
+   *
+   * Throws `BUG` and writes nothing if `audit verify` would report the event as an error.
    */
   append(event: AuditEvent, beforeWriting?: () => void): void {
     const problem = this.#requests.problemOfWriting(event);
@@ -250,8 +257,8 @@ export class AuditLog implements Disposable {
   }
 
   /**
-   * Like {@link sync}, but does not block the daemon. Covers all records appended so far, and writes them
-   * only after `first` has resolved. Do not call it again until the returned promise has settled.
+   * Like {@link sync}, but does not block the daemon. Waits for the promise `first`, and then writes the
+   * records that were appended before this call. Do not call it again until the returned promise has settled.
    */
   async syncInBackground(first?: Promise<void>): Promise<void> {
     const head = this.#head;
@@ -260,8 +267,9 @@ export class AuditLog implements Disposable {
   }
 
   /**
-   * Whether the next file must be started. If many open requests were carried over, the limit grows to their
-   * size, so that at most half of all written bytes are repetitions.
+   * Whether the next file must be started. Only new records count towards the limit, not the records that
+   * were carried over. If the carried records are larger than {@link FULL_BYTES}, their size becomes the
+   * limit. Otherwise the log could spend most of its writing on repeating them in each file.
    */
   #isFull(): boolean {
     const limit = this.#carriedBytes > FULL_BYTES ? this.#carriedBytes : this.fullBytes;
@@ -279,8 +287,8 @@ export class AuditLog implements Disposable {
     this.#head = head;
     this.#carriedBytes = bytes.length;
     this.#durable = head;
-    // Move the mark of the last write to the new file. A mark that points into the earlier file would not
-    // explain a torn write in this one.
+    // Point the file `last-write` at a record of the new log file. If it still named a record of the archived
+    // file, `#isTorn` would not find that record, and would take a torn write for other damage.
     this.#lastWrite.note(head.hash, true);
   }
 

@@ -3,8 +3,9 @@ import type { PartyName } from '../../core/errors.js';
 import type { AuditRecord } from './record.js';
 
 /**
- * A difference between two logs: the log of `party` ends under an approval policy that `other` did not have
- * at that time or later. A missing hash means that the party had no approval policy.
+ * A difference between two logs. The log of `party` ends with the approval policy `policy` in force. The
+ * party `other` did not have that policy at that time or later, and its log ends with `otherPolicy`. Both
+ * policies are given as hashes. An undefined hash means that the party had no approval policy.
  */
 export interface PolicyDifference {
   readonly party: PartyName;
@@ -18,8 +19,9 @@ interface PartyPolicyTimeline {
   ends: string;
   policy?: string;
   /**
-   * For each earlier approval policy, the time at which it was replaced. Covers only approved changes, on
-   * which other parties can catch up.
+   * Maps the hash of each earlier approval policy to the time at which the policy was replaced. Only changes
+   * that approvers approved count, because a party that missed such a change gets it from its peers. Any
+   * other change clears the map.
    */
   readonly until: Map<string | undefined, string>;
 }
@@ -40,7 +42,8 @@ export class PolicyHistory {
   }
 
   /**
-   * Returns the differences. A log that merely ends before an approved change does not count as different.
+   * Returns the differences between the logs. It is not a difference if one log ends before an approved
+   * change that another log records.
    */
   differences(): PolicyDifference[] {
     const logs = [...this.#logs].toSorted(([, a], [, b]) => Date.parse(a.ends) - Date.parse(b.ends));

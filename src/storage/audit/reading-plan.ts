@@ -1,10 +1,14 @@
 /**
- * Limits the memory use of `audit verify`. A quick first pass sorts the files of all parties by time. It also
- * finds the last file that mentions each request id, presignature and hash of a preceding file, so that the
- * verifier can drop that data afterwards.
+ * Limits the memory use of `audit verify`, with a quick first pass over the files of all parties. The pass
+ * sorts the files by time. It also finds the last file that mentions each "name", so that the verifier can
+ * drop its data about a name after that file. A name is one of these:
  *
- * The result is stored in a hash table without the names themselves, similar to a Bloom filter. A collision
- * only makes the verifier keep something for longer.
+ * - a request id
+ * - the id of a presignature
+ * - the hash by which a file refers to the last record of the preceding file
+ *
+ * The result is stored in a hash table that does not hold the names themselves, similar to a Bloom filter. A
+ * collision only makes the verifier keep some data for longer.
  */
 import { setImmediate } from 'node:timers/promises';
 import { type PartyName, throwIfAborted } from '../../core/errors.js';
@@ -18,7 +22,10 @@ import { MAX_RECORD_BYTES, readRecord } from './record.js';
 interface PlannedFile {
   /** The file's position among the given paths. */
   readonly index: number;
-  /** The number of lines at the time of the first pass. Lines that were appended later must not be read. */
+  /**
+   * The number of lines at the time of the first pass. The verifier must not read lines that were appended
+   * later, because the plan does not know the names in them.
+   */
   lines: number;
 }
 
@@ -40,8 +47,8 @@ const LOG_BYTES_PER_SLOT = 160;
 const MAX_STEP = 0xffff;
 
 /**
- * Matches request ids and presignatures. A valid record has only one serialization, so the pattern finds all
- * of them.
+ * Matches request ids and presignatures in the raw text. The pattern misses none, because a record is valid
+ * only in one exact JSON spelling, without extra spaces or escapes.
  */
 const NAMES = /"(?:id|presignature)":"(\w+)"|"presignatures":\["([\w",]+)"\]/g;
 
@@ -107,6 +114,7 @@ function scan(path: string, note: (name: string) => void): number {
   return lines;
 }
 
+/** Hashes `name` to four positions in a table with `slots` entries. */
 function slotsOf(name: string, slots: number): number[] {
   let [first, stride] = [1, 2];
   for (let at = 0; at < name.length; at += 1) {

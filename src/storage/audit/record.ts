@@ -1,12 +1,13 @@
 /**
- * The format of an audit log. Each line is one record in JSON, with its fields in the order of the schema. It
- * ends with the hash of the previous record and its own hash.
+ * The format of an audit log. Each line is one record in JSON, with its fields in the order of the schema. A
+ * record ends with the hash of the previous record and its own hash.
  *
  *     {"n":2,"time":"2026-11-22T10:02:03.456Z","event":"requested", …,"previous":"<hex>","hash":"<hex>"}
  *
- * `hash` is H("audit"; previous, the text without `hash`). In the first record, `previous` is H("audit
- * start"; 1, party). Each hash therefore commits to the party that owns the log and to all earlier records,
- * including those in earlier files. Records contain no secrets.
+ * `hash` is computed from `previous` and the text of the record without `hash`. In the first record,
+ * `previous` is computed from the party's name. Each hash therefore depends on the party that owns the log
+ * and on all earlier records, including those in earlier files (see {@link hashOf} and {@link startOf}).
+ * Records contain no secrets.
  */
 
 import { z } from 'zod';
@@ -61,18 +62,18 @@ export { FAILED_STATES, passkeyApproval, passkeyDecision, request } from './fiel
  * - Format 1 was written by version 0.1.0. Its `opened` records give no format.
  * - Format 2 added `done`, operations with any name, files that continue an earlier file, and approvals by
  *   approvers.
- * - Format 3 added every erasure of a share with its reason, invalidated pairwise setups, suspensions, and
- *   the client that decided.
+ * - Format 3 added every erasure of a share with its reason, invalidated pairwise setups, suspensions of
+ *   approvers, and the client that decided.
  * - Format 4 added all fields from which a request id is computed, several quorums for one id, durable
  *   requests, final states, settings, decoded fields, the attributes and holders of keys, and clients.
- * - Format 5 added a gate record for every operation (with the rule and the approvers that counted), commands
- *   without a daemon, predecessors, and sent transactions.
+ * - Format 5 added `committed`, the rule and the approvers that finally allowed a request, commands without a
+ *   daemon, the field `predecessors`, and sent transactions.
  */
 export const FORMAT_VERSION = 5;
 
 /**
- * The maximum length of a line. The longest record holds an approval policy of 128 KiB and the approvals of
- * the change.
+ * The maximum length of a line. The longest possible record is a policy change: it holds an approval policy
+ * of 128 KiB, and the approvals of that change.
  */
 export const MAX_RECORD_BYTES = 1024 * 1024;
 
@@ -89,7 +90,11 @@ const record = <E extends string, Shape extends z.ZodRawShape>(event: E, shape: 
     hash: digest,
   });
 
-/** The rules and approvers that allowed a request at the gate, if the approval policy decided. */
+/**
+ * The rules and approvers that allowed a request at the gate. Set only if the approval policy decided. The
+ * "gate" is a party's last check of a request, just before the party does something that it cannot undo
+ * (docs/develop/requests.md#the-gate).
+ */
 const verdict = {
   rule: rule.optional(),
   rules: rules.optional(),
@@ -102,14 +107,15 @@ export const recordSchema = z.discriminatedUnion('event', [
     party,
     version: z.string().regex(/^[0-9A-Za-z.+-]{1,64}$/),
     format: z.int().min(2).max(FORMAT_VERSION).optional(),
-    // A command without a daemon has no settings.
+    // The settings are optional, because a command that runs without a daemon also writes this record, and
+    // has no settings.
     ...z.strictObject(settings).partial().shape,
   }),
   /** The settings that apply from this record on. */
   record('settings', settings),
   /** The daemon has shut down cleanly. */
   record('closed', {}),
-  /** The user of this party or a peer has made a request. */
+  /** A request was made, at this party or at a peer. */
   record('requested', request),
   /**
    * The fields that this party decoded from the request's messages (see facts.ts). A later `facts` record for
@@ -119,13 +125,15 @@ export const recordSchema = z.discriminatedUnion('event', [
     id,
     /** The requester's note, verbatim. */
     note: z.string().min(1).max(1000).optional(),
-    /** One entry for each of `items`. */
+    /** One entry for each message, in the order of the request's `items`. */
     facts: z.array(messageFacts).max(MAX_ITEMS),
     readings: z.array(decoded).max(MAX_ITEMS).optional(),
     /**
-     * Set if the size limit was exceeded. `omitted` counts the values that did not fit, `onlyArguments` says
-     * that all of them are call arguments, and `factsHash` is the SHA-256 of the complete `facts` and
-     * `readings`.
+     * Set if the decoded values exceeded the size limit of facts.ts.
+     *
+     * - `omitted` counts the values that did not fit.
+     * - `onlyArguments` says that all omitted values are arguments of contract calls.
+     * - `factsHash` is the SHA-256 of the complete `facts` and `readings`.
      */
     omitted: count.optional(),
     onlyArguments: z.literal(true).optional(),
@@ -148,7 +156,10 @@ export const recordSchema = z.discriminatedUnion('event', [
     rule: rule.optional(),
     /** Set if several rules allow the request together. The first one is `rule`. */
     rules: rules.optional(),
-    /** The names that the key gains or loses. Set if the approval policy allows the request. */
+    /**
+     * The key names that the request gives to the key or takes from it, as in a renaming. Set only if the
+     * approval policy allows the request.
+     */
     names: z.array(keyName).max(2).optional(),
     reason: reason.optional(),
   }),
@@ -179,23 +190,27 @@ export const recordSchema = z.discriminatedUnion('event', [
     gateRecords: gateRecords.optional(),
     /** The peers that sent the change, if this party had missed it. */
     parties: parties.optional(),
-    // With these three fields, `request` can be recomputed from `text`. Changes made by version 0.2 lack
-    // them.
+    // With these three fields, the id in `request` can be recomputed from `text`. Changes made by version 0.2
+    // lack these fields.
     nonce: request.nonce,
     client: request.client,
     noteHash: request.noteHash,
   }),
   /**
-   * The party `by` has suspended an approver, or has lifted its suspension. A lifting by this party ends the
-   * suspensions of all parties here, and later suspensions by the parties in `ignored` do not count.
+   * The party `by` has suspended an approver, whose approvals then do not count, or has lifted such a
+   * suspension.
+   *
+   * If `by` is this party and lifts a suspension, all suspensions of that approver stop counting at this
+   * party, whoever issued them. Later suspensions by the parties in `ignored` do not count either.
    */
   record('suspension', {
     person: passkeyApproval.person,
     by: party,
     suspended: z.boolean(),
     /**
-     * The id of the latest lifting by the party `by`. From this record on, an approval counts only if its
-     * signature covers this id.
+     * Identifies the latest time that the party `by` lifted a suspension of this approver. From this record
+     * on, an approval counts only if the passkey has also signed this id. Approvals from before the lifting
+     * therefore stay invalid.
      */
     lifting: z
       .string()
@@ -214,7 +229,7 @@ export const recordSchema = z.discriminatedUnion('event', [
     quorum: parties,
     receivers: parties,
     digests: z.array(digest).max(MAX_ITEMS).optional(),
-    /** The names of the presignatures, one for each digest. */
+    /** The ids of the presignatures, one for each digest. */
     presignatures: z.array(digest).max(MAX_ITEMS).optional(),
     // Format 1 only, where a request had exactly one signature.
     messageHash: digest.optional(),
@@ -226,7 +241,10 @@ export const recordSchema = z.discriminatedUnion('event', [
    * take effect.
    */
   record('committed', { id, ...verdict }),
-  /** A command without a daemon has passed its gate. The last five fields are set if the command signs. */
+  /**
+   * A command that runs without a daemon has passed its gate. The last five fields are set if the command
+   * signs.
+   */
   record('command', {
     operation: request.operation,
     rulesApplied: z.literal(false),
@@ -244,8 +262,8 @@ export const recordSchema = z.discriminatedUnion('event', [
     signatures: z.array(signature).max(MAX_ITEMS).optional(),
   }),
   /**
-   * The request has succeeded, with this key and in this epoch. `unneeded` means that, according to the
-   * initiator, it succeeded without this party.
+   * The request has succeeded, with this key and in this epoch. `unneeded` means that this party did not take
+   * part, and the initiator has reported the success.
    */
   record('done', {
     id,
@@ -254,7 +272,7 @@ export const recordSchema = z.discriminatedUnion('event', [
     signatures: z.array(signature).max(MAX_ITEMS).optional(),
     unneeded: z.literal(true).optional(),
   }),
-  // Format 1 had no `done`, but one record of success for each operation.
+  // Format 1 had no `done`. Each operation had its own record of success instead.
   record('signed', { id, signature: signature.optional() }),
   record('refreshed', { id, key, epoch }),
   record('generated', { id, key }),
@@ -270,11 +288,14 @@ export const recordSchema = z.discriminatedUnion('event', [
   }),
   /**
    * The outcome is unknown: this party has passed the gate, and cannot know whether the request took effect.
-   * A signing request then counts as signed. `unneeded` means that, according to the initiator, only other
-   * parties passed their gates.
+   * A signing request then counts as signed. `unneeded` means that this party did not pass the gate itself,
+   * but the initiator has reported that other parties did.
    */
   record('undecided', { id, reason, unneeded: z.literal(true).optional() }),
-  /** The transaction that this party sends for a request has a new state. */
+  /**
+   * This party sends the Ethereum transaction of a request to the blockchain, and the transaction has a new
+   * state.
+   */
   record('transaction', { request: id, transaction: recordedTransaction }),
   /** All holders, including this party, have confirmed their shares of a new or reshared key. */
   record('holders', {
@@ -298,12 +319,12 @@ export const recordSchema = z.discriminatedUnion('event', [
     kinds: words,
     state: words.element,
     deletedAt: z.iso.datetime().optional(),
-    /** Set if this party has recovered the key: the holders that reported these attributes. */
+    /**
+     * Set if this party has recovered the key from a backup, and learned the attributes from these holders.
+     */
     parties: parties.optional(),
   }),
-  /**
-   * The operator has added a client with these keys and permissions. The next record type is for a removal.
-   */
+  /** The operator has added a client with these keys and permissions. */
   record('client-added', { client, keys: z.array(key), kinds: words, may: words, path: paths.optional() }),
   record('client-removed', { client }),
   /** This party is about to back up its share to the recovery key with this fingerprint. */
@@ -316,14 +337,14 @@ export const recordSchema = z.discriminatedUnion('event', [
    */
   record('erased', { ...z.strictObject(erasure).partial().shape, key }),
   /**
-   * A check of the oblivious transfers of `peer` has failed. The pairwise setup is never used again, even if
-   * it could not be erased (`erased` is false).
+   * `peer` has failed a security check in the oblivious transfers of ECDSA signing. The pairwise setup with
+   * that peer is never used again, even if the setup could not be erased (`erased` is false).
    */
   record('setup-void', { key, setup: digest, peer: party, erased: z.boolean() }),
   /**
-   * The key is frozen at this party. For an approver's freeze, the record has the id of the freeze and
-   * everything needed to verify it again. If `parties` is set, this party could not verify the freeze, and
-   * accepted it because these holders reported it.
+   * The key is frozen at this party. If an approver froze the key, the record has the id of the freeze and
+   * everything needed to verify the passkey's signature again. If `parties` is set, this party could not
+   * verify the freeze, and accepted it because these holders reported it.
    */
   record('freeze', {
     key,
@@ -333,8 +354,11 @@ export const recordSchema = z.discriminatedUnion('event', [
     parties: parties.optional(),
   }),
   /**
-   * The operator has lifted their own freeze, or approvers have lifted the freeze of `person` through a
-   * request. If `parties` is set, this party did not take part in the request, and these parties reported it.
+   * A freeze was lifted. There are two cases:
+   *
+   * - The operator has lifted the operator's own freeze.
+   * - Approvers have approved `request`, which lifts the freeze of the approver `person`. If `parties` is
+   *   set, this party did not take part in that request, and learned of it from these parties.
    */
   record('unfreeze', {
     key,
@@ -350,15 +374,18 @@ export const recordSchema = z.discriminatedUnion('event', [
     gateRecords: gateRecords.optional(),
     parties: parties.optional(),
   }),
-  /** Presignatures were added to the pool, at the request of the party `by`. */
+  /** This party has added presignatures to its stock. The party `by` asked for them. */
   record('presigned', { key, epoch, quorum: parties, count, by: party }),
   /** An incomplete write was removed after a crash. The daemon had not acted on it. */
   record('repaired', { bytes: count }),
   /**
-   * The first record of a file that continues the hash chain of an earlier file. The next records carry over
-   * all the state that the daemon needs from the earlier files: the approval policy, the settings,
-   * invalidated pairwise setups that are not erased, `carried` requests with their decoded fields and
-   * approvals, and `begun`.
+   * The first record of a file that continues the hash chain of an earlier file. The next records repeat all
+   * the state that the daemon needs from the earlier files:
+   *
+   * - the approval policy and the settings
+   * - the `setup-void` records of pairwise setups that could not be erased
+   * - a `carried` record for each open request, with the request's decoded fields and approvals
+   * - the `begun` records
    */
   record('continued', {
     party,
@@ -376,9 +403,10 @@ export const recordSchema = z.discriminatedUnion('event', [
     committed: z.literal(true).optional(),
   }),
   /**
-   * The requests of one initiator in earlier files that must not start again. Each entry has the first half
-   * of the id, the creation time, and the final state unless that is `done`. All requests created up to the
-   * time `forgotten` also count as begun. Times are in milliseconds since 1970.
+   * The requests of one initiator that are recorded in earlier files, and must not start again. Each entry
+   * has the first half of the id, the creation time, and the final state. The state `done` is omitted.
+   * Requests that were created up to the time `forgotten` must not start either, although they are not
+   * listed. Times are in milliseconds since 1970.
    */
   record('begun', {
     from: party,
@@ -393,8 +421,8 @@ export const recordSchema = z.discriminatedUnion('event', [
 ]);
 
 /**
- * The schema of each event. Writing uses these, because the compiled schema of one event is faster than that
- * of the union.
+ * The schema of each event. {@link recordLine} uses these, because validating with the schema of one event is
+ * faster than validating with the whole union.
  */
 const SCHEMA_OF_EVENT = new Map(recordSchema.options.map((schema) => [schema.shape.event.value, schema]));
 
@@ -411,7 +439,7 @@ export interface LogHead {
   readonly hash: string;
 }
 
-/** The head of an empty log of `party`. */
+/** The {@link LogHead} of an empty log of `party`. */
 export const startOf = (party: PartyName): LogHead => ({
   n: 0,
   hash: toHex(hash('audit start', [1n, party])),
@@ -444,8 +472,8 @@ export function recordLine(
   const printed =
     'reason' in event && event.reason !== undefined ? { ...event, reason: recordable(event.reason) } : event;
   const n = head.n + 1;
-  // These fields override those of the event, because an event that is carried over into the next file may
-  // still have its old number, time and hashes.
+  // Apply these fields last. An event that is repeated at the start of the next file may still have its old
+  // number, time and hashes, which must be overwritten.
   const chainFields = { n, time: time.toISOString(), previous: head.hash, hash: NO_HASH };
   const schema: z.ZodType<AuditRecord> = SCHEMA_OF_EVENT.get(event.event) ?? recordSchema;
   const parsed = compiled(schema).safeParse(Object.assign({}, printed, chainFields));
@@ -468,9 +496,7 @@ const problemOf = (error: z.ZodError | undefined): string => {
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/**
- * The error that {@link readRecord} returns for a record that starts a format newer than this version knows.
- */
+/** The error that {@link readRecord} returns if a record announces a format above {@link FORMAT_VERSION}. */
 export const NEWER = 'was written by a newer version of ecdsa-mpc';
 
 /**
@@ -502,13 +528,16 @@ function parse(line: Uint8Array) {
     const json: unknown = JSON.parse(text);
     return { text, json, parsed: compiled(recordSchema).safeParse(json) };
   } catch {
-    // This also catches zod, which throws if a list is replaced by an object whose length cannot be compared,
-    // such as {"length":{"toString":1}}.
+    // This also catches an exception from zod. zod throws if it expects a list, and finds an object whose
+    // `length` cannot be compared with a number, such as {"length":{"toString":1}}.
     return undefined;
   }
 }
 
-/** Whether a line is a record with a correct hash that starts a newer format. */
+/**
+ * Whether a line announces a format above {@link FORMAT_VERSION}. The line's hash must be correct, so that
+ * damage is not mistaken for a newer format.
+ */
 function isNewer(text: string, json: unknown): boolean {
   const { event, format, previous, hash } = (json ?? {}) as Readonly<Record<string, unknown>>;
   return (

@@ -1,7 +1,7 @@
 /**
- * Recomputes the id of each request in a log (see request-id.ts). Approvers sign the id, so this check
- * reveals any change to the initiator, key, messages or note that are recorded with their approvals. Requests
- * in formats 1 to 3 lack the fields for this check.
+ * Recomputes the id of each request in an audit log from the recorded fields (see request-id.ts). Approvers
+ * sign the id. So if somebody changes the initiator, key, messages or note of an approved request in the log,
+ * this check reveals it. Older logs (formats 1 to 3, see record.ts) lack the fields for this check.
  */
 import type { AuditEventOf, AuditRecord } from './record.js';
 import { creationTimeOf, hashOfContent, requestId } from './request-id.js';
@@ -34,8 +34,10 @@ export class RequestIdChecker {
       case 'rejection':
         return problemOfId(record, this.#hasIds);
       case 'carried':
-        // No nonce is required, because the first start after an upgrade may carry over a request in an
-        // earlier format. Such a request can only fail.
+        // A `carried` record repeats a request that was still open at the end of the previous file. After an
+        // upgrade, that request may have an earlier format, which has no nonce. So do not require a nonce
+        // here. That is safe, because the `default` case reports an error if such a request is signed or
+        // succeeds.
         return problemOfId(record, false);
       case 'facts':
         return (record.note && hashOfContent(record.note)) === request?.noteHash
@@ -80,8 +82,8 @@ const idOfPolicyChange = ({
   requestId({ ...asked, operation: 'approvals', items: [`approvals ${hashOfContent(text)} ${text.length}`] });
 
 /**
- * Checks that the id of a policy change matches the recorded text. Without this check, the approvals of a
- * payment could be presented as approvals of any policy file.
+ * Checks that the request id in a policy change was computed from the recorded text of the new policy.
+ * Without this check, a forged log could present the approvals of a payment as approvals of any policy file.
  */
 function problemOfChange(change: AuditEventOf<'approval-policy'>): string | undefined {
   const { request, from = '', nonce } = change;

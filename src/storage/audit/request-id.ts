@@ -1,7 +1,7 @@
 /**
- * Computes the id of a request (docs/security/protocol.md §12). The audit log records every input of the id,
- * but not the messages themselves. Anyone who reads the log can therefore link each approval to the hashes of
- * the approved messages.
+ * Computes the id of a request (docs/security/protocol.md §12). The audit log records every input of the id.
+ * These inputs include the hashes of the messages, but not the messages themselves. Approvers sign the id, so
+ * anyone who reads the log can link each approval to the hashes of the approved messages.
  */
 import { createHash } from 'node:crypto';
 import { toHex } from '../../core/bytes.js';
@@ -19,8 +19,8 @@ export interface RequestIdInputs {
   readonly client?: string | undefined;
   readonly key?: string | undefined;
   /**
-   * Set if any quorum may sign. Names the party that receives the signatures, or is `all`. `quorum` and
-   * `receivers` are then only a proposal, which the id does not cover.
+   * Set if the request allows any quorum to sign. The value is the party that receives the signatures, or
+   * `all`. In such a request, `quorum` and `receivers` are only a proposal, and do not affect the id.
    */
   readonly receiver?: string | undefined;
   readonly quorum?: readonly PartyName[] | undefined;
@@ -28,8 +28,8 @@ export interface RequestIdInputs {
   readonly items?: readonly string[] | undefined;
   readonly noteHash?: string | undefined;
   /**
-   * The hash of the operation's other fields. Only the hash is used, because some of these fields hold a
-   * chain code, which must not appear in a log.
+   * The hash of any further fields that the operation has. The fields themselves must not appear in the audit
+   * log, because some of them hold a key's BIP-32 chain code.
    */
   readonly details?: string | undefined;
 }

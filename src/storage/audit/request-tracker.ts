@@ -1,7 +1,10 @@
 /**
- * Tracks the state of each request through one file of an audit log, and checks the order of its records. A
- * request is made once, is decided once for each proposal, and ends once. Its signing begins at most once,
- * with presignatures that no other request has used. The writer and the verifier both apply these rules.
+ * Tracks the state of each request through one file of an audit log, and checks the order of the request's
+ * records. The writer and the verifier of the log both apply these rules:
+ *
+ * - A request is made once, and ends once.
+ * - This party decides on it once for each proposal. A proposal is a quorum that the initiator suggests.
+ * - Its signing begins at most once, with presignatures that no other request has used.
  */
 
 import type { PartyName } from '../../core/errors.js';
@@ -51,7 +54,9 @@ export function difference(fields: ComparedFields, before: ComparedFields): stri
   return name === undefined ? undefined : `${COMPARED_FIELDS[name]} ${fields[name]}, and not ${before[name]}`;
 }
 
-/** The presignatures that a signing uses, in any format. */
+/**
+ * The presignatures in a `signing` record. The oldest logs have the field `presignature` instead of a list.
+ */
 export const presignaturesOf = ({
   presignatures,
   presignature,
@@ -60,10 +65,10 @@ export const presignaturesOf = ({
 
 /** A request that has not ended. */
 export interface UnfinishedRequest {
-  /** The request, with the latest proposal. */
+  /** The request. Its `quorum` and `receivers` are those of the latest proposal. */
   readonly request: AuditEventOf<'requested' | 'carried'>;
   readonly isApproved: boolean;
-  /** The kind of decider that approved the request at this party. */
+  /** Who approved the request at this party, such as the operator or the approval policy. */
   readonly by?: AuditEventOf<'decided'>['by'] | undefined;
   /** The rule of the approval policy that allowed the request. */
   readonly rule?: string | undefined;
@@ -108,20 +113,24 @@ const OPERATIONS: Readonly<Partial<Record<AuditEvent['event'], string>>> = {
 export class RequestTracker {
   readonly #unfinished = new Map<string, TrackedRequest>();
   /**
-   * Kept separately for each initiator, so that one initiator cannot make this party forget or refuse the
-   * requests of another.
+   * The requests that must never start again, by initiator. Each set has a size limit, beyond which it
+   * forgets ids and refuses all older requests. With one shared set, an initiator that sent many requests
+   * could get the requests of other initiators refused.
    */
   readonly #begun = new Map<PartyName, BegunRequests>();
   readonly #presignatures = new Set<string>();
   #approvalPolicy: AuditEventOf<'approval-policy'> | undefined;
   #settings: AuditEventOf<'settings'> | undefined;
-  /** The invalidated pairwise setups that could not be erased, by id. */
+  /** The pairwise setups that must never be used again, but could not be erased, by id. */
   readonly #void = new Map<string, AuditEventOf<'setup-void'>>();
   #isRunning = false;
   #signatures = 0;
   #undecided = 0;
 
-  /** How many requests have ended with a signature, here or at other receivers. */
+  /**
+   * The number of requests that have ended with a signature, even if only other parties received the
+   * signature.
+   */
   get signatures(): number {
     return this.#signatures;
   }
@@ -151,7 +160,10 @@ export class RequestTracker {
     return this.#approvalPolicy?.request;
   }
 
-  /** Whether this pairwise setup was invalidated by a failed check, and may still be on the disk. */
+  /**
+   * Whether this pairwise setup must never be used again, because a peer failed a security check of the
+   * setup. True only for a setup that could not be erased.
+   */
   isVoid(setup: string): boolean {
     return this.#void.has(setup);
   }
@@ -162,8 +174,8 @@ export class RequestTracker {
   }
 
   /**
-   * Returns the records that start the next file of the log. From them alone, a new tracker gets all the
-   * state that it needs from this file.
+   * Returns the records that start the next file of the log. They repeat all state that is still needed, so a
+   * new tracker does not have to read the earlier files.
    */
   continued(party: PartyName): AuditEvent[] {
     const carried = [...this.#unfinished.values()].flatMap(
@@ -202,9 +214,9 @@ export class RequestTracker {
   }
 
   /**
-   * Returns the reason why `event` must not be written next, if there is one. This is stricter than
-   * {@link problemOf}, which accepts signing after a rejection because logs of early versions may contain
-   * that.
+   * Returns the reason why `event` must not be written next, if there is one. Unlike {@link problemOf}, this
+   * also refuses a signing after an approver's rejection. {@link problemOf} must accept that order, because
+   * logs of early versions may contain it.
    */
   problemOfWriting(event: AuditEvent): string | undefined {
     const decisions = event.event === 'signing' ? this.#unfinished.get(event.id)?.approvals : undefined;
@@ -241,9 +253,9 @@ export class RequestTracker {
     if (event.event === 'decided') return open.isApproved ? `decides on ${id} a second time` : undefined;
     if ((OPERATIONS[event.event] ?? operation) !== operation)
       return `is ${event.event}, and ${id} asks for ${operation}`;
-    // A durable request may have an unknown outcome even without a `signing` record. If the initiator's state
-    // folder was restored from an old image, a peer may report that the initiator already released its
-    // partial signature.
+    // A durable request may have an unknown outcome even without a `signing` record. This happens if the
+    // initiator's state folder was restored from an old copy, which lacks that record. A peer may then report
+    // that the initiator has already released its partial signature.
     if (event.event === 'undecided' && (open.isDurable || open.commitState !== 'uncommitted'))
       return undefined;
     if (event.event === 'committed' && operation === SIGN) return `is committed, and ${id} asks for ${SIGN}`;
@@ -273,8 +285,8 @@ export class RequestTracker {
   }
 
   /**
-   * Updates the state with `event`. This also applies to an invalid event, because a request or presignature
-   * that may have been used must count as used.
+   * Updates the state with `event`, even if the event is invalid. An invalid event may still show that a
+   * request or a presignature was used, and then it must count as used.
    */
   take(event: AuditEvent): void {
     if (event.event === 'opened' || event.event === 'continued') this.#isRunning = true;
@@ -323,8 +335,8 @@ export class RequestTracker {
     } else {
       if (['done', 'signed'].includes(event.event) && open.commitState === 'partial-released')
         this.#signatures += 1;
-      // Requests before format 4, which have no nonce, have no final state: the initiator could always send
-      // them again.
+      // A request without a nonce comes from an older log (before format 4, see record.ts). Such a request
+      // never becomes final here, because the versions that wrote those logs let the initiator send it again.
       const end = open.request.nonce === undefined ? undefined : finalEndOf(event);
       if (end !== undefined) this.#neverAgain(open.request, end);
       this.#unfinished.delete(event.id);
@@ -345,8 +357,8 @@ export class RequestTracker {
   }
 
   /**
-   * Opens a request. A request that has ended may be opened again under the same id, unless {@link begun}
-   * contains it.
+   * Opens a request. A request that has ended may be opened again under the same id, unless it must never
+   * start again (see {@link begun}).
    */
   #open(request: UnfinishedRequest['request']): void {
     if (this.#unfinished.has(request.id) || this.begun(request.from).has(request.id)) return;
@@ -374,11 +386,15 @@ const settingsOf = ({
 type RequestReference = Pick<UnfinishedRequest['request'], 'from' | 'id' | 'made'>;
 
 /**
- * Returns the fields that `event` must repeat unchanged.
+ * Returns the fields of the request that `event` must not contradict.
  *
- * If any quorum may sign, a `proposed` record may name another quorum. A `signing` record may do so too, if
- * the approval policy or the requester approved the request. An approval by an operator, by `"auto"` or by
- * the approval hook is valid for one quorum only.
+ * Normally these include the quorum. But if the request allows any quorum to sign (`receiver` is set), two
+ * events may name a new quorum:
+ *
+ * - `proposed`, always.
+ * - `signing`, if the approval policy or the requester approved the request. All other approvals are valid
+ *   for one quorum only: those by the operator, by the approval hook, and by the setting `"approval":
+ *   "auto"`.
  */
 function bindingFacts({ event }: AuditEvent, { request, facts, by }: TrackedRequest): ComparedFields {
   if (request.receiver === undefined) return facts;

@@ -1,6 +1,10 @@
 /**
  * Verifies audit logs. Checks the hash chain and the order of request records in each file, and then compares
  * files and parties with each other. Needs no passphrase, and works while the daemons are running.
+ *
+ * A party's log may consist of several files. Each later file begins by repeating the state that is still
+ * needed, such as the open requests: it "carries over" that state. record.ts lists the numbered formats of
+ * the log.
  */
 
 import type { PartyName } from '../../core/errors.js';
@@ -20,11 +24,11 @@ import { RequestTracker } from './request-tracker.js';
 export type { LogProblem, MissingRecords } from './log-comparison.js';
 
 /**
- * The number of requests that this party signed after approval by one kind of decider, or by one rule of the
- * approval policy.
+ * The number of requests that this party signed after the same kind of approval, such as by the operator, or
+ * by one rule of the approval policy.
  */
 export interface ApprovalCount {
-  /** The decider. Unknown for a request that was carried over into a file of format 2 or 3. */
+  /** Who approved the requests. Unknown for a request that was carried over into a file of format 2 or 3. */
   readonly by?: AuditEventOf<'decided'>['by'] | undefined;
   readonly rule?: string | undefined;
   /** All rules, if several rules together allowed each request. */
@@ -45,15 +49,22 @@ export interface LogReport {
    * log.
    */
   readonly undecided: number;
-  // The next three fields report claims that only the log itself supports, and that cannot be verified.
+  // The next three fields report what cannot be verified, so that the user can compare it with what they
+  // know. A forged log could make any of these claims.
   readonly approved: readonly ApprovalCount[];
-  /** The hashes of the approval policies that took effect without approvals that prove the change. */
+  /**
+   * The hashes of the approval policies that took effect without proof that approvers approved them. An
+   * example is a policy that the operator installed.
+   */
   readonly installed: readonly string[];
   /** The number of requests in formats 1 to 3, whose ids cannot be recomputed. */
   readonly olderRequests: number;
   /** The last record. Undefined if it cannot be read, or if the file is empty. */
   readonly head?: LogHead | undefined;
-  /** The length of an incomplete last line, which is still being written or whose writer was killed. */
+  /**
+   * The length of an incomplete last line. The daemon is still writing that line, or was killed while writing
+   * it.
+   */
   readonly unfinishedBytes: number;
 }
 
@@ -78,9 +89,12 @@ export interface ApproverChecker {
 }
 
 export interface VerifyLogsOptions {
-  /** Creates a checker for each party's log. If omitted, the approvals of approvers are not verified. */
+  /** Creates a checker for each party's log. If omitted, approvers' decisions are not verified. */
   readonly peopleChecker?: (() => ApproverChecker) | undefined;
-  /** The hashes (hex) of heads that were saved earlier. The logs must contain each of them. */
+  /**
+   * Hashes (hex) that the user saved earlier, each of the record that was then the last one of a log. The
+   * logs must still contain these records. Otherwise they were rewritten or truncated.
+   */
   readonly heads?: readonly string[] | undefined;
   /**
    * For each party, the time (ISO 8601) up to which its records are known to be lost. These records are not
@@ -90,7 +104,9 @@ export interface VerifyLogsOptions {
   readonly signal?: AbortSignal | undefined;
   /** Called with each record as it is read. Trust the records only if the result has no errors. */
   readonly visit?: (record: AuditRecord, party: PartyName, file: string) => void;
-  /** Logs below this size are compared in memory as a whole. */
+  /**
+   * If all files together are smaller than this, they are compared in memory at once (see reading-plan.ts).
+   */
   readonly smallBytes?: number;
 }
 
@@ -159,7 +175,7 @@ export async function verifyLogs(
   };
 }
 
-/** The state in which a file carries a request over from the previous file, and the line of that record. */
+/** A request as this file carries it over from the previous file. `line` is the line number of its record. */
 interface CarriedRequest
   extends Pick<AuditEventOf<'carried'>, 'id' | 'approved' | 'signing' | 'by' | 'rule' | 'rules'> {
   readonly line: number;
@@ -187,23 +203,28 @@ class LogFileVerifier {
   #unfinishedBytes = 0;
   readonly #approved = new Map<string, ApprovalCount>();
   readonly #installed: string[] = [];
-  /** The format of the first record. `#format` is that of the latest record. */
+  /** The format at the start of this file. `#format` is the format of the latest record. */
   #firstFormat: number | undefined;
   #format = 1;
-  /** Whether an approval policy is in force, so that its approvers' signatures can prove a change. */
+  /**
+   * Whether an approval policy is in force. Only then are there known approvers whose signatures can prove a
+   * change of the policy.
+   */
   #hasPolicy = false;
-  /** Whether the approval mode may leave a policy change to the operator. */
+  /**
+   * Whether the daemon's setting `approval` may let the operator accept a policy change without approvers.
+   */
   #mayOperatorDecide = false;
   /**
-   * The approval policy that this file claims to carry over from the previous file. `#carried` has the
-   * requests.
+   * The hash of the approval policy that this file claims to carry over from the previous file. `#carried`
+   * lists the requests that it claims to carry over.
    */
   #carriedPolicy: string | undefined;
   readonly #carried: CarriedRequest[] = [];
 
   constructor(
     private readonly file: string,
-    /** The expected heads that have not been found in any log so far. */
+    /** The hashes from the option `heads` that have not been found in any log so far. */
     private readonly unseen: Set<string>,
     private readonly agreement: LogComparison | undefined,
     private readonly policies: PolicyHistory,
@@ -237,8 +258,8 @@ class LogFileVerifier {
     const problem = this.#requests.problemOf(record);
     if (isInPlace && problem === undefined) this.#note(line, record);
     this.#requests.take(record);
-    // A record that breaks the chain has already been reported as one error. Do not report its consequences
-    // as well.
+    // If the record breaks the hash chain, that error has already been reported. Do not also report that the
+    // record is out of order, which is only a consequence.
     if (isInPlace) this.#add(line, problem);
     const { party } = this.chain;
     if (party === undefined || problem !== undefined) return;
@@ -303,8 +324,8 @@ class LogFileVerifier {
   }
 
   /**
-   * Checks the state that this file carried over against `earlier`, the file that it continues. Returns false
-   * if that file is missing.
+   * Checks that the state which this file carried over matches the end of `earlier`, the previous file.
+   * Returns false if this file continues another file, but `earlier` is undefined.
    */
   follows(earlier: LogFileVerifier | undefined): boolean {
     if (this.before !== undefined && earlier === undefined) return false;
@@ -318,8 +339,8 @@ class LogFileVerifier {
       const isSame = open?.isApproved === approved && (open.commitState === 'partial-released') === signing;
       const isSameDecider =
         JSON.stringify([by, rule, rules]) === JSON.stringify([open?.by, open?.rule, open?.rules]);
-      // Compare the decider only for requests with a nonce, because formats 2 and 3 do not carry the decider
-      // over.
+      // Compare who approved the request only if the request has a nonce. Requests without a nonce come from
+      // formats 2 and 3, which do not carry that information over.
       if (!isSame || (open.request.nonce !== undefined && !isSameDecider))
         this.#add(line, `takes over ${id} in a state in which no earlier file has left it`);
     }

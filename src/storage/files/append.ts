@@ -1,7 +1,7 @@
 /**
- * Append-only files. They are read line by line, so they can be of any size. One sync makes everything
- * durable that was appended before it. After a failure, nothing more can be appended until the file is opened
- * again and its end is checked.
+ * Append-only files. They are read line by line, so they can be of any size. Appended data is queued in
+ * memory, and a sync writes all queued data to the disk. After a failed write, nothing more can be appended:
+ * the caller must open the file again, and check whether the file ends with a partial write.
  */
 
 import * as fs from 'node:fs';
@@ -125,9 +125,9 @@ const HINT = 'free up disk space, check that this user may write there, and star
 const nextOf = (path: string): string => `${path}.next`;
 
 /**
- * Cleans up after a process that died during {@link AppendOnlyFile.replace}. Nothing has been appended to the
- * new file yet, so it can be removed if the old file is still in place. Otherwise the new file is moved into
- * place.
+ * Cleans up after a process that died during {@link AppendOnlyFile.replace}. If the old file is still at
+ * `path`, removes the new file. That loses nothing, because nothing has been appended to the new file yet. If
+ * the old file was already renamed, moves the new file to `path`.
  */
 function recoverInterruptedReplace(path: string): void {
   const next = nextOf(path);
@@ -149,7 +149,7 @@ export class AppendOnlyFile implements Disposable {
   #failed = false;
   /** Called before each write. If it throws, the write has failed. */
   beforeWrite: () => void = () => {};
-  /** The running {@link syncInBackground}, which needs the open file. */
+  /** The sync that {@link syncInBackground} is waiting for. The file must stay open until that sync ends. */
   #syncing: Promise<void> | undefined;
 
   private constructor(
@@ -216,9 +216,9 @@ export class AppendOnlyFile implements Disposable {
   }
 
   /**
-   * Like {@link sync}, but does not block the process, and rejects instead of throwing. Covers the data
-   * appended so far, and writes nothing until `first` has resolved. Do not call it again until the returned
-   * promise has settled.
+   * Like {@link sync}, but does not block the process, and rejects instead of throwing. Waits for the promise
+   * `first`, and then writes the data that was appended before this call. Do not call it again until the
+   * returned promise has settled.
    */
   async syncInBackground(first?: Promise<void>): Promise<void> {
     const waiting = this.#waiting;
@@ -226,7 +226,7 @@ export class AppendOnlyFile implements Disposable {
     if (first !== undefined) await first;
     const handle = this.#checkUsable();
     // Stop if there is nothing to write, or if another call wrote and synced everything while this one
-    // waited.
+    // waited. Every write replaces the array `#waiting`.
     if (count === 0 || waiting !== this.#waiting) return;
     this.#change(() => {}, count);
     this.#syncing = syncData(handle);
@@ -272,8 +272,8 @@ export class AppendOnlyFile implements Disposable {
   }
 
   /**
-   * Writes the queued data, or only its first `count` pieces, and then calls `change`. Any error marks the
-   * file as failed.
+   * Writes the queued data, or only its first `count` pieces, and then calls `change`. After any error, the
+   * file refuses all further writes.
    */
   #change(change: (handle: number) => void, count = this.#waiting.length): void {
     const handle = this.#checkUsable();

@@ -1,6 +1,6 @@
 /**
- * Reads large text files in blocks, from either end, while another process may be appending to them. No
- * function in this file syncs.
+ * Reads large text files in blocks, from either end, while another process may be appending to them. Can also
+ * append lines, but never syncs them to the disk.
  */
 import * as fs from 'node:fs';
 import { MpcError } from '../../core/errors.js';
@@ -50,6 +50,8 @@ export class BlockFile implements Disposable {
   *forwards(start: number): Generator<Buffer> {
     for (let [at, length] = [start, BLOCK_BYTES]; at < this.size; ) {
       const block = this.read(at, length);
+      // Cut after the last LF. If there is none, read again with twice the length (`end` is 0), unless the
+      // block already has the maximum size.
       const end = block.lastIndexOf(LF) + 1 || (block.length >= MAX_BLOCK_BYTES ? block.length : 0);
       if (end === 0 && block.length < length) return;
       if (end > 0) yield block.subarray(0, end);
@@ -60,8 +62,10 @@ export class BlockFile implements Disposable {
 
   /**
    * Yields blocks of complete lines, starting with the last block. Converts each CR to LF. Also removes zero
-   * bytes, for two reasons: a power failure can leave them in a file, and ASCII text that was saved as UTF-16
-   * becomes plain ASCII without them.
+   * bytes, for two reasons:
+   *
+   * - A power failure can leave zero bytes in a file.
+   * - If an editor saved ASCII text as UTF-16, removing the zero bytes turns it back into ASCII.
    */
   *backwards(): Generator<Buffer> {
     for (let [end, length] = [this.size, BLOCK_BYTES]; end > 0; ) {

@@ -1,4 +1,7 @@
-/** Checks the content of a JSON state file before it is written, so that the next start can read it. */
+/**
+ * Checks the content of a JSON file in the state folder before it is written. This ensures that the daemon
+ * can read the file when it next starts.
+ */
 import type { z } from 'zod';
 import { compiled } from '../../core/codec.js';
 import { invariant, MpcError } from '../../core/errors.js';

@@ -1,8 +1,8 @@
 /**
  * This folder holds the file system helpers that the stores and commands share. This file reads and writes
  * whole files. private.ts checks owners and permissions, append.ts handles append-only files, and blocks.ts
- * reads large files. folder.ts and growing-folder.ts are the folder interfaces of the key store and of the
- * journal.
+ * reads large files. folder.ts gives the key store access to its files, and growing-folder.ts does the same
+ * for the journal (the store for a daemon's other state).
  *
  * A file is written under a temporary name, synced, and then renamed, so that a crash or a full disk never
  * leaves half a file. Other users can never read a secret file.
@@ -95,7 +95,9 @@ export interface ReadFailure {
   readonly hint?: string;
 }
 
-/** The maximum size of a file that ecdsa-mpc wrote or is configured with. Real files are far smaller. */
+/**
+ * The maximum size of a configuration file, or of a file that ecdsa-mpc wrote. Real files are far smaller.
+ */
 export const MAX_FILE_BYTES = 1024 * 1024;
 
 /** The maximum size of a file to sign. */
@@ -104,8 +106,8 @@ export const MAX_MESSAGE_BYTES = 256 * 1024 * 1024;
 export const READ_HINT = 'check the name and the permissions of the file';
 
 /**
- * Reads a file of at most `maxBytes`. Throws `FILE`, or the given code, if it cannot be read. Leaves no other
- * copy of the bytes in memory, so that the caller can wipe a secret.
+ * Reads a file of at most `maxBytes`. Throws `FILE`, or the given code, if it cannot be read. The result is
+ * the only copy of the bytes in memory, so the caller can wipe a secret completely.
  */
 export const readBytes = (
   path: string,
@@ -180,7 +182,10 @@ export function exists(path: string): boolean {
   }
 }
 
-/** Syncs the folder at `path`, which makes it durable that files were created, renamed or removed in it. */
+/**
+ * Syncs the folder at `path`. Afterwards, a power failure cannot undo the creation, renaming or removal of
+ * files in that folder.
+ */
 export function syncFolder(path: string): void {
   const handle = fs.openSync(path, 'r');
   try {
@@ -224,9 +229,9 @@ export function writeTemporary(path: string, contents: string | Uint8Array, mode
 }
 
 /**
- * If this process runs as root, returns the stats whose owner a new file at `path` must get: those of the
- * file that it replaces, or else of the folder. A command run with sudo then leaves no file that the daemon's
- * user cannot read.
+ * If this process runs as root, determines who must own a new file at `path`. Returns the stats of the file
+ * that will be replaced, or of the folder if there is no such file. Otherwise a command that is run with sudo
+ * would leave a file of root, which the daemon's user cannot read.
  */
 function ownerFor(path: string): fs.Stats | undefined {
   if (process.getuid?.() !== 0) return undefined;
@@ -307,8 +312,8 @@ export const moveInPlace = (from: string, path: string, kept?: string): string |
   });
 
 /**
- * If a file exists at `path`, also makes it available as `kept`. Uses a hard link, or a copy if the file
- * system has no hard links.
+ * If a file exists at `path`, gives it the second name `kept`. Uses a hard link, or a copy if the file system
+ * has no hard links.
  */
 function preserveOldFile(path: string, kept: string | undefined): string | undefined {
   if (kept === undefined || !exists(path)) return undefined;
@@ -369,12 +374,12 @@ export function folderIdentity(folder: string): string {
 }
 
 /**
- * Resolves when the file system of `folder` responds, even with an error. A hanging mount blocks only a
- * worker thread.
+ * Resolves when the file system of `folder` responds, even with an error. The call is asynchronous, so a
+ * hanging mount blocks only a worker thread and not the whole process.
  */
 export const reachFolder = (folder: string): Promise<unknown> => fs.promises.statfs(folder).catch(() => {});
 
-/** Resolves when a sync of `folder` has completed or failed. */
+/** Checks that the disk does not hang: resolves when a sync of `folder` has completed or failed. */
 export const probeDisk = (folder: string): Promise<unknown> =>
   new Promise((resolve) =>
     fs.open(folder, 'r', (error, handle) =>
@@ -398,6 +403,7 @@ export const makeFolder = (path: string): void =>
   withFile(path, WRITE_HINT, () => {
     const first = fs.mkdirSync(path, { recursive: true, mode: 0o700 });
     if (first === undefined) return;
+    // Sync the parent of each new folder. `first` is the outermost folder that was created.
     for (let made = resolve(path); made.length >= first.length; made = dirname(made))
       syncFolder(dirname(made));
   });

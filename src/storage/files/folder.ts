@@ -1,6 +1,6 @@
 /**
- * The folder in which the key store keeps its secret files. It is on the disk, or in memory for keys that are
- * never stored.
+ * The folder in which the key store keeps its secret files. There are two implementations: one on the disk,
+ * and one in memory for throwaway keys.
  */
 import { join } from 'node:path';
 import { exists, listFolder, putInPlace, removeFile, SECRET, syncFolder, withFile } from './files.js';
@@ -22,7 +22,7 @@ export interface SecretFolder {
   /** Overwrites a file, if there is one, and removes it. */
   erase(name: string): void;
   remove(name: string): void;
-  /** Syncs the folder, so that files which another process has renamed into place are durable. */
+  /** Syncs the folder. This makes files durable that another process renamed into place but did not sync. */
   sync(): void;
 }
 

@@ -1,4 +1,7 @@
-/** The folder in which the journal keeps its files. These files grow by appending, and are read in pieces. */
+/**
+ * Access to the files of the journal, the daemon's encrypted key-value store (storage/journal). These files
+ * grow by appending, and are read in pieces.
+ */
 import * as fs from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -105,8 +108,8 @@ function readPiece(handle: number, offset: number, length: number): Uint8Array {
 }
 
 /**
- * Writes and syncs a temporary file. If the process is killed, the file is erased when the key store is next
- * opened.
+ * Writes and syncs a temporary file. If a killed process leaves the file behind, the key store erases it when
+ * it next opens the same folder.
  */
 async function stage(
   folder: string,

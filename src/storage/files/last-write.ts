@@ -1,10 +1,10 @@
 /**
- * The file `last-write` marks where the last write to the audit log began. It holds the hash of the record
- * before that write. A power failure can leave zero bytes only after that record, which distinguishes a torn
- * write from other damage.
+ * The file `last-write` marks where the last write to the audit log began. It holds the hash of the last
+ * record before that write. A power failure can leave zero bytes in the log, but only after that record. Zero
+ * bytes before it therefore prove that something else has damaged the log.
  *
- * The file is overwritten in place and is usually not synced. It may therefore name an earlier record, but
- * never a later one.
+ * The file is overwritten in place and is usually not synced. After a power failure it may therefore name an
+ * earlier record than it should, but never a later one.
  */
 import * as fs from 'node:fs';
 import { join } from 'node:path';
@@ -30,7 +30,10 @@ export class LastWrite implements Disposable {
     return /^ecdsa-mpc last-write 1\n([0-9a-f]{64})\n/.exec(text)?.[1];
   }
 
-  /** Records that a write begins after the durable record with this hash. Throws `FILE` on failure. */
+  /**
+   * Notes that a write is about to begin. `hash` identifies the last record that is known to be on the disk.
+   * Throws `FILE` on failure.
+   */
   note(hash: string, sync = false): void {
     const text = `ecdsa-mpc last-write 1\n${hash}\n`;
     withFile(this.#path, WRITE_HINT, () => {

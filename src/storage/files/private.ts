@@ -1,7 +1,7 @@
 /**
  * Protects files and folders that hold a user's secrets. A secret file is read only if no other user can read
- * it, never through a symbolic link, and never beyond its expected size. Erasing overwrites the file, as far
- * as software can do that.
+ * it. It is never read through a symbolic link, or beyond its expected size. Erasing overwrites the file, as
+ * far as software can do that.
  */
 import * as fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -18,7 +18,8 @@ import {
   withFile,
 } from './files.js';
 
-// Permission bits of group and others. Windows has no such modes.
+// Masks for the permission bits of the group and of other users. They are 0 on Windows, which has no such
+// bits.
 const ANY = process.platform === 'win32' ? 0 : 0o077;
 const WRITE = process.platform === 'win32' ? 0 : 0o022;
 const GROUP_READ = 0o040;
@@ -28,22 +29,23 @@ const GROUP_READ = 0o040;
 const STICKY = 0o1000;
 
 /**
- * Whether anyone but the owner may read or write the file, given by path or descriptor. A file owned by root
- * may be readable by its group, because Kubernetes mounts secrets that way for non-root processes, which
- * cannot change the mode.
+ * Whether anyone but the owner may read or write the file, given by path or descriptor.
+ *
+ * There is one exception: if root owns the file and this process is not root, the file's group may read it.
+ * Kubernetes mounts secrets that way, and the process cannot change the mode.
  */
 export function isOpenToOthers(file: string | number): boolean {
   const { mode, uid } = typeof file === 'number' ? fs.fstatSync(file) : fs.statSync(file);
   return (mode & (isProvidedByRoot(uid) ? ANY & ~GROUP_READ : ANY)) !== 0;
 }
 
-/** Whether a file with the owner `uid` was provided by root for this non-root process. */
+/** Whether the file's owner `uid` is root, while this process is not root. */
 const isProvidedByRoot = (uid: number): boolean => uid === 0 && process.getuid?.() !== 0;
 
 /**
  * Whether `folder` is a Kubernetes Secret or ConfigMap volume. Such a folder belongs to root, and its files
- * are reached through the symbolic link `..data`, which also belongs to root. The folder's mode lets everyone
- * write.
+ * are reached through the symbolic link `..data`, which also belongs to root. These volumes need special
+ * treatment, because their mode lets everyone write although they are mounted read-only.
  */
 function isKubernetesVolume(folder: string): boolean {
   if (fs.statSync(folder).uid !== 0 || !exists(join(folder, '..data'))) return false;
@@ -68,8 +70,8 @@ export const permissionsHint = (path: string): string =>
     : `run: chmod 600 ${displayPath(path)}`;
 
 /**
- * Returns the hint for a file that belongs to another user. Root is not advised to take the file over,
- * because that user's daemon could then not read it.
+ * Returns the hint for a file that belongs to another user. If this process is root, the hint does not
+ * suggest `chown`, because the owner's daemon could then not read the file.
  */
 function ownerHint(shown: string, owner: number, user: number): string {
   const asOwner = `run the command as that user: sudo -u '#${owner}' ecdsa-mpc …`;
@@ -174,8 +176,8 @@ export function checkSharedFolder(path: string): void {
 }
 
 /**
- * Lets the members of a group use the socket at `path`. `group` is its name in /etc/group, or its number.
- * Throws `FILE`.
+ * Lets the members of a group use the socket at `path`. `group` is the group's name in /etc/group, or its
+ * number. Throws `FILE` on failure.
  */
 export function shareWithGroup(path: string, group: string): void {
   const groups = readText('/etc/group').split('\n');
@@ -208,8 +210,8 @@ export function socketAt(path: string, hint: string): SocketFile | undefined {
 }
 
 /**
- * Removes the socket at `path`. Throws `FILE` when another process has taken the name, or it cannot be
- * removed.
+ * Removes the socket at `path`. Throws `FILE` if another process has meanwhile created its own socket there,
+ * or if the removal fails.
  */
 export function removeSocket(path: string, socket: SocketFile, hint: string): void {
   const now = socketAt(path, hint);
@@ -244,18 +246,22 @@ export function readPrivate(path: string, maxBytes: number, hint: string): Uint8
 }
 
 /**
- * Overwrites the file at `path`, if there is one, and removes it. Throws `FILE` when it cannot.
+ * Overwrites the file at `path`, if there is one, and removes it. Throws `FILE` on failure.
  *
- * This destroys the old bytes only where a file system writes in place on a magnetic disk. They survive for
- * an unknown time on flash (SSDs, cards), on file systems that copy on write (btrfs, ZFS, APFS), in data
- * journals, and in snapshots and backups of the disk. There only the encryption of the file protects them.
+ * This destroys the old bytes only if the file system writes in place on a magnetic disk. In the following
+ * places, the old bytes survive for an unknown time, and only the encryption of the file protects them:
+ *
+ * - on flash storage (SSDs, cards)
+ * - on copy-on-write file systems (btrfs, ZFS, APFS)
+ * - in the data journal of a file system
+ * - in snapshots and backups of the disk
  */
 export const eraseFile = (path: string): void =>
   withFile(path, 'see that this user may write and delete there', () => {
     const stats = fs.lstatSync(path, { throwIfNoEntry: false });
     if (stats === undefined) return;
-    // Do not overwrite a symbolic link or a file with other hard links, because that would destroy the
-    // content under another name.
+    // Do not overwrite a symbolic link or a file with other hard links. The same content is then also
+    // reachable under another name, where it must stay intact.
     if (stats.isFile() && stats.nlink === 1) overwrite(path, stats.size);
     fs.unlinkSync(path);
     syncFolder(dirname(path));

@@ -1,6 +1,7 @@
 /**
- * An external merge sort, for more lines than fit into memory. Sorted runs go to a temporary file that is
- * unlinked at once, so that a crash does not leave it behind.
+ * An external merge sort, for more lines than fit into memory. Whenever enough lines have been added, they
+ * are sorted and written to a temporary file as one "run". The file is unlinked as soon as it is open, so
+ * that a crash does not leave it behind.
  */
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -8,8 +8,8 @@ import type { ResourceUsage } from '../../core/usage.js';
 const WAIT_MILLIS = 2_000;
 
 /**
- * The running measurement of each folder. Callers share it, so that a hanging mount blocks only one worker
- * thread.
+ * The measurement that is in progress for each folder. Concurrent callers wait for the same measurement.
+ * Otherwise, if a mount hangs, each call would block another worker thread.
  */
 const running = new Map<string, Promise<Record<string, ResourceUsage>>>();
 

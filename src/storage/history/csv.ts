@@ -1,6 +1,7 @@
 /**
- * Formats the history as CSV (RFC 4180), with a row for each message or inner call. Cells are escaped so that
- * a spreadsheet neither runs them as formulas nor rounds them.
+ * Formats the history of ended requests as CSV (RFC 4180). Each message of a request gets one row. If a
+ * message contains inner calls, such as the payments of a batch, each call gets a row instead. Cells are
+ * escaped so that a spreadsheet neither runs them as formulas nor rounds them.
  */
 import { withLetters } from '../../core/untrusted.js';
 import { statesText } from './describe-message.js';
@@ -22,13 +23,17 @@ interface CsvRow {
 }
 
 /**
- * Matches the start of a formula, also in full-width characters. It also matches a leading apostrophe, which
- * then gets a second one. A tool that reads the file can therefore always remove one leading apostrophe.
+ * Matches text that a spreadsheet would run as a formula, including the full-width forms of `=`, `+`, `-` and
+ * `@`. Such text is escaped with a leading apostrophe.
+ *
+ * Text that already begins with an apostrophe matches too, and gets a second one. A tool that reads the file
+ * can therefore always undo the escaping by removing one leading apostrophe.
  */
 const FORMULA = /^[\t\r\n']|^\s*[=+\-@＝＋－＠]/;
 /**
- * Matches the start of a formula inside a text. A spreadsheet that expects semicolons or tabs as separators
- * ignores the quotes, and would start a new cell there.
+ * Matches the start of a formula after a semicolon, tab or line break inside a text. A spreadsheet that
+ * expects semicolons or tabs as separators ignores the quotes around the cell. It would start a new cell at
+ * that position, and run the formula.
  */
 const INNER_FORMULA = /(?<=[;\t\r\n])(?='|[ "]*[=+\-@＝＋－＠])/g;
 /** Matches text that a spreadsheet would convert to a number, date, time or boolean. */
@@ -76,10 +81,12 @@ const approversWho =
     textCell(people.filter(({ decision }) => decision === wanted).map(({ person }) => person));
 
 /**
- * Returns the signatures to show in a row. A Bitcoin message may have several signatures. If the signatures
- * therefore cannot be matched to messages, the first row shows all of them.
+ * Returns the signatures to show in a row. Normally each message has one signature. But a Bitcoin message may
+ * have several, and the signatures then cannot be matched to messages. In that case the first row shows all
+ * of them.
  */
 function signaturesOf({ entry: { signatures = [], messages = [] }, at, call }: CsvRow): readonly string[] {
+  // `call` is an index, so the row of the first inner call (0) still shows the signatures.
   if (call) return [];
   if (signatures.length === messages.length) return signatures.slice(at, at + 1);
   return at === 0 ? signatures : [];

@@ -1,21 +1,22 @@
-/** Describes the recorded decoded fields of a message in words, for the command line and the console. */
+/**
+ * Describes a message in words, from the decoded fields that the history stores for it. The command line and
+ * the console show these descriptions.
+ */
 import { printable } from '../../core/untrusted.js';
 import type { StoredHistoryEntry } from './entry.js';
 
 export type RecordedMessage = NonNullable<StoredHistoryEntry['messages']>[number];
 export type RecordedDecodedFields = NonNullable<RecordedMessage['facts']>;
 
-/**
- * The maximum number of messages per request, calls per message, and recipients per call that a listing
- * shows.
- */
+/** A listing shows at most this many messages of a request, calls of a message, and recipients of a call. */
 export const MAX_LISTED_PARTS = 3;
 
 const valueText = (value: unknown): string => (Array.isArray(value) ? value.join(', ') : String(value));
 
 /**
- * Whether the amount means "unlimited": 2^256 − 1, or for an allowance also 2^160 − 1, the maximum of
- * Permit2. The decimal point is ignored, because its position depends on the token.
+ * Whether the amount means "unlimited". That is 2^256 − 1 in the token's smallest unit. For a token
+ * allowance, 2^160 − 1 counts too, which is the maximum in the Permit2 contract. The decimal point is
+ * ignored, because its position depends on the token.
  */
 function isUnlimitedAmount({ amount, function: action }: RecordedDecodedFields): boolean {
   const digits = String(amount).replace('.', '').replace(/^0+/, '');
@@ -42,15 +43,16 @@ export const payeesOf = ({ to }: RecordedDecodedFields = {}): string[] =>
   Array.isArray(to) ? to.map(String) : [];
 
 /**
- * Returns the first {@link MAX_LISTED_PARTS} elements of `all`, after moving those that the user searched for
- * to the front.
+ * Returns the first {@link MAX_LISTED_PARTS} elements of `all`. Elements for which `isWanted` is true come
+ * first, so that the user sees what they searched for.
  */
 export const firstOf = <T>(all: readonly T[], isWanted: (each: T) => boolean): T[] =>
   all.toSorted((one, other) => Number(isWanted(other)) - Number(isWanted(one))).slice(0, MAX_LISTED_PARTS);
 
 /**
- * Describes what a message or inner call does. Returns undefined unless it pays someone or calls a contract.
- * `payee` is the recipient that the user searched for, which is listed first.
+ * Describes what a message, or a contract call inside a message, does. Returns undefined unless it pays
+ * someone or calls a contract. `payee` is the recipient that the user searched for. That recipient is listed
+ * first.
  */
 export function actionText(
   facts: RecordedDecodedFields,

@@ -1,7 +1,8 @@
 /**
  * This folder builds, stores and searches the history: a list of ended requests that is derived from the
- * audit log. This file defines a line of the history, which is ASCII JSON and holds all that a party knows
- * about one ended request.
+ * audit log. This file defines the two kinds of line in the history, both in ASCII JSON. A request line holds
+ * all that a party knows about one ended request. An update line holds a later state of the Ethereum
+ * transaction that was sent for a request.
  *
  * line-builder.ts and from-logs.ts derive lines from audit records, and months.ts handles the monthly files.
  * filter.ts and search.ts find entries, merged-history.ts merges the logs of several parties, and csv.ts
@@ -18,7 +19,8 @@ import { MAX_BLOCK_BYTES } from '../files/blocks.js';
 
 export const HISTORY_VERSION = 2;
 /**
- * The version of a request's line. It is still 1, because version 2 of the history only added update lines.
+ * The version in a request line. It is below {@link HISTORY_VERSION}, because version 2 only added update
+ * lines and left request lines unchanged.
  */
 export const LINE_VERSION = 1;
 
@@ -43,8 +45,8 @@ export const entrySchema = z.strictObject({
   key: text,
   keyName: text,
   /**
-   * The id of the batch operation whose approval covered the request. `people` then lists the approvers who
-   * decided on that batch operation.
+   * Set if the request is part of a batch operation on many keys, which is approved as a whole. This is the
+   * id of the batch operation. `people` then lists the approvers who decided on the batch operation.
    */
   lot: text,
   state: z.enum(END_STATES),
@@ -55,7 +57,10 @@ export const entrySchema = z.strictObject({
   receivers: texts,
   /** Set if other parties completed the request without this party. */
   unneeded: flag,
-  /** The decider at this party, as in the audit log. `rule` is the rule that applied. */
+  /**
+   * Who decided at this party (see `decider` in audit/fields.ts). `rule` is the rule of the approval policy
+   * that applied.
+   */
   by: text,
   rule: text,
   /** All rules, if several rules together allowed the request. */
@@ -82,11 +87,11 @@ export const entrySchema = z.strictObject({
     )
     .optional(),
   /**
-   * Set if the audit log lacks decoded fields of the messages, because it records none or because not all of
-   * them fit.
+   * Set if the audit log lacks decoded fields of the messages. Either the daemon's settings do not record
+   * them, or they did not all fit into the audit record.
    */
   lacksFacts: flag,
-  /** The DER or Schnorr signatures, in hex. Only receivers have them. */
+  /** The DER or Schnorr signatures, in hex. Only the parties in `receivers` have them. */
   signatures: texts,
   /**
    * The state of the transaction that this party sent. It is stored in update lines, not in the request's
@@ -104,11 +109,14 @@ export const lineSchema = z.strictObject({
    * parsing the line.
    */
   payees: texts,
-  /** Set if only call arguments were omitted from the audit record, so that `payees` is complete. */
+  /**
+   * Set if `payees` is complete despite `lacksFacts`, because the audit record omitted only the arguments of
+   * contract calls.
+   */
   hasAllPayees: flag,
   /**
-   * Set if this line replaces earlier lines with the same id, because the request had already ended here and
-   * was sent again.
+   * Set if this line replaces earlier lines with the same id. That happens if a request ends at this party,
+   * is sent again by its initiator, and ends a second time.
    */
   replacesEarlier: flag,
   /** The audit record that ended the request: its number, and the first digits of its hash. */
@@ -140,7 +148,10 @@ export const LINE_START = `{"version":${LINE_VERSION},"time":"`;
 
 export const textOf = (line: AnyHistoryLine): string => `${asciiJson(line)}\n`;
 
-/** Serializes a line. Returns undefined if the result would be treated as damaged when it is read. */
+/**
+ * Serializes a line. Returns undefined if the line is too long or invalid, so that a reader would treat it as
+ * damaged.
+ */
 export function checkedTextOf(line: AnyHistoryLine): string | undefined {
   const text = textOf(line);
   return text.length < MAX_BLOCK_BYTES && compiled(anyLineSchema).safeParse(line).success ? text : undefined;

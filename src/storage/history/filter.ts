@@ -11,8 +11,8 @@ export const filterSchema = z.strictObject({
   /** The id of a request, or its first digits. */
   id: given,
   /**
-   * The limits of the period: a month, a day, a time, or a duration before the present. Both are inclusive,
-   * so `until` with a day includes that whole day.
+   * The start and the end of the period. Each is a month, a day, a time, or a duration before the present,
+   * such as `7d`. Both are inclusive: if `until` is a day, that whole day is included.
    */
   since: given,
   until: given,
@@ -52,6 +52,7 @@ function millisOf(text: string, limit: 'since' | 'until', now: Date): number {
   // Check that the date survives a round trip, because `Date` accepts 30 February as a day in March.
   if (new Date(`${first}Z`).toJSON() !== `${first}Z`) return Number.NaN;
   const last = new Date(`${start}${LAST.slice(start.length)}Z`);
+  // The text is a month (`YYYY-MM`). Day 0 of the next month is the last day of this one.
   if (start.length === 7) last.setUTCMonth(last.getUTCMonth() + 1, 0);
   const local = limit === 'since' ? first : last.toISOString().slice(0, -1);
   return Date.parse(local + (/^[+-]/.test(zone) ? zone : 'Z'));

@@ -1,7 +1,8 @@
 /**
- * Reads the audit log to find the requests that ended after the newest line of the history. Because reading
- * always resumes at that line, a crash neither loses nor duplicates a line. The hash chain is not checked
- * here; `audit verify` does that.
+ * Brings the history of ended requests up to date from the audit log. Each history line names the audit
+ * record that produced it. The record of the newest line is the "mark", and reading always resumes after the
+ * mark. A crash therefore neither loses nor duplicates a line. The hash chain is not checked here; `audit
+ * verify` does that.
  */
 import { join } from 'node:path';
 import { jsonOf } from '../../core/json.js';
@@ -72,8 +73,8 @@ function* newestFirst(folder: string): Generator<LogFile> {
 }
 
 /**
- * Whether a request ends after the mark's record in this file. Returns undefined if the file does not contain
- * that record.
+ * Whether this file has a record after the mark that produces a history line. Returns undefined if the file
+ * does not contain the mark's record.
  */
 function endsAfter({ record: [, hash] }: ResumeMark, file: BlockFile): boolean | undefined {
   let hasEnd = false;
@@ -96,8 +97,9 @@ function* filesAfter(
       continue;
     }
     const hasEnd = endsAfter(mark, log.file);
-    // If the file lacks the mark's record, also compare times. A log that was started afresh or restored from
-    // an old image has different records under the same numbers.
+    // If the file lacks the mark's record, a record with a later time also counts as new. The log may have
+    // been started afresh or restored from an old copy, and then its new records can have lower numbers than
+    // the mark.
     const isNew: IsNew = ({ n, time }) => n > mark.record[0] || (hasEnd === undefined && time > mark.time);
     const isLast = hasEnd !== undefined || !isNew(log.first);
     yield { ...log, isNew, hasEnd: hasEnd ?? true };
@@ -109,7 +111,7 @@ function lineOf(ends: HistoryLineBuilder, record: AuditRecord): NewHistoryLine |
   try {
     return record.event === 'transaction' ? updateOf(record) : ends.take(record);
   } catch {
-    // Skip the record: it was not validated, and an archived file may be damaged.
+    // Skip a malformed record. Records are not validated here, and an archived file may be damaged.
     return undefined;
   }
 }
@@ -145,7 +147,7 @@ interface ReadPosition {
   readonly isNew: IsNew;
 }
 
-/** Follows the audit log of a running daemon, starting after a mark. */
+/** Follows the audit log of a running daemon as it grows, starting after the mark. */
 export class LogFollower {
   readonly #folder: string;
   readonly #ends: HistoryLineBuilder;
@@ -168,8 +170,8 @@ export class LogFollower {
   }
 
   /**
-   * Yields the next lines, oldest first, as one list for each block. Stops after the record with the number
-   * `last` in `audit.log`. Throws `FILE` if a file cannot be read.
+   * Yields the next history lines, oldest first, as one list for each block that is read from a file. In
+   * `audit.log`, stops after the record whose number is `last`. Throws `FILE` if a file cannot be read.
    */
   *read(last: number): Generator<readonly NewHistoryLine[]> {
     using file = new BlockFile(join(this.#folder, AUDIT_FILE));

@@ -1,4 +1,7 @@
-/** Converts the records of an audit log, in any format, into lines of the history. */
+/**
+ * Converts the records of an audit log into lines of the history, which has one line for each ended request.
+ * Accepts the records of all versions.
+ */
 
 import { unpackCalls } from '../audit/facts.js';
 import { clampedDate } from '../audit/fields.js';
@@ -42,13 +45,16 @@ export type KeyNames = (key: string) => string | undefined;
 export const ENDING =
   /"event":"(?:done|signed|refreshed|generated|failed|undecided|rejection|transaction)"|"decision":"rejected"/;
 
-/** How many ended requests are remembered by id, and how many with all their data. */
+/**
+ * The number of ended requests whose ids are remembered. {@link REMEMBERED_WHOLE} is the number whose data is
+ * remembered too.
+ */
 const REMEMBERED = 50_000;
 const REMEMBERED_WHOLE = 1_000;
 
 /**
- * Shortens an id to a number, which takes less memory. Uses digits from both ends, because ids of format 1
- * may have the same prefix.
+ * Shortens an id to a number, which takes less memory. Uses digits from both ends, because the ids in the
+ * oldest logs (format 1) may have the same prefix.
  */
 const shortId = (id: string): number => Number.parseInt(id.slice(0, 6) + id.slice(-7), 16);
 
@@ -74,16 +80,22 @@ class RecentMap<V> {
 export class HistoryLineBuilder {
   readonly #nameOf: KeyNames;
   readonly #open = new Map<string, EntryDraft>();
-  /** For each ended request, whether a late rejection by an approver would still change its final state. */
+  /**
+   * For each ended request, whether an approver's rejection that arrives later must still produce a new line.
+   * False if the request may have been signed, or if an approver has already rejected it.
+   */
   readonly #mayBeRejected = new RecentMap<boolean>(REMEMBERED / 2);
   /**
-   * The requests that ended here without a result. They are kept because an initiator may send them again.
+   * The requests that failed or were rejected here. Their data is kept because the initiator may send them
+   * again.
    */
   readonly #failed = new RecentMap<EntryDraft>(REMEMBERED_WHOLE / 2);
 
-  /** The names of new keys, by key id. The records of their requests may not contain the name. */
+  /**
+   * The names of new keys, by key id. The records of the request that creates a key may not contain its name.
+   */
   readonly #newKeys = new RecentMap<string | undefined>(REMEMBERED_WHOLE);
-  /** Whether the log's current settings record decoded fields. */
+  /** Whether the daemon was set to record decoded fields at the current position in the log. */
   #recordsFacts = false;
 
   constructor(nameOf: KeyNames = () => undefined) {
@@ -145,8 +157,9 @@ export class HistoryLineBuilder {
   }
 
   /**
-   * Adds the approver and the id of a freeze to the request that lifts it. The request's own record
-   * identifies the freeze only by a hash, so these come from the `unfreeze` record.
+   * Completes a request that lifts a freeze: adds the id of the freeze, and the approver who froze the key.
+   * The `requested` record identifies the freeze only by a hash, so both values come from the `unfreeze`
+   * record.
    */
   #lifted({ request, person, freeze }: RecordOf<'unfreeze'>): void {
     const draft = request === undefined ? undefined : this.#open.get(request);
@@ -188,8 +201,8 @@ export class HistoryLineBuilder {
       state: end.state,
       code: end.code,
       reason: end.reason,
-      // Omit the quorum if this party was not needed, because it knows only a proposed quorum, not the one
-      // that signed.
+      // Omit the quorum if other parties completed the request without this party. This party then knows only
+      // a proposed quorum, not the one that signed.
       quorum: end.unneeded ? undefined : draft.quorum,
       receivers: end.unneeded ? undefined : draft.receivers,
       unneeded: end.unneeded,
@@ -251,8 +264,8 @@ function addRecordToDraft(draft: EntryDraft, record: AuditRecord): void {
 }
 
 /**
- * Adds an approver's decision, without duplicates. These occur because an approver may decide at several
- * consoles, and because each file of the log repeats the decisions on open requests.
+ * Adds an approver's decision, unless the draft already has it. Duplicates occur because an approver may
+ * decide at several consoles, and because each new file of the log repeats the decisions on open requests.
  */
 function addApprover(
   draft: EntryDraft,
@@ -266,7 +279,8 @@ function addApprover(
   const at = people.findIndex((each) => each.person === person && each.decision === decision);
   const entry = { person, decision, time, reason };
   if (at < 0) draft.people = [...people, entry];
-  // Show the later approval, because the earlier one may have stopped counting.
+  // The approver has approved twice. Show the later approval, because the earlier one may have become
+  // invalid.
   else if (decision === 'approved') draft.people = people.with(at, entry);
 }
 

@@ -14,8 +14,8 @@ export async function firstRecord(path: string): Promise<(AuditRecord & { party:
 
 /**
  * Expands the given files and folders into a list of log files, oldest first. If there are several copies of
- * a file, only the longest is listed. The last hashes of the shorter copies are returned in `heads`, so that
- * the caller can check that the longest copy contains them.
+ * a file, only the longest is listed. For each shorter copy, `heads` has the hash of its last record. The
+ * caller can then check that the longest copy contains that record too.
  */
 export async function logFilesOf(given: readonly string[]): Promise<{ paths: string[]; heads: string[] }> {
   const refused = (path: string, what: string): MpcError =>
@@ -38,8 +38,8 @@ export async function logFilesOf(given: readonly string[]): Promise<{ paths: str
       heads.push(head);
     } else files.set(first.hash, { ...first, path });
   }
-  // Sort by record number, because clocks can jump. Sort by time only if a party lost its log and started a
-  // new one, which restarts the numbers.
+  // Sort by record number, because clocks can jump. But if a party lost its log and started a new one, its
+  // record numbers begin at 1 again. Only in that case, sort by time.
   const starts = [...files.values()].flatMap(({ n, party }) => (n === 1 ? [party] : []));
   const isRestarted = new Set(starts).size < starts.length;
   const sorted = [...files.values()].sort(
@@ -68,8 +68,8 @@ export class ClusterCheck {
   }
 
   /**
-   * Throws `FILE` if the files are not all related. A file without keys and requests is accepted for any
-   * cluster.
+   * Throws `FILE` unless all files are related, directly or through other files. A file that mentions no key
+   * and no request is always accepted.
    */
   check(): void {
     const firstUsed = (): string | undefined => [...this.#files].find(([, { ids }]) => ids.size > 0)?.[0];

@@ -22,8 +22,13 @@ export interface PartyComparison {
 }
 
 /**
- * Ranks the results that parties report. `done` ranks above an unknown outcome, and both rank above any
- * refusal or failure. Within each, a signer ranks above a party that was only notified.
+ * Ranks the results that parties report, so that the most informative one wins. From highest to lowest:
+ *
+ * - 4: `done`, at a party that took part
+ * - 3: `done`, at a party that was only notified (`unneeded`)
+ * - 2: unknown outcome, at a party that took part
+ * - 1: unknown outcome, at a party that was only notified
+ * - 0: anything else, such as a refusal or a failure
  */
 const weightOf = (line: NewRequestLine | undefined): number =>
   line?.state === 'done' || line?.state === 'undecided'
@@ -33,8 +38,9 @@ const weightOf = (line: NewRequestLine | undefined): number =>
 const hasFacts = ({ messages }: NewRequestLine): boolean => messages?.some(({ facts }) => facts) === true;
 
 /**
- * Returns the amounts and assets in a comparable form. `audit verify` does not compare them, because they
- * depend on each party's list of tokens.
+ * Returns the amounts and assets of a request as one string, so that those of different parties can be
+ * compared. `audit verify` does not compare them, because each party decodes them with its own list of
+ * tokens.
  */
 const amountsOf = ({ messages = [] }: NewRequestLine): string =>
   JSON.stringify(
@@ -53,6 +59,7 @@ export function mergedLine(reports: readonly PartyReport[]): (NewRequestLine & P
     if (!transaction && (!last.has(party) || weightOf(line) > weightOf(last.get(party))))
       last.set(party, line);
   const parties = [...last.keys()].sort();
+  // Among lines of equal weight, prefer the line from the initiator's own log.
   const rank = (line: NewRequestLine): number => 2 * weightOf(line) + (last.get(line.from) === line ? 1 : 0);
   const lines = parties
     .flatMap((party) => last.get(party) ?? [])
@@ -66,8 +73,8 @@ export function mergedLine(reports: readonly PartyReport[]): (NewRequestLine & P
     complete[0] ?? lines.find(hasFacts) ?? lines.find((line) => !line.lacksFacts) ?? main;
   const equals = lines.filter((line) => weightOf(line) === weightOf(main));
   const { by, rule, rules } = equals.find((line) => line.rule !== undefined) ?? main;
-  // If a rule allowed the request, take approvals only from the highest-ranked lines, because only the
-  // signers know which approvals counted. Take rejections from all lines.
+  // If a rule of the approval policy allowed the request, take approvals only from the lines with the highest
+  // weight. Only the parties that signed know which approvals counted. Take rejections from all lines.
   const people = lines
     .flatMap(
       (line) =>

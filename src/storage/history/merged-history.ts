@@ -1,6 +1,7 @@
 /**
- * Builds one history from the audit logs of several parties. It receives the records while the logs are being
- * verified, and sorts them on the disk: first by request, to merge them, and then by time.
+ * Builds one history of ended requests from the audit logs of several parties. The records arrive while the
+ * logs are being verified. The data may not fit into memory, so it is sorted on the disk, twice: first by
+ * request id, to merge what the parties say about each request, and then by time.
  */
 import { setImmediate } from 'node:timers/promises';
 import { type PartyName, throwIfAborted } from '../../core/errors.js';
@@ -25,8 +26,9 @@ export class MergedHistory implements Disposable {
    */
   hasCommandSignatures = false;
   /**
-   * The state of each party's log. `open` maps each open request to the record with which the party passed
-   * the gate, if it did.
+   * The state of each party's log. `open` has an entry for each open request. The value is the record in
+   * which the party committed to the request, for example just before it released its partial signature. The
+   * value is undefined if the party has not committed.
    */
   readonly #logs = new Map<
     PartyName,
@@ -62,8 +64,9 @@ export class MergedHistory implements Disposable {
   }
 
   /**
-   * Reports the requests that are still open. Call it after the last record. If a log ends after the party
-   * passed the gate, a signature cannot be ruled out, so the outcome counts as unknown.
+   * Adds the requests that are still open at the end of the logs. Call it after the last record. If a party
+   * had already committed to such a request, the request may have taken effect, so its outcome counts as
+   * unknown.
    */
   finish(): void {
     for (const [party, { open }] of this.#logs)

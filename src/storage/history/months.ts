@@ -44,7 +44,10 @@ function lastLineOf(path: string): AnyHistoryLine | undefined {
   return undefined;
 }
 
-/** The line that was written last. */
+/**
+ * Returns the line that was written last. Checks every month, because a clock that jumped back can put that
+ * line into an earlier month.
+ */
 export function newestLine(stateFolder: string, unreadable: OnUnreadable): AnyHistoryLine | undefined {
   let newest: AnyHistoryLine | undefined;
   for (const month of monthsIn(stateFolder, unreadable))

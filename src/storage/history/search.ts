@@ -1,6 +1,10 @@
 /**
- * Searches the history, newest request first. Parsing every line would be slow, so a search first scans for
- * strings that a matching line must contain (the needles), and parses only the lines that contain them.
+ * Searches the history of ended requests, newest request first. Parsing every line would be slow. A search
+ * therefore first scans for strings that a matching line must contain (the "needles"), and parses only the
+ * lines that contain them.
+ *
+ * Besides the lines of requests, the history has update lines. Each holds a later state of the Ethereum
+ * transaction that was sent for a request.
  */
 import { setImmediate } from 'node:timers/promises';
 import { asMpcError, throwIfAborted } from '../../core/errors.js';
@@ -42,10 +46,12 @@ type Needles = readonly (readonly string[])[];
 
 const field = (name: keyof HistoryLine | 'person', value: string): string => `"${name}":"${value}`;
 /**
- * Returns the needle for a flag: its name from the first capital letter on. A short needle that begins with a
- * rare letter is found ten times faster than the whole field name.
+ * Returns the needle for a boolean field: its name from the first capital letter on, such as `Facts` for
+ * `lacksFacts`. A short needle that begins with a rare letter is found ten times faster than the whole field
+ * name.
  */
 const flag = (name: 'replacesEarlier' | 'lacksFacts'): string => name.slice(name.search(/[A-Z]/));
+/** The needle for update lines: the end of the field name `updateOf`. */
 const UPDATES = [['Of":"']];
 const REPLACES = [[flag('replacesEarlier')]];
 
@@ -77,8 +83,8 @@ export async function* search(
           (text) => text !== undefined,
         ),
     ].filter((group) => typeof group === 'object');
-  // A search for `done` need not check for replaced lines, because a request that is done is never sent
-  // again.
+  // If a request is sent again, a new line replaces its earlier line. A search for the state `done` can skip
+  // the check for this, because a request that is done is never sent again.
   for await (const line of linesWith(needles, filter, filter.state !== 'done', source))
     if (isMatch(line)) yield entryOf(line);
 }
@@ -113,8 +119,8 @@ export function matcherOf(
 }
 
 /**
- * Returns the newest line about a key with this name, preferring one that has the key's id. With that id, a
- * search by name also finds the key's requests under its other names.
+ * Returns the newest line about a key with this name. Prefers a line that also has the key's id, because the
+ * search can then find the key's requests under its other names too.
  */
 async function lastNamed(name: string, source: HistorySearchOptions): Promise<HistoryLine | undefined> {
   let unmade: HistoryLine | undefined;
@@ -136,8 +142,8 @@ const matches = (line: StoredHistoryEntry, filter: ValidatedHistoryFilter): bool
   (filter.person === undefined || line.people?.some(({ person }) => person === filter.person) === true);
 
 /**
- * Yields, newest first, all lines that contain the needles and lie in the period. It may yield other lines
- * too.
+ * Yields the lines that contain the needles and lie in the period `times`, newest first. The result may
+ * include other lines too, so the caller must check each line.
  */
 async function* linesWith(
   needles: () => Needles,
@@ -146,15 +152,18 @@ async function* linesWith(
   source: HistorySearchOptions,
 ): AsyncGenerator<HistoryLine> {
   const newest = newestLine(source.folder, () => {});
-  /** For each request with several lines, the audit record hash that identifies its newest line. */
+  /** For each request with several lines, identifies its newest line by the hash in that line's `record`. */
   const latest = new Map<string, string>();
-  /** The update lines of requests whose own lines have not been reached yet. */
+  /**
+   * The update lines seen so far, by request id. The search runs backwards, so it sees them before the line
+   * of their request.
+   */
   const updates = new Map<string, string[]>();
   for (const { block, path, isLater } of blocksOf(newest, times, source)) {
     await setImmediate();
     throwIfAborted(source.signal);
-    // Use the needles only if the block has the original formatting. Another tool may have rewritten the JSON
-    // with spaces.
+    // Use the needles only if the block has the original formatting. If another tool has rewritten the JSON
+    // with spaces, the needles would miss matching lines.
     const isAsWritten = /\{"version":\d,"time":"/.test(block.toString('latin1', 0, 2 * LINE_START.length));
     for (const text of textsWith(block, isAsWritten ? UPDATES : [], {}).reverse()) {
       const id = /"updateOf":\s*"(\w+)"/.exec(text)?.[1];
@@ -164,8 +173,8 @@ async function* linesWith(
       if (isLater) return;
       for (const text of textsWith(block, isAsWritten ? wanted : [], within).reverse()) {
         const line = lineIn(text);
-        // Skip lines that a daemon wrote after this search started. The search has already derived them from
-        // the audit log.
+        // Skip lines that a daemon wrote after this search started. They would be duplicates, because
+        // `blocksOf` derives the lines after `newest` from the audit log.
         if (line !== undefined && 'id' in line && line.n <= (newest?.n ?? 0)) yield line;
         // Do not warn about a line without a newline, because the daemon may still be writing it.
         if (line === undefined && /\w/.test(text) && text.endsWith('\n'))
@@ -184,8 +193,9 @@ async function* linesWith(
 }
 
 /**
- * Returns the line with the newest state of its transaction. Updates that so far exist only in the audit log
- * have the number 0, and are the newest.
+ * Returns the line with the newest state of its transaction. `texts` are the update lines of the request. An
+ * update with the sequence number 0 counts as the newest: it comes from the audit log, and is not in the
+ * history files yet.
  */
 function updated(line: HistoryLine, texts: readonly string[] | undefined): HistoryLine {
   if (texts === undefined) return line;
@@ -197,8 +207,11 @@ function updated(line: HistoryLine, texts: readonly string[] | undefined): Histo
 }
 
 /**
- * Yields blocks of lines, newest first: the lines that so far exist only in the audit log, and then the
- * monthly files. Blocks of months after the period have `isLater` set, and are searched only for updates.
+ * Yields blocks of lines, newest first. The first blocks are derived from audit records that are not in the
+ * history files yet. The monthly files follow.
+ *
+ * Months after the searched period are yielded too, with `isLater` set. They may hold update lines for
+ * requests in the period.
  */
 function* blocksOf(
   newest: AnyHistoryLine | undefined,
@@ -237,7 +250,8 @@ function textsWith(block: Buffer, needles: Needles, times: ValidatedHistoryFilte
   const hasTimes = times.since !== undefined || times.until !== undefined;
   const texts: string[] = [];
   for (let start = 0; start < block.length; ) {
-    // Find the next match of each group. No line before the furthest of these matches can contain all groups.
+    // Find the next match of each group. A line must match all groups, so all lines before the furthest of
+    // these matches can be skipped.
     let furthest = start;
     for (const group of groups) {
       let nearest = block.length;

@@ -1,10 +1,12 @@
 /**
- * Compaction removes expired, deleted and overwritten values from the disk, and merges small files. It works
- * in short steps, so that the daemon keeps running in between. Each new file replaces its group of old files
- * with a single rename.
+ * Compaction rewrites the files of the journal, the daemon's key-value store (journal.ts). It removes
+ * expired, deleted and overwritten values from the disk, and merges small files. It works in short steps, so
+ * that the daemon keeps running in between. Each new file replaces its group of old files with a single
+ * rename.
  *
- * The oldest files are rewritten first. The record of a deletion therefore leaves the disk only after the
- * value that it deletes, so a crash at any point cannot bring a deleted value back.
+ * A deletion is stored as a change of its own, later than the value that it deletes. The oldest files are
+ * rewritten first, so the value leaves the disk before its deletion does. In the opposite order, a crash in
+ * between would bring the deleted value back.
  */
 import type { JournalEntry } from './entries.js';
 import { FILE_HEAD, type JournalChange } from './format.js';
@@ -13,7 +15,10 @@ import { Segment, SegmentReader } from './segment.js';
 
 /** The number of entries that one step examines. A step takes a few milliseconds. */
 const STEP = 4_096;
-/** The cost of decrypting a frame, expressed as a number of examined entries. */
+/**
+ * The cost of decrypting one frame (a batch of changes, see format.ts), expressed as a number of examined
+ * entries.
+ */
 const FRAME_COST = 16;
 
 /** A value that is still needed. */
@@ -38,9 +43,11 @@ export async function compact(files: JournalFiles, now: number, pause: () => Pro
     return true;
   };
   if (!(await inSteps(files.entries.expire(now)))) return;
+  // The last file is open for appending, and is never rewritten. If it holds unneeded bytes, start a new last
+  // file.
   if ((files.segments.at(-1)?.unneeded ?? 0) > 0) files.beginNext();
-  // The deletions in these files can be dropped, because every value that they delete is already counted as
-  // unneeded, and so is removed in this pass too.
+  // The new files need not keep any deletions. Each deleted value is already counted in the `unneeded` bytes
+  // of its file, so this pass removes that value too.
   for (const group of groupsOf(files.segments.slice(0, -1), files.fullBytes)) {
     if (group.length === 1 && group[0]!.isCompact && group[0]!.unneeded === 0) continue;
     const kept: LiveValue[] = [];

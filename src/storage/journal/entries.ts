@@ -1,11 +1,15 @@
-/** The journal's in-memory index, which maps each key to the position of its value on the disk. */
+/**
+ * The in-memory index of the journal, the daemon's key-value store (journal.ts). The index maps each key to
+ * the position of its value on the disk. A "change" is either a "put", which stores a value under a key, or a
+ * deletion.
+ */
 import type { JournalChange } from './format.js';
 import type { Segment } from './segment.js';
 
 /** The approximate size of a change on the disk, not counting its value. */
 const CHANGE_OVERHEAD_BYTES = 100;
 
-/** The index entry of a key. It describes the last put of that key. */
+/** The index entry of a key. It describes the key's current value. */
 export interface JournalEntry extends Pick<JournalChange, 'serial' | 'order' | 'until' | 'length'> {
   segment: Segment;
   /**
@@ -25,7 +29,7 @@ export class JournalIndex {
     return this.#firstExpiry !== Number.POSITIVE_INFINITY;
   }
 
-  /** The entries of a table, expired ones included, in the order of their first puts. */
+  /** The entries of a table, including expired ones, in the order in which their keys were added. */
   of(table: string): Map<string, JournalEntry> {
     let entries = this.#tables.get(table);
     if (entries === undefined) {
@@ -58,8 +62,9 @@ export class JournalIndex {
   }
 
   /**
-   * Sorts each table by the first put of its keys, after all files have been read. The files alone do not
-   * give this order, because compaction drops a first put that was later overwritten.
+   * Sorts each table into the order in which its keys were added. Call it after all files have been read. The
+   * files may have another order: if a key was overwritten, compaction drops its first value, and only the
+   * later value remains.
    */
   sort(): void {
     for (const [table, entries] of this.#tables)

@@ -1,6 +1,8 @@
 /**
- * The binary format of a journal file. Numbers are big-endian. "Sealed" means a random nonce, the AES-256-GCM
- * ciphertext, and the tag.
+ * The binary format of a file of the journal, the daemon's key-value store (journal.ts). A file consists of
+ * "frames". Each frame holds the changes of one write: a list that describes them, and then their values.
+ * Sizes in parentheses are in bytes, and numbers are big-endian. "Sealed" data consists of a random nonce,
+ * the AES-256-GCM ciphertext, and the tag.
  *
  *     file   = "ecdsa-mpc journal 3\n", frame…
  *     frame  = mark (4), length of the frame (4), its complement (4), length of the list (4),
@@ -9,19 +11,19 @@
  *     change = serial number (6), order (6), expiry time (8), length of the sealed value (4; 0 deletes),
  *              table, key
  *
- * A list is sealed under a key that is specific to its file, and is bound to its offset in that file. A frame
- * therefore cannot be dropped, repeated or moved unnoticed. A value is bound to its serial number, table and
- * key, so it can be copied to another file unchanged.
+ * Each file has its own encryption key for its lists, and the associated data of a list includes the frame's
+ * offset. A frame therefore cannot be dropped, repeated or moved unnoticed. The associated data of a value is
+ * only its serial number, table and key, so a sealed value can be copied to another file unchanged.
  *
  * One encryption key seals at most 2^24 values, far fewer than the 2^32 that random nonces allow. All
- * encryption keys are derived from the key of the key store.
+ * encryption keys are derived from the file encryption key of the key store (storage/keystore).
  */
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 import { randomBytes, type Secret } from '../../core/bytes.js';
 
 /**
- * Versions 2 and 3 only added new values and optional fields. Frames and encryption keys are the same as in
- * version 1.
+ * Versions 2 and 3 only extended what the stored values may contain. The frames and the encryption keys are
+ * the same as in version 1.
  */
 export const JOURNAL_VERSION = 3;
 export const FILE_HEAD: Uint8Array = Buffer.from(`ecdsa-mpc journal ${JOURNAL_VERSION}\n`);
@@ -36,23 +38,25 @@ const LIST_HEAD_BYTES = 12;
 /** The size of the fixed part of a change: its numbers, and the lengths of its table name and key. */
 const CHANGE_BYTES = 27;
 
-/** A put or a deletion. */
+/** A change of one key: either a "put", which stores a value, or a deletion. */
 export interface JournalChange {
   readonly table: string;
   readonly key: string;
-  /** The number of the change among all changes of the journal. */
+  /** The sequence number of this change among all changes of the journal. */
   readonly serial: number;
-  /** The serial number of the first put of the key. */
+  /**
+   * The serial number of the put that added the key. Overwriting keeps it, so it gives the order of the keys.
+   */
   readonly order: number;
-  /** When the value expires, milliseconds since 1970, or infinity. */
+  /** When the value expires, in milliseconds since 1970. Infinity if it never expires. */
   readonly until: number;
   /** The length of the sealed value; 0 for a deletion. */
   readonly length: number;
 }
 
-/** The information about earlier files that the first frame of a file holds. */
+/** What the first frame of a file says about the earlier files. */
 export interface FileContinuation {
-  /** The length of the previous file. */
+  /** The length of the previous file. It reveals if that file has lost its end. */
   readonly follows: number;
   /** A serial number that is higher than those of all earlier changes. */
   readonly nextSerial: number;
@@ -108,9 +112,7 @@ export class JournalCipher implements Disposable {
     return open(this.#valueKey(change.serial), bindingOf(change), sealed);
   }
 
-  /**
-   * Builds a frame from a list and the sealed values of its changes. The values form the end of the frame.
-   */
+  /** Builds a frame from a list of changes and their sealed values. The values form the end of the frame. */
   sealFrame({ file, offset }: FramePosition, list: ChangeList, values: readonly Uint8Array[]): Uint8Array {
     const clear = encodeList(list);
     const head = Buffer.alloc(FRAME_HEAD_BYTES);
@@ -124,8 +126,8 @@ export class JournalCipher implements Disposable {
   }
 
   /**
-   * Decrypts the list of a frame of this length. Returns undefined if the list is damaged, or was not written
-   * at this position.
+   * Decrypts the list of changes in a frame. `length` is the length of the whole frame. Returns undefined if
+   * the list is damaged, or was not written at this position.
    */
   openList({ file, offset }: FramePosition, length: number, sealed: Uint8Array): ChangeList | undefined {
     const clear = open(this.#key(`file ${file}`), `${offset} ${length}`, sealed);

@@ -1,7 +1,10 @@
 /**
- * Manages the open files of the journal. Changes are queued in memory, and each sync appends them as one
- * frame. After a crash, a frame is either complete or discarded. After a failure, nothing more is written
- * until the files are opened again.
+ * Manages the open files of the journal, the daemon's key-value store (journal.ts). Changes are queued in
+ * memory. Each sync appends the queued changes as one "frame": an encrypted list of the changes, followed by
+ * their encrypted values (format.ts).
+ *
+ * A crash can leave the last frame incomplete ("torn"). Such a frame is discarded as a whole. After a
+ * failure, nothing more is written until the files are opened again.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
@@ -26,8 +29,9 @@ export class JournalFiles implements Disposable {
   /** The last file, open for appending. Undefined until the journal's first change. */
   #file: GrowingFile | undefined;
   /**
-   * Whether an earlier version created the last file. Nothing is appended to such a file, because its header
-   * would let that version open it and misread newer values.
+   * Whether an earlier version of ecdsa-mpc created the last file. Nothing is appended to such a file. Its
+   * header names the earlier version, so after a downgrade that version would accept the file, and misread
+   * the values that this version wrote.
    */
   #isOutdated = false;
   #waiting: QueuedChange[] = [];
@@ -36,7 +40,7 @@ export class JournalFiles implements Disposable {
   #isClosed = false;
 
   /**
-   * Reads the lists of all files, and cleans up after a crash. If a file is damaged, throws `FILE` and
+   * Builds the index from all files, and cleans up after a crash. If a file is damaged, throws `FILE` and
    * changes nothing.
    */
   constructor(
@@ -53,7 +57,8 @@ export class JournalFiles implements Disposable {
     this.#isOutdated = !equalBytes(folder.read(last.name, 0, FILE_HEAD.length), FILE_HEAD);
     const file = folder.open(last.name);
     try {
-      // Remove any torn write. This also syncs data that a killed process wrote but did not sync.
+      // Remove a torn frame, if there is one. `cut` also syncs the file, which matters if a killed process
+      // wrote data but did not sync it.
       file.cut(last.length);
       for (const { name } of replaced) folder.remove(name);
     } catch (error) {
@@ -99,7 +104,8 @@ export class JournalFiles implements Disposable {
 
   /**
    * Applies a change in memory, and queues it for the next sync. An undefined `value` deletes the key.
-   * `order` is omitted for a new key.
+   * `until` is the expiry time. To overwrite a key, pass the `order` of its entry, so that the key keeps its
+   * position in the table.
    */
   change(table: string, key: string, value: Uint8Array | undefined, until: number, order?: number): void {
     this.#guarded(() => {
@@ -122,7 +128,8 @@ export class JournalFiles implements Disposable {
   /** Makes all changes durable. Throws `FILE` on failure, and all later calls then throw too. */
   sync(): void {
     this.#guarded(() => {
-      // First finish the frame of a running background sync, so that a crash can tear only the last frame.
+      // A background sync may still be running. Make its frame durable before appending another one, so that
+      // a crash can tear only the last frame.
       this.#file?.sync();
       if (this.#waiting.length > 0) this.#append().sync();
     });
@@ -164,12 +171,12 @@ export class JournalFiles implements Disposable {
   }
 
   /**
-   * Replaces the files of `group` with the compacted file `compact`. The callback `placed` must point their
-   * entries at the new file. Throws like {@link sync}.
+   * Replaces the files of `group` with the compacted file `compact`. The callback `placed` must update the
+   * index, so that the entries for the old files point at the new file. Throws like {@link sync}.
    */
   replace(group: readonly Segment[], compact: Segment, staged: StagedFile, placed: () => void): void {
-    // Sync first. The new file lacks values that later changes made obsolete, so those changes must be
-    // durable before the old files are removed.
+    // Sync first. The new file omits values that were overwritten or deleted, and those changes may still be
+    // queued. If the old files were removed first, a crash could lose both the old value and its replacement.
     this.sync();
     this.#guarded(() => {
       staged.place();

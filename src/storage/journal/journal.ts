@@ -1,8 +1,9 @@
 /**
  * This folder implements the journal: an encrypted key-value store for the state that a daemon needs after a
- * restart, apart from its keys and its audit log. This file is its interface. The values are in files of the
- * state folder (format.ts, segment.ts), and only an index of their positions is in memory (entries.ts).
- * journal-files.ts writes the files, and compaction.ts removes obsolete values.
+ * restart, such as durable requests. Key shares and the audit log are stored elsewhere. This file is the
+ * journal's interface. The values are in files of the state folder (format.ts, segment.ts), and only an index
+ * of their positions is in memory (entries.ts). journal-files.ts writes the files. compaction.ts rewrites
+ * them without the obsolete values, which is called a "compaction".
  *
  * A change is visible at once, and is durable after the next sync. Changes reach the disk in the order in
  * which they were made. A journal that was never changed has no files.
@@ -27,18 +28,19 @@ export interface JournalTable<T> {
   get(key: string): T | undefined;
   /**
    * Like {@link get}, but treats a damaged value as missing. It is meant for callers that cannot retry later.
+   *
    * An I/O error must not look like a missing value, so the read is retried a few times. If the error
-   * persists, it marks the journal as failed and is thrown.
+   * persists, this method throws it, and the journal refuses all further changes.
    */
   getIfIntact(key: string): T | undefined;
   has(key: string): boolean;
   /**
    * Stores `value` until `keepUntil` (milliseconds since 1970), or forever if that is omitted. Throws `FILE`
-   * if the journal has failed.
+   * if an earlier I/O error has made the journal unusable.
    */
   put(key: string, value: T, keepUntil?: Date | number): void;
   delete(key: string): void;
-  /** All keys, in the order of their first puts. */
+  /** All keys, in the order in which they were added. Overwriting a value does not move its key. */
   keys(): string[];
 }
 
@@ -62,28 +64,35 @@ const FULL_BYTES = 4 * 2 ** 20;
 /** The interval between compactions. Obsolete values are removed from the disk within this time. */
 export const COMPACTION_MILLIS = 3_600_000;
 /**
- * The delay before the first compaction. It is shorter, because a daemon might never run for a whole hour.
+ * The delay before the first compaction after a start. It is short, because a daemon that restarts more often
+ * than once an hour would otherwise never compact.
  */
 const FIRST_COMPACTION_MILLIS = 60_000;
 /**
- * The shorter delay before the next compaction, if the last one could not remove expired values because the
- * clock was not yet trusted.
+ * Shortly after a start, a daemon does not rely on its clock to delete data, because the time may be wrong
+ * (see `settled` in core/clock.ts). A compaction in that period cannot remove expired values, so the next one
+ * follows after this shorter delay.
  */
 const UNSETTLED_MILLIS = 600_000;
 /**
- * A compaction starts immediately once this many files have filled up, because their many frames are slow to
- * read at startup.
+ * A compaction starts immediately once this many files have filled up since the last compaction. Uncompacted
+ * files consist of many small writes, which are slow to read at startup.
  */
 const MAX_LOOSE_FILES = 4;
 
 export class Journal implements Disposable {
-  /** Called after each change, and when the journal has failed. The listener is responsible for syncing. */
+  /**
+   * Called after each change, and when an I/O error has made the journal unusable. The listener is
+   * responsible for syncing.
+   */
   onChange: () => void = () => {};
   readonly #options: JournalOptions;
   readonly #files: JournalFiles;
   #timer: Disposable | undefined;
   #compacting: Promise<void> | undefined;
-  /** The number of the last file when the last compaction began. */
+  /**
+   * Files are numbered consecutively. This is the highest number that existed when the last compaction began.
+   */
   #compactedAt: number;
 
   private constructor(options: JournalOptions, files: JournalFiles) {
@@ -94,8 +103,8 @@ export class Journal implements Disposable {
   }
 
   /**
-   * Opens the journal in a state folder whose lock the caller holds. Throws `FILE` when a file is damaged,
-   * missing or newer.
+   * Opens the journal in a state folder. The caller must hold the lock of that folder. Throws `FILE` if a
+   * file is damaged or missing, or was written by a newer version of ecdsa-mpc.
    */
   static open(options: JournalOptions): Journal {
     const seals = new JournalCipher(options.deriveKey);
@@ -181,8 +190,8 @@ export class Journal implements Disposable {
   }
 
   /**
-   * Removes obsolete values from the disk, or joins the compaction that is already running. The journal also
-   * calls this automatically. Never rejects.
+   * Removes obsolete values from the disk. If a compaction is already running, returns its promise. The
+   * journal also calls this automatically. Never rejects.
    */
   compact(): Promise<void> {
     this.#compacting ??= this.#compact();
@@ -230,7 +239,7 @@ export class Journal implements Disposable {
     });
   }
 
-  /** Closes the journal and wipes its keys. Changes that were not synced are lost. */
+  /** Closes the journal and wipes its encryption keys from memory. Changes that were not synced are lost. */
   [Symbol.dispose](): void {
     this.#timer?.[Symbol.dispose]();
     this.#files[Symbol.dispose]();

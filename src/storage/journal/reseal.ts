@@ -1,4 +1,7 @@
-/** Re-encrypts the files of a journal under new keys. File names, versions and offsets do not change. */
+/**
+ * Re-encrypts the files of the journal (journal.ts) under new encryption keys, for a passphrase change. File
+ * names, versions and offsets do not change.
+ */
 import type { GrowingFolder } from '../files/growing-folder.js';
 import { FILE_HEAD, type JournalCipher } from './format.js';
 import { JournalFiles } from './journal-files.js';
@@ -10,7 +13,8 @@ export function* resealJournal(
   from: JournalCipher,
   to: JournalCipher,
 ): Generator<[string, Uint8Array]> {
-  // Opening the files removes a torn write, and deletes the files that a compaction has replaced.
+  // Opening the files also cleans up after a crash: it removes an incomplete last write, and deletes old
+  // files that have already been rewritten (see compaction.ts).
   using files = new JournalFiles(folder, from, Number.POSITIVE_INFINITY);
   for (const segment of files.segments) {
     const reader = new SegmentReader(folder, from, segment);

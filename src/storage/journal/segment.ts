@@ -1,8 +1,15 @@
 /**
- * Names, finds and reads the files of the journal. `journal-N` is the Nth file to which changes were
- * appended. `journal-A-B` is the result of a compaction: it holds, in one frame, the values from files A to B
- * that are still needed. The last file is always of the form `journal-N`. The names alone therefore show
- * whether a file is missing, and which files a compaction has replaced.
+ * Names, finds and reads the files of the journal, the daemon's key-value store (journal.ts). A file consists
+ * of "frames". Each frame holds the changes of one write (format.ts). A frame is "torn" if a crash
+ * interrupted that write.
+ *
+ * There are two kinds of file:
+ *
+ * - `journal-N` is the Nth file to which changes were appended. The last file is always of this kind.
+ * - `journal-A-B` is the result of a compaction, which merges files and drops obsolete values. It holds, in
+ *   one frame, the values from files A to B that are still needed.
+ *
+ * The names alone therefore show whether a file is missing, and which files a compaction has replaced.
  */
 import { join } from 'node:path';
 import { MpcError } from '../../core/errors.js';
@@ -160,12 +167,13 @@ export class SegmentReader {
   /** Whether the rest of the file, from `offset` on, looks like a single write that a crash interrupted. */
   #isTorn(offset: number): boolean {
     const rest = bufferOf(this.bytes(offset, this.#length - offset));
+    // If another frame follows, the damage is not in the last write.
     for (let at = rest.indexOf(FRAME_MARK, 1); at >= 0; at = rest.indexOf(FRAME_MARK, at + 1))
       if (frameHead(rest.subarray(at)) !== undefined) return false;
     const length = frameHead(rest)?.length;
     if (length !== undefined && length !== rest.length) return length > rest.length;
-    // Also look for a short run of zeros, because the first and last disk blocks of a write may hold only a
-    // few of its bytes.
+    // {@link HOLE} is not enough. A write may have only a few bytes in its first or last disk block, and
+    // losing that block leaves a shorter run of zeros.
     return rest.length < FRAME_HEAD_BYTES || rest.includes(bufferOf(HOLE)) || hasShortHole(rest, offset);
   }
 }
@@ -173,8 +181,8 @@ export class SegmentReader {
 const BLOCK_BYTES = 512;
 
 /**
- * Whether the part of `rest` in its first or last disk block is all zeros. `rest` begins at `offset` in its
- * file.
+ * Splits `rest` at the boundaries of disk blocks, and returns whether the first or the last piece is all
+ * zeros. `rest` begins at `offset` in its file.
  */
 function hasShortHole(rest: Uint8Array, offset: number): boolean {
   const inFirst = BLOCK_BYTES - (offset % BLOCK_BYTES);

@@ -1,6 +1,6 @@
 /**
- * The attributes of a key: its name, message types and state. Each party enforces its own stored attributes
- * until it approves new ones.
+ * The attributes of a key: its name, the message types that it may sign, and its state. Each party stores its
+ * own copy, and enforces that copy until the party approves a change.
  */
 import { z } from 'zod';
 import { toHex } from '../../core/bytes.js';
@@ -8,7 +8,7 @@ import type { Clock } from '../../core/clock.js';
 import { dateField } from '../../core/time-fields.js';
 
 /**
- * Whether `name` is a valid key name. It has 1 to 40 characters, and must not consist only of hex digits,
+ * Whether `name` is a valid key name. A name has 1 to 40 characters. It must not consist only of hex digits,
  * because it could then be mistaken for the id of another key.
  */
 export const isKeyName = (name: string): boolean =>
@@ -57,18 +57,22 @@ export const isDeletionDue = ({ deletedAt }: KeyAttributes, now: Date): boolean 
   deletedAt !== null && Date.parse(deletedAt) <= now.getTime();
 
 /**
- * Returns the highest revision number that a change may have at this time: the seconds since the start of
- * 2020. Without a limit, a peer could exhaust the numbers.
+ * Returns the highest revision number that a change of the attributes may have at this time. The limit is the
+ * number of seconds since the start of 2020. Without a limit, a peer could propose the largest possible
+ * number, and no further change could follow.
  *
- * A limit relative to a party's own number would not work. A peer could then raise one party's number to the
- * limit of another party, and these two could never agree on a change again.
+ * The limit must be about the same at all parties, so it cannot depend on a party's own revision number.
+ * Otherwise a peer could raise the number at party A up to the limit of party B. Every later change would
+ * then be too low for A or too high for B.
  */
 export const highestNumber = (now: Date): number => Math.floor((now.getTime() - Date.UTC(2020, 0)) / 1000);
 
 /**
- * Returns the revision number that the next change must exceed. A stored number that is more than a day above
- * {@link highestNumber} counts as 0, because otherwise no change could follow it. Such a number results from
- * a wrong clock, or an earlier version accepted it from a peer.
+ * Returns the revision number that the next change must exceed. Normally this is the stored number.
+ *
+ * But a stored number counts as 0 if it exceeds what {@link highestNumber} will allow a day from now.
+ * Otherwise no change could follow it. Such a number results from a wrong clock, or an earlier version
+ * accepted it from a peer.
  */
 export const numberOf = ({ number }: KeyAttributes, clock: Pick<Clock, 'now'> | undefined): number =>
   clock !== undefined && number > highestNumber(clock.now()) + 24 * 3_600 ? 0 : number;

@@ -95,7 +95,8 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
  * caller must dispose of the result.
  */
 function normalized(form: 'NFC' | 'NFD', passphrase: Secret): Secret {
-  // ASCII is the same in every normal form. Copy it directly, because a string could not be wiped.
+  // ASCII is the same in every normal form, so just copy the bytes. Normalizing would put the passphrase into
+  // a string, which cannot be wiped from memory.
   if (passphrase.bytes.every((byte) => byte < 0x80)) return passphrase.clone();
   try {
     return Secret.own(new TextEncoder().encode(decoder.decode(passphrase.bytes).normalize(form)));
@@ -151,8 +152,11 @@ export async function newHeader(
 
 /**
  * Returns the folder's file encryption key, which the caller must dispose of. Throws `FILE` if the passphrase
- * is wrong. Earlier versions used the bytes of a passphrase file without cleaning them, so the raw bytes are
- * tried first.
+ * is wrong.
+ *
+ * Several variants of the passphrase are tried. A new folder uses the passphrase without empty lines and
+ * surrounding spaces, but earlier versions used the unchanged bytes of the passphrase file. The unchanged
+ * bytes are tried first.
  */
 export async function unlock(header: KeystoreHeader, passphrase: Secret, folder: string): Promise<Secret> {
   for (const form of passphraseForms(passphrase)) {
@@ -169,9 +173,9 @@ export async function unlock(header: KeystoreHeader, passphrase: Secret, folder:
 }
 
 /**
- * Returns the file encryption key, or undefined if the passphrase is wrong. Tries each Unicode form of the
- * passphrase, because systems encode a letter such as é as either one or two code points, and version 0.1.0
- * did not normalize passphrases.
+ * Returns the file encryption key, or undefined if the passphrase is wrong. Tries each Unicode normal form of
+ * the passphrase. Systems encode a letter such as é as either one or two code points, and version 0.1.0 used
+ * the passphrase in whichever form it was given.
  */
 async function fileKeyOf(header: KeystoreHeader, passphrase: Secret): Promise<Secret | undefined> {
   using composed = normalized('NFC', passphrase);

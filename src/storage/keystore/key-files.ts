@@ -1,11 +1,14 @@
 /**
- * Reads and changes the files of the stored keys. A crash at any point leaves either the state before a
- * change or the state after it.
+ * Reads and changes the files of the stored keys. Each key has secret files, which hold its shares and
+ * pairwise setups, and a "manifest" file, which lists the secret files and holds the key's other data
+ * (manifest.ts).
  *
- * A change takes effect when the key's manifest is replaced, which is atomic. A secret file is written before
- * a manifest lists it, and is erased only after no manifest lists it. Any file that a crash could leave
- * behind is named in the manifest's `condemned` list, and is erased when the key store is next opened. A
- * change is durable when the method returns. A file that cannot be read is never overwritten or deleted.
+ * A crash at any point leaves either the state before a change or the state after it. A change takes effect
+ * when the key's manifest is replaced, which is atomic. A secret file is written before the manifest lists it
+ * as in use, and is erased only after the manifest has stopped doing so. While a file is being written or
+ * erased, the manifest names it in the list `condemned`. After a crash, the files in that list are erased
+ * when the key store is next opened. A change is durable when the method returns. A file that cannot be read
+ * is never overwritten or deleted.
  *
  * Opening the store decodes only a summary of each manifest. The whole manifest is decoded when its key is
  * first used. The time to use or change a key does not grow with the number of keys. A damaged manifest
@@ -37,7 +40,9 @@ import { type DecryptedFile, FILE_VERSION, open, SEALED_MAX_BYTES, seal, version
 
 const NO_KEY = new Uint8Array(0);
 
-/** Whether the manifest has nothing left that must be kept. */
+/**
+ * Whether the manifest can be removed: it has no share, and no proof that the key has moved to other holders.
+ */
 const isEmpty = ({ sharings, departure }: ListedManifest): boolean =>
   sharings.length === 0 && departure === null;
 
@@ -59,8 +64,8 @@ export class KeyFiles implements Disposable {
   /** The manifests of the keys that have been used. */
   readonly #manifests = new Map<string, KeyManifest>();
   /**
-   * Maps a name to the id of the key that last received it. The entry may be outdated, so the key's manifest
-   * must be checked.
+   * Maps a key name to the id of the key that was last given this name. The key may have been renamed or
+   * erased since, so its manifest must be checked.
    */
   readonly #named = new Map<string, Uint8Array>();
   readonly #folder: SecretFolder;
@@ -79,12 +84,12 @@ export class KeyFiles implements Disposable {
 
   /**
    * Reads the summaries of all keys. If all manifests can be read, also erases the files that killed
-   * processes have left behind. Throws `FILE` if no manifest can be read, because the problem then is not
-   * specific to one key.
+   * processes have left behind. Throws `FILE` if there are manifests but none can be read, because the
+   * problem then is not specific to one key.
    */
   load(): void {
-    // Sync first, because the process that wrote the files may have been killed before it synced them, and
-    // this party will report to its peers that they are stored.
+    // Sync first. The process that wrote the files may have been killed before it synced them. This party
+    // will tell its peers that it has stored these files, so a power failure must not be able to lose them.
     this.#folder.sync();
     const files = this.#folder.list();
     for (const id of files.map(keyOfManifestFile)) {
@@ -135,8 +140,8 @@ export class KeyFiles implements Disposable {
     const id = toHex(keyId);
     const known = this.#manifests.get(id);
     if (known !== undefined || !this.#listed.has(id)) return known;
-    // A change that failed may still have taken effect without being durable, so sync before reading its
-    // result.
+    // The last change of this key failed, but it may still have replaced the manifest without syncing the
+    // folder. Sync now, so that a power failure cannot undo the manifest that is read next.
     if (this.#listed.get(id) === undefined) this.#folder.sync();
     const manifest = this.#readManifest(keyId, (...file) =>
       this.#withoutLostSetups(decodeManifest(...file, keyId, this.#party)),
@@ -196,8 +201,9 @@ export class KeyFiles implements Disposable {
   }
 
   /**
-   * Writes the new files `secrets`, and changes the manifest from `before` to `after`, which lists them. The
-   * files are first marked as condemned, so that they are erased after a crash in between.
+   * Adds secret files to a key. `secrets` maps each file name to its content. The manifest changes from
+   * `before` to `after`, which must list the new files. While the files are being written, they are in
+   * `condemned`, so that they are erased if the process crashes.
    */
   add(before: KeyManifest, after: KeyManifest, secrets: ReadonlyMap<string, Secret>): void {
     const { keyId } = before;
@@ -212,7 +218,7 @@ export class KeyFiles implements Disposable {
     }
   }
 
-  /** Writes the manifest `after`, which no longer lists `files`, and then erases these files. */
+  /** Writes the manifest `after`, which must not list `files` as in use, and then erases these files. */
   drop(after: KeyManifest, files: readonly string[]): void {
     const condemned = [...after.condemned, ...files];
     this.write({ ...after, condemned });
@@ -247,15 +253,15 @@ export class KeyFiles implements Disposable {
   }
 
   /**
-   * Derives a key for one purpose. It reveals nothing about the file encryption key or the keys for other
-   * purposes. The caller must dispose of it.
+   * Derives an encryption key for one purpose. The result reveals nothing about the file encryption key, or
+   * about the keys for other purposes. The caller must dispose of it.
    */
   deriveKey(purpose: string): Secret {
     const info = `ecdsa-mpc ${this.#party} ${purpose}`;
     return Secret.own(new Uint8Array(hkdfSync('sha256', this.#key.bytes, new Uint8Array(0), info, 32)));
   }
 
-  /** Overwrites and removes one file at once. */
+  /** Overwrites and removes one file immediately, without updating a manifest. */
   erase(file: string): void {
     this.#folder.erase(file);
   }
@@ -319,8 +325,9 @@ export class KeyFiles implements Disposable {
   }
 
   /**
-   * Reads a key's manifest with `decode`. Returns undefined if there is no manifest, and returns the error if
-   * the manifest is unusable. Transient errors are thrown instead.
+   * Reads a key's manifest with `decode`. Returns undefined if there is no manifest. If the manifest is
+   * unusable, returns the error. An error that may go away on a retry, such as an I/O error, is thrown
+   * instead.
    */
   #readManifest<T>(
     keyId: Uint8Array,
@@ -340,8 +347,8 @@ export class KeyFiles implements Disposable {
   }
 
   /**
-   * Returns the manifest without the pairwise setups whose files are missing. These count as erased and not
-   * as damage, because new setups can be created.
+   * Returns the manifest without the pairwise setups whose files are missing. A missing setup file does not
+   * count as damage, because the parties can create a new setup.
    */
   #withoutLostSetups(manifest: KeyManifest): KeyManifest {
     const sharings = manifest.sharings.map((info) => ({

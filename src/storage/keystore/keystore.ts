@@ -1,23 +1,26 @@
 /**
  * This folder implements the key store: one party's shares and pairwise setups in its state folder, encrypted
  * under a passphrase. This file is its interface. key-files.ts makes every change atomic, sealed.ts encrypts
- * the files, opening.ts creates and unlocks the folder, and staging.ts changes the passphrase. Presignatures
- * are never stored (docs/security/protocol.md §8).
+ * the files, opening.ts creates and unlocks the folder, and staging.ts makes a passphrase change safe against
+ * crashes. Presignatures are never stored (docs/security/protocol.md §8).
  *
  *     keystore.json             how to derive the file encryption key from the passphrase: header.ts
  *     KEY.key                   the manifest, which lists what is stored for a key: manifest.ts
- *     KEY.SHARING.share         this party's share x_i
- *     KEY.SHARING.SETUP.setup   a pairwise setup: each peer's zero seed in party order, then the
- *                               multiplication state
+ *     KEY.SHARING.share         this party's share
+ *     KEY.SHARING.SETUP.setup   a pairwise setup: the seed for each peer in party order, then the
+ *                               state of the multiplication protocol
  *     clients                   the API clients that may use the daemon: service/clients
  *     freezes                   the frozen keys: party/freezes
  *     losses                    what the party still lacks after a recovery: party/backups
  *     journal-N, journal-A-B    the state of requests, which a daemon needs after a restart: storage/journal
  *     lock.N                    the process that is using the folder: lock.ts
  *
- * The key store cannot detect that someone has restored an earlier state of the folder, or of one key in it.
- * An erased share then reappears as an old share, which the protocols tolerate. An erased pairwise setup
- * becomes usable again, even if it was erased because a check had failed.
+ * A sharing is identified by its `shid`. It is "confirmed" once all its parties have proved that they stored
+ * their shares.
+ *
+ * The key store cannot detect that someone has restored an old copy of the folder, or of one key's files. An
+ * erased share then reappears, which the protocols tolerate. An erased pairwise setup becomes usable again,
+ * even if it was erased because a peer failed a security check.
  */
 import { concatBytes, equalBytes, fromHex, Secret, toHex } from '../../core/bytes.js';
 import { type Clock, systemClock } from '../../core/clock.js';
@@ -61,8 +64,8 @@ export interface StoredKey {
   /** The sharings, highest epoch first. Within an epoch, the most recently stored one comes first. */
   readonly sharings: readonly SharingInfo[];
   /**
-   * The records of sharings that are meant to replace this party's own. They remain from resharings that were
-   * interrupted.
+   * Sharings that this party helped to create in a resharing, and that are not confirmed yet, for example
+   * because the resharing was interrupted. Each entry is the encoded public data of one sharing (`recordOf`).
    */
   readonly successors: readonly Uint8Array[];
   /** The backups that were made, oldest first. */
@@ -70,8 +73,8 @@ export interface StoredKey {
 }
 
 /**
- * A stored key without the fields whose decoding needs curve arithmetic. Listing must be fast, because there
- * may be thousands of keys.
+ * A stored key without the fields whose decoding needs curve arithmetic. Omitting them keeps listing fast,
+ * even with thousands of keys.
  */
 export interface ListedKey extends Omit<StoredKey, 'sharings'> {
   readonly sharings: readonly ListedSharing[];
@@ -84,17 +87,17 @@ export interface ConfirmedSharing {
 }
 
 /**
- * Called with the shares that are about to be erased, and with whether these are all shares of the key. If it
- * throws, nothing is changed.
+ * Called before shares are erased. `replaced` describes these shares, and `isAll` says whether they are all
+ * the shares that this party has of the key. If the callback throws, nothing is changed.
  */
 export type BeforeErasing = (replaced: readonly SharingInfo[], isAll: boolean) => void;
 
 /** A pairwise setup to store. The caller keeps ownership of its secrets. */
 export interface NewSetup {
   readonly info: SetupInfo;
-  /** 32 bytes for each peer in `info.parties`. */
+  /** A random seed of 32 bytes for each peer in `info.parties`, which only this party and that peer know. */
   readonly seeds: PeerMap<Secret>;
-  /** The serialized state of the multiplication protocol. */
+  /** The serialized state of the two-party multiplication protocol that ECDSA signing uses. */
   readonly state: Secret;
 }
 
@@ -104,18 +107,19 @@ export type StoredSetup = NewSetup & Disposable;
 const SEED_BYTES = 32;
 
 /**
- * The maximum number of pairwise setups for a sharing. One for each peer is enough. Further ones remain from
- * interrupted attempts, which a peer could cause without limit.
+ * The maximum number of pairwise setups for a sharing. A party needs at most one setup for each peer.
+ * Interrupted attempts leave extra setups behind, so without a limit a peer could make their number grow
+ * forever.
  */
 const MAX_SETUPS = MAX_PARTIES;
 
-/** The sealed files that belong to no key. */
+/** The encrypted files that belong to no key. */
 export const OWN_FILES = ['clients', 'freezes', 'losses'] as const;
 type OwnFile = (typeof OWN_FILES)[number];
 
 /**
- * The view of the key store that endpoints get, without access to secrets. The files `freezes` and `losses`
- * are included, because they are encrypted only to prevent tampering.
+ * The view of the key store that the API endpoints get. It gives no access to secrets. The files `freezes`
+ * and `losses` are included, because they are not secret: they are encrypted only to prevent tampering.
  */
 export interface PublicStore
   extends Pick<Keystore, 'folder' | 'party' | 'list' | 'find' | 'key' | 'departed' | 'faults'> {
@@ -148,9 +152,11 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Opens the folder, and finishes any change that a crash interrupted. Throws `FILE` if the passphrase is
-   * wrong, or if the folder is in use, is damaged, is accessible to other users, belongs to another party, or
-   * has a newer version. If only some keys are damaged, the others remain usable (see {@link faults}).
+   * Opens the folder, and finishes any change that a crash interrupted. If only some keys are damaged, the
+   * others remain usable (see {@link faults}).
+   *
+   * Throws `FILE` if the passphrase is wrong. Also throws `FILE` if the folder is in use, is damaged, is
+   * accessible to other users, belongs to another party, or was written by a newer version.
    */
   static async open(options: KeystoreOptions): Promise<Keystore> {
     const { folder, party } = options;
@@ -190,8 +196,8 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Returns the keys that this party no longer holds after a resharing, optionally only those with these ids.
-   * {@link lastConfirmed} returns the proof of that resharing.
+   * Returns the keys that a resharing has moved to other holders, so that this party has no share of them. If
+   * `keyIds` is given, considers only these keys. {@link lastConfirmed} returns the proof of the resharing.
    */
   departed(keyIds?: readonly Uint8Array[]): readonly Pick<ListedKey, 'keyId' | 'terms' | 'backups'>[] {
     return this.#files
@@ -231,9 +237,9 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Stores a share as unconfirmed, together with the pairwise setup that was created with it. `terms` applies
-   * only if this party has no share of the key yet. Throws `FILE` if the sharing is already stored, or if
-   * another key has the same name.
+   * Stores a share, together with the pairwise setup that was created with it. The sharing is unconfirmed
+   * until {@link confirmSharing} is called. `attributes` applies only if this party has no share of the key
+   * yet. Throws `FILE` if the sharing is already stored, or if another key has the same name.
    */
   addSharing(
     share: KeyShare,
@@ -263,8 +269,8 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Moves the creation time of a recovered sharing back to `madeAt`, if that is earlier. Does nothing if
-   * there is no such sharing.
+   * Moves the creation time of a sharing back to `madeAt`, if that is earlier. Does nothing unless the
+   * sharing is stored and was recovered from a backup.
    */
   backdateSharing(keyId: Uint8Array, shid: Uint8Array, madeAt: string): void {
     const manifest = this.#manifest(keyId);
@@ -275,8 +281,8 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Makes one of the unconfirmed sharings of a recovered key the newest usable one. The other sharings of the
-   * same or a later epoch become usable only once they are confirmed.
+   * Selects the sharing to use for a key that was recovered from backups, if none of its sharings is
+   * confirmed. The other sharings of the same or a later epoch are marked as pending (see {@link asPending}).
    */
   preferSharing(keyId: Uint8Array, shid: Uint8Array): void {
     const { manifest, info } = this.#sharing(keyId, shid);
@@ -299,8 +305,9 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Records a new sharing that this party helps to create, but of which it gets no share. Until that sharing
-   * is confirmed, the party keeps its own share, and reports the new sharing in every resharing of the key.
+   * Records a new sharing that this party helps to create in a resharing, but of which it gets no share.
+   * Until that sharing is confirmed, the party keeps its own share. It also tells the other parties about the
+   * new sharing in every further resharing of the key.
    */
   addSuccessor(sharing: Sharing): void {
     const manifest = this.#manifest(sharing.keyId);
@@ -309,9 +316,10 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Records that all parties have confirmed a sharing, and erases the shares and pairwise setups that it
-   * replaces. This party must hold the sharing, or have recorded it with {@link addSuccessor}. The call is
-   * idempotent. Only party/erasure.ts may call it.
+   * Records that a sharing is confirmed: all its parties have proved that they stored their shares. Erases
+   * the shares and pairwise setups that the sharing replaces. This party must hold a share of the sharing, or
+   * have recorded the sharing with {@link addSuccessor}. The call is idempotent. Only party/erasure.ts may
+   * call it.
    *
    * Throws `FILE` if the sharing is unknown. Also throws if this party has lost its share of the sharing,
    * because the older shares are then still needed.
@@ -332,8 +340,9 @@ export class Keystore implements Disposable {
     const successors = manifest.successors.filter((_, at) => mayFollow(known[at]!, sharing, known));
     const isNew =
       info !== undefined && (!info.confirmed || (confirmation !== null && info.confirmation === null));
-    // A backup does not say how its sharing was created. If a recovered sharing has another signing policy,
-    // it must come from a resharing, and such shares are not usable until they are confirmed.
+    // A share from a resharing must not be used until it is confirmed, but a backup does not say how its
+    // sharing was created. Only a resharing changes the signing policy. So a recovered sharing whose policy
+    // differs from that of the confirmed sharing is marked as pending.
     const reshared = manifest.sharings.filter(
       (each) =>
         each.origin === 'backup' &&
@@ -357,8 +366,9 @@ export class Keystore implements Disposable {
         each === info ? { ...info, confirmed: true, confirmation: confirmation ?? info.confirmation } : each,
       );
     const departure = info === undefined && confirmation ? { record: recordOf(sharing), confirmation } : null;
-    // A party that leaves the key remembers only its latest backups. It needs them in order to write the
-    // manifest of its departure into their folders.
+    // If this party has no share left, keep only the records of its last backup and of the backups of the
+    // shares that are erased now. The party needs them to find its backup folders, where it must note that
+    // the key has moved to other holders.
     const backups = manifest.backups.filter(
       (backup) =>
         sharings.length > 0 ||
@@ -370,7 +380,7 @@ export class Keystore implements Disposable {
 
   /**
    * Returns the newest sharing of a key that all of its parties have confirmed, with the proof of that. If
-   * this party is not one of those parties, it holds no share of the key.
+   * the key has moved to other holders, this party has no share of the returned sharing.
    */
   lastConfirmed(keyId: Uint8Array): ConfirmedSharing | undefined {
     const { sharings = [], departure = null } = this.#files.manifest(keyId) ?? {};
@@ -398,8 +408,8 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Stores another pairwise setup of a sharing, and erases the oldest ones beyond {@link MAX_SETUPS}. Throws
-   * `FILE` if the setup is already stored.
+   * Stores another pairwise setup of a sharing. If there are then more than {@link MAX_SETUPS}, erases the
+   * oldest ones. Throws `FILE` if the setup is already stored.
    */
   addSetup(keyId: Uint8Array, shid: Uint8Array, setup: NewSetup): void {
     const { manifest, info } = this.#sharing(keyId, shid);
@@ -432,7 +442,10 @@ export class Keystore implements Disposable {
     return { info: setup, seeds, state, [Symbol.dispose]: dispose };
   }
 
-  /** Erases the sharing's older pairwise setups that have a peer in common with this setup. */
+  /**
+   * Erases the pairwise setups that the setup `id` replaces: those that are older and have a peer in common
+   * with it.
+   */
   eraseSupersededSetups(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array): void {
     const { manifest, info } = this.#sharing(keyId, shid);
     const index = info.setups.findIndex((each) => equalBytes(each.id, id));
@@ -447,9 +460,9 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Erases a pairwise setup, for example after a failed check has invalidated it. Does nothing if it is not
-   * stored. If the manifest cannot be written, as on a full disk, the setup's file is erased anyway and
-   * `FILE` is thrown.
+   * Erases a pairwise setup, for example because a peer failed a security check and the setup must never be
+   * used again. Does nothing if the setup is not stored. If the manifest cannot be written, as on a full
+   * disk, the setup's file is erased anyway and `FILE` is thrown.
    */
   eraseSetup(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array): void {
     const manifest = this.#files.manifest(keyId);
@@ -484,7 +497,10 @@ export class Keystore implements Disposable {
     this.#files.writeOwn(file, content);
   }
 
-  /** Derives a key for one purpose from this folder's file encryption key. The caller must dispose of it. */
+  /**
+   * Derives an encryption key for one purpose from this folder's file encryption key. The caller must dispose
+   * of the result.
+   */
   deriveKey(purpose: string): Secret {
     return this.#files.deriveKey(purpose);
   }
@@ -522,7 +538,7 @@ export class Keystore implements Disposable {
     });
   }
 
-  /** Throws `FILE` when another key has the name of this one. */
+  /** Throws `FILE` if another key already has the name in this manifest. */
   #checkName({ keyId, terms: { name } }: KeyManifest): void {
     if (name === null) return;
     const other = this.#files.named(name);
@@ -553,11 +569,15 @@ export class Keystore implements Disposable {
   }
 }
 
+/**
+ * Marks a sharing as pending, so that it is not used until it is confirmed. It does so by setting `origin`,
+ * because an unconfirmed sharing from a resharing counts as pending (see `isPending` in party/sharings.ts).
+ */
 const asPending = (info: SharingInfo): SharingInfo => ({ ...info, origin: 'reshare' });
 
 /**
  * Converts a manifest into the key that callers see, with its sharings sorted. Returns undefined if the
- * manifest has no sharing, which happens after a crash or after this party has left the key.
+ * manifest has no sharing. That happens after a crash, or after the key has moved to other holders.
  */
 function storedKeyOf<S extends ListedSharing>(
   manifest: (Omit<ListedKey, 'sharings'> & { readonly sharings: readonly S[] }) | undefined,

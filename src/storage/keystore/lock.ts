@@ -1,14 +1,16 @@
 /**
- * Ensures that only one process at a time uses a folder. The lock is the file `lock.N` with the highest N. It
- * names the process that holds it, and is emptied when that process releases it.
+ * Ensures that only one process at a time uses a folder. The lock is the file `lock.N` with the highest N.
+ * The file names the process that holds the lock (in this file, the "holder"). The holder releases the lock
+ * by emptying the file.
  *
  * If the lock is released or its holder is gone, a process takes it by creating `lock.N+1`, which only one
  * process can do. A killed holder therefore leaves nothing for the user to clean up, and no process ever
  * removes a lock that may be in force. Only files with lower numbers are removed, never the highest.
  *
- * If the holder ran on this machine and in this container, its process id shows whether it has exited. Any
- * other holder must keep renewing its lock, or it counts as gone, because its container may have been killed
- * or its machine lost.
+ * If the holder ran on this machine and in this container, its process id shows whether it has exited. For a
+ * holder elsewhere, the process id says nothing. Each holder therefore keeps renewing its lock, by updating
+ * the file's modification time. A holder elsewhere that stops renewing counts as gone: its container may have
+ * been killed, or its machine lost.
  *
  * Like every file-based lock, this one is advisory: it only excludes other ecdsa-mpc processes.
  */
@@ -48,7 +50,10 @@ export const holderSchema = z.strictObject({
 type LockHolder = z.output<typeof holderSchema>;
 
 const MAX_BYTES = 1024;
-/** The limit on attempts to take the lock. Each retry means that another process has made progress. */
+/**
+ * The limit on attempts to take the lock. An attempt is repeated only if another process has changed the lock
+ * meanwhile, or if the holder turned out to be gone.
+ */
 const MAX_TRIES = 1000;
 /**
  * The interval at which a holder renews its lock. A holder counts as gone once its lock has not changed for
@@ -107,8 +112,9 @@ const thisProcess = (): LockHolder => ({
 function stateOf(holder: LockHolder): 'running' | 'ended' | 'unknown' {
   const here = thisProcess();
   const isSameHost = holder.host === here.host;
-  // The same host name with another boot id does not prove a reboot, because a pod keeps its name when it
-  // moves to another node. So rely on the host name only for old holders, which never renew their locks.
+  // The same host name with another boot id does not prove a reboot, because a Kubernetes pod keeps its name
+  // when it moves to another machine. So the state is `unknown`, and the caller watches for renewals. Version
+  // 0.1.0 never renews its locks, so for its locks a reboot is assumed.
   if (holder.boot !== undefined && holder.boot !== here.boot)
     return isSameHost && holder.version === undefined ? 'ended' : 'unknown';
   if (holder.namespace === undefined ? !isSameHost : holder.namespace !== here.namespace) return 'unknown';
@@ -196,7 +202,8 @@ function createLockFile(folder: string, number: number): boolean {
     renameToFree(temporary, join(folder, lockName(number)));
     return true;
   } catch (error) {
-    // ENOENT means that the lock's holder took the temporary file for a leftover, and erased it.
+    // ENOENT means that another process has taken the lock, and has erased this temporary file while cleaning
+    // up.
     if (['EEXIST', 'ENOENT'].includes((error as NodeJS.ErrnoException).code ?? '')) return false;
     throw error;
   } finally {
@@ -205,8 +212,8 @@ function createLockFile(folder: string, number: number): boolean {
 }
 
 /**
- * Takes the lock that follows `lock.last`, which must be free. Returns undefined if another process was
- * faster.
+ * Takes the lock by creating the file with the number `last + 1`. The lock with the number `last` must be
+ * free. Returns undefined if another process was faster.
  */
 function tryTakeLock(folder: string, last: number): FolderLock | undefined {
   const own = last + 1;
@@ -214,9 +221,12 @@ function tryTakeLock(folder: string, last: number): FolderLock | undefined {
   const path = join(folder, lockName(own));
   const numbers = lockNumbers(folder);
   const lower = numbers.filter((number) => number < own).map((number) => join(folder, lockName(number)));
-  // Check again, for two reasons. Since the first check, other processes may have taken and released this
-  // same number, and then taken higher ones. Also, without hard links a new lock is empty for a moment, so a
-  // lower lock that looked free may be held.
+  // Creating the file does not prove that this process has the lock, for two reasons:
+  //
+  // - Since the caller read the folder, other processes may have used this number, moved on to higher
+  //   numbers, and removed the file with this number.
+  // - On a file system without hard links, a new lock file is empty for a moment. A lower lock that looked
+  //   released may therefore be held.
   if (numbers.at(-1) !== own || lower.some((each) => isHeld(each))) {
     fs.rmSync(path, { force: true });
     return undefined;
@@ -248,8 +258,8 @@ function isHeld(path: string): boolean {
 }
 
 function checkHeld(folder: string, own: number): void {
-  // A process that takes over the lock creates the next number first and removes this file afterwards, so
-  // check both.
+  // A process that takes over the lock first creates the file with the next number, and only then removes
+  // this process's file. So check both files.
   if (exists(join(folder, lockName(own))) && !exists(join(folder, lockName(own + 1)))) return;
   throw new MpcError(
     'FILE',

@@ -3,7 +3,12 @@
  * determines which files hold the secrets.
  *
  * `condemned` lists the secret files that are not in use, because they are being written or erased. After a
- * crash, they are erased when the folder is next opened. Files that no manifest names are never touched.
+ * crash, these files are erased when the folder is next opened. Files that no manifest names are never
+ * touched.
+ *
+ * Two terms are used below. The "record" of a sharing is its encoded public data
+ * (protocol/stored-sharing.ts). The "confirmation" of a sharing is a proof from each of its parties that the
+ * party has stored its share.
  */
 import { z } from 'zod';
 import { equalBytes, toHex } from '../../core/bytes.js';
@@ -35,7 +40,7 @@ import { CONTENT_MAX_BYTES } from './sealed.js';
 
 /** A pairwise setup, which two or more of the key's parties created in one session. */
 export interface SetupInfo {
-  /** The session id (`sid`) of that session, 32 bytes. */
+  /** The id (`sid`) of the protocol session that created the setup, 32 bytes. */
   readonly id: Uint8Array;
   readonly parties: readonly PartyName[];
   readonly multiplication: string;
@@ -48,11 +53,11 @@ const ORIGINS = ['keygen', 'import', 'refresh', 'reshare', 'backup'] as const;
 /** A sharing of which this party holds a share. */
 export interface SharingInfo {
   readonly sharing: Sharing;
-  /** Whether this party has at some point received the share proofs of all parties. */
+  /** Whether this party has at some point received the confirmation of the sharing. */
   readonly confirmed: boolean;
   /**
-   * The share proofs of all parties, kept so that they can be passed on. Null if the sharing is unconfirmed,
-   * or if it was confirmed under version 0.1.0, which did not store the proofs.
+   * The confirmation, kept so that it can be passed on to other parties. Null if the sharing is unconfirmed,
+   * or if it was confirmed under version 0.1.0, which did not store confirmations.
    */
   readonly confirmation: Confirmation | null;
   readonly origin: (typeof ORIGINS)[number];
@@ -63,8 +68,8 @@ export interface SharingInfo {
 }
 
 /**
- * The data that a party keeps after it has left a key: the proof, for the remaining holders, that they can
- * use their new shares.
+ * What a party keeps after a resharing has moved a key to other holders. With this data, the party can prove
+ * to those holders that all of them have stored their new shares, so that they can use these shares.
  */
 export interface Departure {
   /** The record of the new sharing. */
@@ -84,12 +89,11 @@ export interface KeyManifest {
   readonly sharings: readonly SharingInfo[];
   /**
    * The records of new sharings that this party helped to create, newest first (see replaced.ts). Once such a
-   * sharing is confirmed, it replaces this party's own.
+   * sharing is confirmed, it replaces the sharings that this party holds.
    */
   readonly successors: readonly Uint8Array[];
   /**
-   * The sharing that replaced this party's own without giving it a share. Null while the party is still a
-   * holder of the key.
+   * Set once a resharing has moved the key to other holders. Null while this party is a holder of the key.
    */
   readonly departure: Departure | null;
   /** The backups that were made, oldest first. */
@@ -99,8 +103,8 @@ export interface KeyManifest {
 }
 
 /**
- * The summary of a manifest. It omits the curve points, whose decoding needs arithmetic. Every
- * {@link KeyManifest} also has this type.
+ * The summary of a manifest. It omits the curve points, which are slow to decode. A full {@link KeyManifest}
+ * can be used wherever a summary is expected.
  */
 export interface ListedManifest
   extends Pick<
@@ -166,7 +170,10 @@ const sharingSchema1 = z.strictObject({
   shid: idField,
   epoch: epochField,
   parties: partiesField,
-  /** The signing policy, encoded separately. Inline, it would be nested more deeply than the codec allows. */
+  /**
+   * The signing policy, encoded separately as bytes. As a plain object, it could exceed the nesting depth
+   * that the CBOR codec allows.
+   */
   policy: z.custom<Uint8Array>((value) => value instanceof Uint8Array && value.length <= 8192),
   /** In the order of `parties`. */
   publicShares: z.array(pointBytes),
@@ -187,7 +194,7 @@ const backupSchema = z.strictObject({
   epoch: epochField,
   shid: idField,
   file: z.string().max(4096),
-  /** The SHA-256 of the recovery key's SPKI, in hex. */
+  /** The fingerprint of the recovery key: the SHA-256 of its public key (SPKI), in hex. */
   recipient: z.string().regex(/^[0-9a-f]{64}$/),
   /** ISO 8601. */
   madeAt: z.iso.datetime(),
@@ -206,8 +213,8 @@ export const manifestSchema1 = z.strictObject({
 });
 
 /**
- * A stored date. Files written by version 0.3.0 can hold a peer's date with any number of decimals, so
- * decoding truncates it to milliseconds.
+ * A stored date. Version 0.3.0 stored dates from peers with any number of decimal places in the seconds, so
+ * decoding truncates a date to milliseconds.
  */
 const storedDate = z.codec(z.iso.datetime(), dateField, {
   decode: (text) => new Date(text.replace(/(\.\d{3})\d+/, '$1')).toISOString(),
@@ -223,8 +230,8 @@ const sharingSchema = sharingSchema1.extend({
 });
 
 /**
- * The maximum number of successors in a manifest. The newest ones are kept. Each one remains from an
- * interrupted resharing.
+ * The maximum number of entries in `successors`. The newest ones are kept. Entries accumulate if resharings
+ * are interrupted.
  */
 const MAX_SUCCESSORS = 64;
 

@@ -1,7 +1,12 @@
 /**
- * Reads the passphrase of a state folder from one of three sources: the file that the user or an environment
- * variable names, a systemd credential, or a prompt. The passphrase itself is never taken from the command
- * line or the environment, because other users can see those.
+ * Reads the passphrase of a state folder from the first of these sources that exists:
+ *
+ * - a file, whose path is given on the command line or in an environment variable
+ * - a systemd credential
+ * - a prompt
+ *
+ * The passphrase itself is never taken from the command line or the environment, because other users can see
+ * those.
  */
 import { join } from 'node:path';
 import { equalBytes, Secret } from '../../core/bytes.js';
@@ -12,7 +17,7 @@ import { isOpenToOthers, permissionsHint } from '../files/private.js';
 
 export const PASSPHRASE_VARIABLE = 'ECDSA_MPC_PASSPHRASE_FILE';
 export const CREDENTIAL = 'ecdsa-mpc-passphrase';
-/** The environment variable in which systemd names the folder with the credentials. */
+/** The environment variable in which systemd passes the path of the folder that holds the credentials. */
 export const CREDENTIALS_FOLDER = 'CREDENTIALS_DIRECTORY';
 const MAX_BYTES = 4096;
 const HINT = 'name a file that holds the passphrase and that this user may read';
@@ -81,8 +86,8 @@ function fromFile({ file, environment, isNew, made }: PassphraseSources): Secret
   }
   const folder = environment[CREDENTIALS_FOLDER] || undefined;
   const credential = folder === undefined ? undefined : join(folder, CREDENTIAL);
-  // Do not check the file's mode. The service manager controls who can read a credential, and the mode does
-  // not reflect that.
+  // Do not check the file's mode. systemd controls who can read a credential, and the mode does not reflect
+  // that.
   return credential !== undefined && exists(credential) ? readLine(credential) : undefined;
 }
 
@@ -95,7 +100,10 @@ function createPassphraseFile(path: string): void {
   writeNewFile(path, text.bytes, SECRET);
 }
 
-/** Returns the bytes of the file without a final newline. `passphraseForms` handles their encoding later. */
+/**
+ * Returns the bytes of the file without a final newline. Text encodings are handled later, in
+ * core/saved-passphrase.ts.
+ */
 function readLine(path: string): Secret {
   const bytes = readBytes(path, { hint: HINT });
   const end = bytes.length - (bytes.at(-1) !== 0x0a ? 0 : bytes.at(-2) === 0x0d ? 2 : 1);

@@ -1,16 +1,20 @@
 /**
- * Determines what a confirmed sharing replaces at one party (docs/security/protocol.md §9): all sharings of
- * the key that were created before it.
+ * Once all holders of a sharing have proved that they stored their shares, the sharing is "confirmed". It
+ * then replaces all sharings of the key that were created before it (docs/security/protocol.md §9). This file
+ * determines which sharings those are.
  *
- * Normally the epochs give that order. But a peer can drive the epoch to its limit, and several sharings then
- * have the same epoch. In that case the order comes from the party's own two lists, which both have the
- * newest entry first:
+ * Normally the epochs give the order of creation. But a peer can drive the epoch up to its maximum, and all
+ * further sharings then have the same epoch. In that case the order comes from two lists that this party
+ * keeps, both with the newest entry first:
  *
- * - The stored sharings. The party stores shares in the order of their creation, except for shares that it
- *   recovers from a backup.
- * - The noted sharings (`successors` in the manifest), which are in the order of creation too. If the party
- *   stores a share while a sharing of the same epoch is noted, it also notes the new sharing, so that the two
- *   can be ordered.
+ * - The stored sharings, of which this party has a share. They are in the order of creation, except for those
+ *   that were recovered from a backup.
+ * - The "noted" sharings (`successors` in manifest.ts), which this party helped to create without getting a
+ *   share. The party keeps only their encoded public data, their "records". They are in the order of creation
+ *   too.
+ *
+ * Sharings in different lists cannot be ordered. So if the party stores a share while a sharing of the same
+ * epoch is noted, it also adds the new sharing to the noted list.
  */
 import { equalBytes } from '../../core/bytes.js';
 import type { Sharing } from '../../protocol/key-share.js';
@@ -23,7 +27,10 @@ export function withoutRecord(records: readonly Uint8Array[], sharing: Sharing):
   return records.filter((each) => !equalBytes(each, record));
 }
 
-/** Returns the list of noted records as it must be after a share of `sharing` is stored. */
+/**
+ * Returns the new list of noted sharings after this party stores a share of `sharing`. The list includes
+ * `sharing` only if another noted sharing has the same epoch.
+ */
 export function notedAfter(records: readonly Uint8Array[], sharing: Sharing): readonly Uint8Array[] {
   const others = withoutRecord(records, sharing);
   const isTied = others.some((record) => sharingOfRecord(record).epoch === sharing.epoch);
@@ -42,13 +49,17 @@ function isNotedLater(sharing: Sharing, confirmed: Sharing, noted: readonly Shar
   return indexOfNote(sharing) < indexOfNote(confirmed);
 }
 
-/** Returns the `stored` sharings that `confirmed` replaces. `confirmed` must be either stored or `noted`. */
+/**
+ * Returns the sharings in `stored` that `confirmed` replaces. `confirmed` must be in `stored` or in `noted`.
+ */
 export function replacedBy(
   confirmed: Sharing,
   stored: readonly SharingInfo[],
   noted: readonly Sharing[],
 ): readonly SharingInfo[] {
   const own = stored.findIndex(({ sharing }) => sharing === confirmed);
+  // Orders sharings of the same epoch. If `confirmed` was recovered from a backup, its position in `stored`
+  // says nothing about its age, so no other sharing counts as earlier.
   const isEarlier = (sharing: Sharing, at: number): boolean =>
     own < 0 ? !isNotedLater(sharing, confirmed, noted) : at > own && stored[own]!.origin !== 'backup';
   return stored.filter(({ sharing }, at) =>

@@ -21,9 +21,11 @@ import {
 import { invariant, type PartyName } from '../../core/errors.js';
 
 /**
- * The file version that this release writes. It reads all versions from 1 on. Every change to a key writes
- * its manifest first. So if an older release cannot read some file of a key, it cannot read the manifest
- * either, and changes nothing.
+ * The file version that this release writes. It reads all versions from 1 on.
+ *
+ * Every change to a key first rewrites the key's main file, its manifest (manifest.ts). So if any file of a
+ * key is too new for an older release, the manifest is too new as well. That release then leaves the whole
+ * key unchanged.
  *
  * Version 1 was written by release 0.1.0. Version 2 added key attributes to manifests. In version 3, a
  * sharing may name a Bitcoin network.
@@ -41,7 +43,9 @@ const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 const FORMAT = 'ecdsa-mpc keystore file';
 
-/** The identity of a file, to which its encryption is bound. */
+/**
+ * The identity of a file. It is part of the associated data, so decryption fails under any other identity.
+ */
 export interface FileIdentity {
   readonly party: PartyName;
   readonly keyId: Uint8Array;

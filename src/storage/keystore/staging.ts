@@ -1,7 +1,8 @@
 /**
  * Makes a passphrase change safe against crashes. All re-encrypted files are first written to a subfolder.
- * The new header is written there last, which commits the change. The next process that locks the state
- * folder moves the files into place if the change was committed, and erases them otherwise.
+ * The new header (`keystore.json`) is written there last, and its presence commits the change. The next
+ * process that locks the state folder finishes the work. If the change was committed, that process moves the
+ * files into place. Otherwise it erases them.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,7 +17,10 @@ export const STAGING = 'passphrase-change';
 const stagedFiles = (folder: string): string[] | undefined =>
   listFolder(folder).includes(STAGING) ? listFolder(join(folder, STAGING)) : undefined;
 
-/** The path of the header that is in force. */
+/**
+ * The path of the header that is in force. That is the header in the subfolder, if a committed change has not
+ * been finished yet.
+ */
 export const headerPath = (folder: string): string =>
   join(folder, stagedFiles(folder)?.includes(HEADER_FILE) ? STAGING : '', HEADER_FILE);
 
@@ -29,14 +33,15 @@ export async function settleStaging(folder: string): Promise<void> {
   if (names === undefined) return;
   const staging = join(folder, STAGING);
   const isCommitted = names.includes(HEADER_FILE);
-  // Sync first, because the process that wrote the header may have been killed before that commit was
-  // durable.
+  // Sync first. The process that wrote the new header may have been killed before it synced the subfolder. A
+  // power failure could then undo the commit after some files have already been moved.
   withFile(staging, WRITE_HINT, () => syncFolder(staging));
   for (const name of names.filter((each) => each !== HEADER_FILE)) {
     if (isCommitted && isKeyFile(name)) eraseFile(join(folder, name));
     if (isCommitted && !isTemporary(name)) moveInPlace(join(staging, name), join(folder, name));
     else eraseFile(join(staging, name));
-    // Yield to the event loop, so that the timer that renews the lock can run.
+    // Yield to the event loop. Otherwise the timer that renews the folder's lock (lock.ts) could not run, and
+    // another process might take the lock over.
     await setImmediate();
   }
   if (isCommitted) moveInPlace(join(staging, HEADER_FILE), join(folder, HEADER_FILE));
