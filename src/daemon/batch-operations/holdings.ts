@@ -1,8 +1,11 @@
 /**
- * Finds the keys from which a party must be removed (docs/security/protocol.md §9). The sharings in force at
- * the initiator are not enough to find all of them. The party may be withholding the confirmation of another
- * sharing, or stalling an approved resharing, and possibly only the peers know about that. So the peers are
- * asked too.
+ * Finds the keys that must be reshared to remove a party (docs/security/protocol.md §9).
+ *
+ * It is not enough to look at the current holders of each key. A dishonest party can have a share from an
+ * unfinished resharing, and complete that resharing later. It can also stall an approved resharing that would
+ * give it a share. The initiator of the removal may know of neither case, so it asks its peers too.
+ *
+ * A peer reports each key by a prefix of the key's id.
  */
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
@@ -24,11 +27,14 @@ import { MAX_HOLDINGS, PREFIX_BYTES, prefixOf } from './survey-messages.js';
 export interface PartyRemoval {
   /** The parties to remove. */
   readonly parties: readonly PartyName[];
-  /** For each peer: the id prefixes of the keys that it reports, and that this party does not hold. */
+  /** For each peer: the id prefixes of the keys that the peer reports, but that this party does not hold. */
   readonly foreign: ReadonlyMap<PartyName, readonly string[]>;
   /**
-   * Whether a key needs a resharing. That is the case if one of its holders reports the key, has not
-   * answered, or has a different sharing.
+   * Whether the key must be reshared to remove `parties`. That is the case if any holder of the key:
+   *
+   * - reports that one of `parties` may hold the key,
+   * - has not answered, or
+   * - has no sharing of the key in common with this party.
    */
   readonly concerns: (key: ListedKey) => boolean;
 }
@@ -50,7 +56,7 @@ export class Holdings {
     this.#daemon = daemon;
   }
 
-  /** Finds the keys that `parties` may hold, by asking all connected peers other than `parties`. */
+  /** Finds the keys that `parties` may hold. Asks all connected peers, except for `parties` themselves. */
   async removalOf(parties: readonly PartyName[], signal: AbortSignal): Promise<PartyRemoval> {
     if (parties.length === 0) return { parties, foreign: new Map(), concerns: () => false };
     const { self, cluster, store, post } = this.#context;
@@ -77,8 +83,8 @@ export class Holdings {
 
   asked(from: PartyName, { id, parties }: ControlBody<'holdings'>): void {
     const held = this.#heldBy(parties);
-    // If the list is too long, send no answer. A truncated answer would wrongly imply that the omitted keys
-    // are not affected.
+    // If the list is too long, send no answer. The asking party would read a truncated list as saying that
+    // the omitted keys need no resharing. Without an answer, it reshares all keys that this party holds.
     if (held.length <= MAX_HOLDINGS)
       this.#context.post(from, 'holdings-answer', { id, prefixes: fromHex(held.join(''))! });
   }
@@ -93,21 +99,22 @@ export class Holdings {
   }
 
   /**
-   * Yields the ids of the keys with an open resharing that this party has approved, and whose new signing
-   * policy matches `isWanted`.
+   * Yields the id of each key that has an open resharing request which this party has approved. Includes only
+   * resharings whose new signing policy passes `isWanted`.
    */
   *#keysWithApprovedResharing(isWanted: (policy: Policy) => boolean): Generator<string> {
     const { initiator, participant } = this.#daemon;
     for (const [id, { request, isApproved, by }] of this.#context.audit.unfinished()) {
       const { operation, key } = request;
-      // Skip a batch operation that was accepted automatically (`by` is `rule`), because each of its keys
-      // still needs a separate decision.
+      // Skip a `reshare-all` request that was accepted automatically (`by` is `rule`). That acceptance
+      // approves no resharing yet, because each key still needs a separate decision.
       if (!isApproved || !(operation === 'reshare' || (operation === 'reshare-all' && by !== 'rule')))
         continue;
       const open = initiator.find(id) ?? participant.find(id);
       if (open !== undefined) yield* resharedBy(open.request.content, isWanted);
-      // After a restart, the new signing policy of a durable request is unknown until its initiator
-      // reconnects. So assume that it matches.
+      // The audit log lists the request as open, but its content is not in memory. That happens to a durable
+      // request after a restart, until its initiator reconnects. The new signing policy is unknown, so assume
+      // that it passes `isWanted`.
       else if (key !== undefined) yield key;
     }
   }

@@ -1,11 +1,14 @@
 /**
- * Plans a batch operation (`refresh --all` or `reshare --all`) by creating one request for each key. A key
- * for which no request can be created does not block the other keys.
+ * Plans a batch operation (`refresh --all` or `reshare --all`) by creating one request for each key. If that
+ * fails for one key, the other keys are still processed.
  *
- * This folder contains the daemon's side of batch operations. At the initiator, this file plans a batch,
- * `run.ts` runs it, and `unprocessed-keys.ts` reports the keys that it cannot process. `holdings.ts` and
- * `refresh-previews.ts` query the peers before a batch starts. A participant's side is in
- * `daemon/requests/peer-batch-operations.ts`.
+ * This folder contains the initiator's side of batch operations:
+ *
+ * - This file plans a batch, and `run.ts` runs it.
+ * - `unprocessed-keys.ts` reports the keys that a batch cannot process.
+ * - `holdings.ts` and `refresh-previews.ts` query the peers before a batch starts.
+ *
+ * The side of the other parties is in `daemon/requests/peer-batch-operations.ts`.
  */
 import { setImmediate } from 'node:timers/promises';
 import { pause } from '../../core/clock.js';
@@ -62,8 +65,8 @@ export interface BatchOperationPlan {
   readonly unfinished: UnfinishedBatchOperation | undefined;
   readonly removal: PartyRemoval;
   /**
-   * The keys that the command excludes with `--except`: their ids, or id prefixes for keys that only peers
-   * hold.
+   * The keys that the command excludes with `--except`. Each entry is a key id. For a key that only peers
+   * hold, the entry is a prefix of the id.
    */
   readonly omitted: readonly string[];
 }
@@ -74,12 +77,13 @@ const POLL_MILLIS = 100;
 
 /**
  * Selects the keys of the batch operation, and creates their requests. Keys that are skipped or cannot be
- * processed are reported to the tally.
+ * processed are recorded in `tally`, which collects the outcome of each key.
  */
 export async function planBatchOperation(planning: PlanningContext): Promise<BatchOperationPlan> {
   const { context, daemon, params, tally, signal } = planning;
   const removed = removedBy(params, context.cluster);
-  // Wait for the peers first, because their reports determine which keys a removal covers.
+  // If the command removes parties, wait for the peers to connect first. The peers are asked which keys the
+  // removed parties may hold, and their answers determine which keys are selected.
   if (removed.length > 0) await waitForPeers(planning, context.store.list());
   const removal = await daemon.holdings.removalOf(removed, signal);
   const foreign = new Set([...removal.foreign.values()].flat());
@@ -125,7 +129,10 @@ export async function planBatchOperation(planning: PlanningContext): Promise<Bat
   return { planned, unfinished, removal, omitted: [...omitted, ...except.filter(isForeign)] };
 }
 
-/** Waits briefly until the parties that will hold shares are connected. */
+/**
+ * Waits until all parties that will hold shares after the operation are connected, but not much longer than
+ * `connectMillis`.
+ */
 async function waitForPeers(planning: PlanningContext, keys: readonly ListedKey[]): Promise<void> {
   const { context, params, signal, connectMillis = CONNECT_MILLIS } = planning;
   const { self, isUp, clock } = context;
@@ -160,8 +167,9 @@ function requestFor(
 }
 
 /**
- * Throws `UNREACHABLE` if a party of this key is not connected. The batch needs the approval of all its
- * parties, so one unreachable party would block all keys.
+ * Throws `UNREACHABLE` if a party that this key needs is not connected, so that the key is left out of the
+ * batch. Every party of every key must approve the batch as a whole. So with this key included, the
+ * unreachable party would block all other keys too.
  */
 function checkReady({ context: { self, isUp } }: PlanningContext, { parties }: BatchEntry): void {
   const culprits = parties.filter((name) => name !== self && !isUp(name));

@@ -1,7 +1,7 @@
 /**
- * Predicts how the holders would decide on the refresh of each key, so that the refresh schedule can form
- * batches that will be approved. A preview is not shown to approvers and is not binding. The actual requests
- * are decided as usual.
+ * Predicts how the holders would decide on the refresh of each key. The automatic refresh (the setting
+ * `refreshEvery`) uses the predictions to group keys into requests that will be approved. A prediction is not
+ * shown to approvers and is not binding. The actual requests are decided as usual.
  */
 import { toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
@@ -23,7 +23,10 @@ export class RefreshPreviews {
     this.#context = context;
   }
 
-  /** Asks the holders for their predictions. A holder that does not answer is assumed to need approvers. */
+  /**
+   * Asks the holders how they would decide. If a holder does not answer, assumes that the refresh needs
+   * approvers there.
+   */
   async of(keys: readonly Uint8Array[], holders: readonly PartyName[]): Promise<RefreshPreview> {
     const { self, post, signal } = this.#context;
     const answers = await this.survey.ask(

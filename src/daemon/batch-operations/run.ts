@@ -1,4 +1,7 @@
-/** Runs an approved batch operation that this party initiated, one key at a time. */
+/**
+ * Runs a batch operation (`refresh --all` or `reshare --all`) that this party initiated, after the parties
+ * have approved it. Each key gets its own request, and the requests run one at a time.
+ */
 import { whenAborted } from '../../core/abort-signal.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import type { KeyTally } from '../../party/batch-operations/tally.js';
@@ -18,8 +21,8 @@ export interface BatchOperationRun extends Pick<BackupInputs, 'backupTarget'> {
 }
 
 /**
- * Processes each key. Throws if the batch operation is aborted early. If any key fails, continues with the
- * other keys, and then ends the batch as failed.
+ * Processes each key. If a key fails, continues with the other keys, and finally ends the batch operation as
+ * failed. Throws if the batch operation is aborted before all keys are processed.
  */
 export async function runBatchOperation(batchOperation: OwnRequest, run: BatchOperationRun): Promise<void> {
   const { daemon, planned, tally } = run;
@@ -49,8 +52,8 @@ async function runKey(
   { context: { self, signal }, daemon, backupTarget }: BatchOperationRun,
 ): Promise<BackupOutcome> {
   batchOperation.signal.throwIfAborted();
-  // A peer that disconnected has forgotten the batch operation, and would wait for a separate decision on
-  // this key. So fail the key instead.
+  // A peer that has disconnected since its approval has forgotten the batch operation. It would treat this
+  // key's request as a new one, and wait for a separate decision. Fail the key instead of waiting.
   const culprits = request.participants.parties.filter(
     (name) => !batchOperation.quorumTracker.approvals.has(name),
   );
@@ -63,8 +66,8 @@ async function runKey(
   try {
     return (await daemon.run(own)) as BackupOutcome;
   } catch (cause) {
-    // This party rejected the key's request itself, which means that the approvals of the batch have become
-    // invalid. So end the whole batch.
+    // If this party itself rejected the key's request, the approvals given for the batch operation are not
+    // valid any more. The other keys rely on the same approvals, so end the whole batch operation.
     if (own.state === 'rejected' && !own.quorumTracker.approvals.has(self))
       batchOperation.end({ error: asMpcError(cause), state: 'rejected' });
     throw cause;

@@ -1,6 +1,6 @@
 /**
- * The control messages with which an initiator surveys its peers before a batch operation
- * (docs/security/protocol.md §12).
+ * The questions that an initiator sends to its peers before a batch operation (a refresh or resharing of many
+ * keys), and their answers (docs/security/protocol.md §12).
  */
 import { z } from 'zod';
 import { bytesField } from '../../core/codec.js';
@@ -8,8 +8,9 @@ import { MAX_BATCH_OPERATION_KEYS } from '../../party/operations/batch-entry.js'
 import { anyPartiesField, keyIdField } from '../../party/request-fields.js';
 
 /**
- * Answers identify a key by the first half of its id. With the whole id, a party that is not a holder could
- * ask for the key's public key and chain code.
+ * A `holdings-answer` identifies a key by only the first half of its id. Any party can get such an answer,
+ * even for keys that it does not hold. With the whole id, that party could go on to ask for the key's public
+ * key and chain code.
  */
 export const PREFIX_BYTES = 8;
 export const prefixOf = (keyId: string): string => keyId.slice(0, 2 * PREFIX_BYTES);
@@ -23,11 +24,11 @@ export type PreviewVerdict = z.output<typeof verdict>;
 
 export const SURVEY_SCHEMAS = {
   /**
-   * Asks which of the receiver's keys are held by one of these parties, or could go to one of them without a
+   * Asks the receiver for the keys of which one of `parties` may have a share, or could get a share without a
    * new approval.
    */
   holdings: z.strictObject({ id, parties: anyPartiesField }),
-  /** The answer to `holdings`: the id prefixes of those keys, concatenated. */
+  /** The answer to `holdings`: the id prefixes of the keys that were found, concatenated. */
   'holdings-answer': z.strictObject({
     id,
     prefixes: z.custom<Uint8Array>(
@@ -41,8 +42,9 @@ export const SURVEY_SCHEMAS = {
   /** Asks how the receiver would decide on a request from the sender to refresh each of these keys. */
   'refresh-preview': z.strictObject({ id, keys: z.array(keyIdField).max(MAX_BATCH_OPERATION_KEYS) }),
   /**
-   * The answer to `refresh-preview`: one verdict per key, in the same order. `hasBatchHook` is true if an
-   * approval hook decides on whole batch operations, in which case the verdicts cannot predict its decision.
+   * The answer to `refresh-preview`: one verdict per key, in the same order. `hasBatchHook` is true if the
+   * sender has an approval hook that decides on a batch operation as a whole. The verdicts do not predict
+   * that hook's decision.
    */
   'refresh-preview-answer': z.strictObject({
     id,

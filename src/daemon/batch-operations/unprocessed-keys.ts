@@ -1,4 +1,7 @@
-/** Finds keys that a batch operation cannot process, and because of which it must not report success. */
+/**
+ * Finds keys that a batch operation (`refresh --all` or `reshare --all`) should cover, but cannot process.
+ * Each such key is marked as failed, so that the operation does not report success.
+ */
 import { partiesOf } from '../../config/cluster.js';
 import { MpcError } from '../../core/errors.js';
 import { batchKeyOf } from '../../party/batch-operations/tally.js';
@@ -7,12 +10,15 @@ import type { PartyRemoval } from './holdings.js';
 import type { PlanningContext } from './plan.js';
 import { prefixOf } from './survey-messages.js';
 
-/** The maximum number of keys that are listed because of one peer's unverified report. */
+/**
+ * The maximum number of keys that are marked as failed on the word of one peer, whose report cannot be
+ * verified.
+ */
 const MAX_FOREIGN = 100;
 
 /**
- * Marks a key as not processed if a remaining peer lists this party as a holder, but no share is stored here.
- * Reports from a party that is being removed are ignored.
+ * Marks a key as failed if a peer says that this party is a holder, but this party has no share of the key.
+ * Ignores peers that the batch operation removes.
  */
 export function reportKeysWithoutLocalShare(
   { context: { self, cluster }, daemon: { epochs }, tally }: PlanningContext,
@@ -25,9 +31,13 @@ export function reportKeysWithoutLocalShare(
 }
 
 /**
- * Marks as not processed the keys that the removed parties may still hold when the batch ends. These are the
- * keys of which they got a share while the batch was running, and the keys that only peers hold. `except`
- * contains key ids or id prefixes to leave out.
+ * Called at the end of a batch operation that removes parties. Marks as failed the keys that the removed
+ * parties may still hold:
+ *
+ * - Keys of which they may have got a share while the batch operation was running.
+ * - Keys that only peers hold. This party has no share of them, so it cannot reshare them.
+ *
+ * `except` contains the ids, or id prefixes, of keys to leave out.
  */
 export function reportKeysStillHeld(
   { context: { self, store }, params, tally }: PlanningContext,
@@ -44,8 +54,8 @@ export function reportKeysStillHeld(
           hint: 'run the command again',
         }),
       );
-  // An explicit signing policy applies only to this party's own keys, so do not report keys that only peers
-  // hold.
+  // A new signing policy that the command gives (`--policy`) applies only to the keys that this party holds.
+  // So in that case, do not report keys that only peers hold.
   if (params.policy !== undefined) return;
   for (const [peer, keys] of removal.foreign)
     for (const keyId of keys.filter((key) => !handled.has(key)).slice(0, MAX_FOREIGN)) {

@@ -1,6 +1,9 @@
 /**
- * Detects holders that have different attributes for a key, which can happen after an interrupted change. The
- * attributes that a peer reports are not verified, so a difference is only shown and changes nothing.
+ * Detects holders that disagree about the attributes of a key: its name, message types and state. That can
+ * happen when a change of the attributes is interrupted.
+ *
+ * The holders send each other a hash of their attributes, which this file calls a claim. A claim cannot be
+ * verified, so a difference is only shown to the operator and changes nothing.
  */
 import { equalBytes, fromHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
@@ -35,7 +38,7 @@ const differs = (key: ListedKey, peer: PartyName, claim: AttributeClaim): boolea
 
 export class AttributeDifferences {
   readonly #context: AttributeDifferencesContext;
-  /** The claims that differed from this party's attributes when they arrived, keyed by key id and peer. */
+  /** The peers' claims that differed from this party's attributes on arrival, by key id and then by peer. */
   readonly #claims = new Map<string, Map<PartyName, AttributeClaim>>();
   /** For each key id, the attributes and holders that were last announced to the peers. */
   readonly #announced = new Map<string, string>();
@@ -88,8 +91,8 @@ export class AttributeDifferences {
       if (key === undefined || others.length === 0) return [];
       const parties = others.map(([peer]) => peer).toSorted();
       const newer = others.find(([, { number }]) => number > key.terms.number)?.[0];
-      // Choose the command that sets the key's current state. Each of these commands also copies the
-      // initiator's attributes to all holders.
+      // Suggest the command that sets the key to the state that it already has. The command is still useful,
+      // because it also copies all attributes from the party that runs it to the other holders.
       const command = {
         enabled: 'enable',
         disabled: 'disable',

@@ -24,8 +24,8 @@ export interface MissingBackups {
 export class BackupCoverage {
   readonly #context: CoverageContext;
   /**
-   * The id of the sharing (`shid`) that each peer last reported as backed up, keyed by peer and key id in
-   * hex.
+   * For each peer, and then each key id in hex: the id (`shid`) of the sharing that the peer last reported as
+   * backed up.
    */
   readonly #reported = new Map<PartyName, Map<string, Uint8Array>>();
   readonly #folders = new Map<PartyName, BackupFolderState>();
@@ -37,7 +37,7 @@ export class BackupCoverage {
     this.#context = context;
   }
 
-  /** Returns the keys among `keys` for which at least one current share has no known backup. */
+  /** Returns those of `keys` that have at least one holder with no known backup of its current share. */
   missing(keys: readonly ListedKey[]): readonly MissingBackups[] {
     return keys.flatMap((key) => {
       const id = printId(key.keyId);
@@ -53,8 +53,12 @@ export class BackupCoverage {
   }
 
   /**
-   * Returns the reason why a refresh of the key would fail because a backup cannot be written, or would
-   * supersede a holder's backup without replacing it. Returns undefined if neither applies.
+   * Returns the reason why the key should not be refreshed at the moment, or undefined if there is none. A
+   * refresh makes all earlier backups of the key useless. So it should wait in these cases:
+   *
+   * - A holder has not reported the state of its backup folder.
+   * - A holder cannot use its backup folder. The refresh would fail.
+   * - A holder has a valid backup, but no automatic backups. The holder would be left without a valid backup.
    */
   whyNotRenewed(key: ListedKey): string | undefined {
     const lacking = this.missing([key])[0]?.parties ?? [];
@@ -82,8 +86,8 @@ export class BackupCoverage {
   }
 
   /**
-   * Sends the full list of backups to a peer that has just connected. The list replaces all earlier reports,
-   * because the peer may have lost them.
+   * Sends a peer that has just connected the full list of this party's backups, for the keys that both hold.
+   * The peer may have lost earlier reports. `anew` tells the peer to replace whatever it has with this list.
    */
   linkUp(peer: PartyName): void {
     const shares = this.#context.store
@@ -103,8 +107,8 @@ export class BackupCoverage {
   }
 
   /**
-   * Called when the key has a new share in force or a new backup. If the share is backed up, notifies the
-   * other holders.
+   * Called when this party has a new current share of the key, or a new backup. If the current share is
+   * backed up, notifies the other holders.
    */
   changed(keyId: Uint8Array): void {
     const { store, self, isUp, post } = this.#context;
@@ -117,8 +121,8 @@ export class BackupCoverage {
   }
 
   /**
-   * Handles a peer's report of its backups. Stores only entries for sharings that both parties hold, because
-   * other sharings may not exist at all.
+   * Handles a peer's report of its backups. An entry is stored only if this party has the same sharing, and
+   * the peer is one of its holders. Any other entry could be invented.
    */
   received(peer: PartyName, { anew, folder, shares }: ControlBody<'backed-up'>): void {
     this.#folders.set(peer, folder);

@@ -1,6 +1,9 @@
 /**
- * Keeps the daemon's backup folder complete. Missing backups are written at startup, after a reload, when a
- * key changes, and when the folder becomes available again or is replaced. Failures are reported by
+ * Keeps the daemon's backup folder complete. For each key, the folder has a backup of this party's share, and
+ * a manifest: a signed file that names the key's current sharing and attributes.
+ *
+ * Missing files are written at startup, after the settings are reloaded, and when a key changes. They are
+ * also written when the folder is replaced or becomes available again. Failures are reported by
  * {@link BackupKeeper.problems} and are retried.
  */
 import { fromHex } from '../../core/bytes.js';
@@ -17,8 +20,9 @@ import type { DaemonContext } from '../context.js';
 import type { BackupFolderState } from './backup-coverage.js';
 
 /**
- * The pauses between retries. Checking for a missing folder is cheap, so that check always uses the first
- * pause. Retrying a failed backup costs a proof and an audit record, so its pause doubles each time.
+ * The first and the longest pause between retries. Checking an unavailable folder is cheap, so that check is
+ * always repeated after the first pause. Each retry of a failed backup computes a zero-knowledge proof and
+ * writes an audit record, so the pause between those retries doubles each time.
  */
 const RETRY_MILLIS = { first: 5_000, most: 3_600_000 } as const;
 
@@ -28,8 +32,8 @@ const MAX_PROBLEMS = 10;
 export interface BackupKeeperOptions {
   readonly context: Pick<DaemonContext, 'store' | 'backups' | 'compute' | 'emit' | 'clock' | 'signal'>;
   /**
-   * Resolves when the folder's file system responds. The folder is not accessed before then, because a
-   * hanging mount would block the whole process.
+   * Resolves when the folder's file system responds. The keeper waits for this before it accesses the folder.
+   * Its file calls are synchronous, so a hanging mount would otherwise block the whole process.
    */
   readonly reach?: ((folder: string) => Promise<unknown>) | undefined;
   readonly backedUp: (keyId: Uint8Array) => void;
@@ -41,8 +45,11 @@ export class BackupKeeper implements Disposable {
   readonly #options: BackupKeeperOptions;
   readonly #end = new AbortController();
   readonly #signal: AbortSignal;
-  /** The keys that wait to be processed, and the last seen revision of each key. Both use key ids in hex. */
+  /** The ids (in hex) of the keys whose backups and manifests wait to be checked. */
   readonly #queue = new Set<string>();
+  /**
+   * The last seen result of `revisionOf` for each key id in hex. A key is queued when that result changes.
+   */
   readonly #revisions = new Map<string, string>();
   #folderError: string | undefined;
   #warned: readonly string[] = [];
@@ -90,8 +97,8 @@ export class BackupKeeper implements Disposable {
     await new Promise<void>((resolve) => {
       timer = clock.after(1_000, () => {
         if (folder === this.#probed) this.#folderError ??= 'it does not answer';
-        // The check can also be late because this process is busy. So treat the mount as hanging only if the
-        // check is late twice in a row.
+        // The check can also time out because this process is busy. So treat the mount as hanging only if the
+        // folder was already failing, and an earlier check has still not finished.
         if (isLate) manifestsOf(store).hanging = folder;
         this.#report();
         resolve();
@@ -117,8 +124,9 @@ export class BackupKeeper implements Disposable {
   }
 
   /**
-   * If the recovery key in the settings differs from that of the recovered backups, no share is backed up to
-   * it. Returns the message that explains this, or undefined if there is no such conflict.
+   * Detects settings that may name an outdated recovery key: this party has recovered its shares from backups
+   * that were encrypted to a different one. No backups are written while this conflict lasts. Returns a
+   * message that explains the conflict, or undefined if there is none.
    */
   whyReplaced(): string | undefined {
     const { store, backups } = this.#options.context;
@@ -144,8 +152,8 @@ export class BackupKeeper implements Disposable {
       if (this.#signal.aborted) return;
       try {
         context.backups.auto?.prepareFolder();
-        // Compare the folder's identity, because a mount point continues to exist when a disk is mounted or
-        // unmounted there.
+        // Detect that a disk was mounted or unmounted at this path. The path exists in both cases, so compare
+        // the folder's device and inode numbers. A different folder may lack backups, so all keys are queued.
         const identity = folder && folderIdentity(folder);
         if (this.#folderError !== undefined || identity !== (this.#identity ?? identity)) this.#enqueueAll();
         this.#identity = identity;

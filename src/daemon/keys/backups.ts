@@ -1,6 +1,8 @@
 /**
- * Enforces two rules for the daemon's backups: a share is encrypted only to the recovery key in the settings,
- * and every backup is first recorded in the audit log.
+ * Enforces two rules for the daemon's backups:
+ *
+ * - A share is encrypted only to the recovery key in the settings.
+ * - Every backup is recorded in the audit log before it is written.
  */
 import type { ClusterConfig } from '../../config/cluster.js';
 import type { BackupSettings } from '../../config/settings.js';
@@ -30,8 +32,8 @@ export class Backups {
   }
 
   /**
-   * Throws `CONFIG` unless `recipient` is the recovery key in the settings. This matters because the owner of
-   * that key can decrypt the share.
+   * Throws `CONFIG` unless `recipient` is the recovery key in the settings. The owner of `recipient` can
+   * decrypt the backup, so accepting any other recovery key could give the share away.
    */
   check({ recipient }: Pick<BackupTarget, 'recipient'>): void {
     const asked = fingerprint(recipient);

@@ -1,13 +1,14 @@
 /**
- * Finds stored keys that cannot be used. Damaged key manifests are already detected when the state folder is
- * opened. Reading the shares takes longer, so this file reads them one at a time in the background. A damaged
- * share is then reported before it is needed.
+ * Finds stored keys that cannot be used. Damage to a key's metadata is already detected when the state folder
+ * is opened. Reading the shares takes longer, so this file reads them one at a time in the background. A
+ * damaged share is then reported before it is needed.
  *
  * This folder contains the daemon's background tasks that maintain its stored keys:
  *
- * - `backups.ts`, `backup-keeper.ts` and `backup-coverage.ts` write backups, and track those of the peers.
+ * - `backups.ts` and `backup-keeper.ts` write backups. `backup-coverage.ts` tracks the peers' backups.
  * - `confirmations.ts` completes an interrupted refresh or resharing.
- * - `epochs.ts` and `attribute-differences.ts` detect holders with stale shares or different attributes.
+ * - `epochs.ts` detects holders with outdated shares.
+ * - `attribute-differences.ts` detects holders that disagree about a key's name, message types or state.
  * - `deletions.ts` erases deleted keys, and `refresh-schedule.ts` refreshes old shares.
  * - `recovery.ts` and `recovery-step.ts` complete a recovery from backups with the help of the peers.
  */

@@ -1,7 +1,11 @@
 /**
- * Relays the confirmations of sharings (docs/security/protocol.md §9). A confirmation proves that all parties
- * of a new sharing have stored their shares. A party that was disconnected during a refresh or resharing can
- * get the confirmation from any peer, and then erases its old share.
+ * Passes the confirmations of sharings between parties (docs/security/protocol.md §9). A confirmation proves
+ * that all parties of a new sharing have stored their shares. A party keeps its old share until it has this
+ * proof.
+ *
+ * A party that was disconnected during a refresh or resharing may have missed the confirmation. It asks its
+ * peers with an `unconfirmed` message. Any peer can answer with a `certificate` message, which contains the
+ * confirmation.
  */
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
@@ -27,18 +31,19 @@ type ConfirmationsContext = Pick<
 const ANSWER_MILLIS = 10_000;
 
 /**
- * Whether any sharing of the key, including a successor that is held by other parties, still lacks its
- * confirmation.
+ * Whether this party still lacks the confirmation of any sharing of the key. `successors` are the new
+ * sharings of interrupted resharings. They count too, even if this party has no share of them.
  */
 const lacksConfirmation = ({ sharings, successors }: ListedKey): boolean =>
   successors.length > 0 || sharings.some(({ confirmed }) => !confirmed);
 
 /**
- * Whether the sharing that a peer sent removes this party from the key, and is newer than every confirmed
- * sharing that is stored here.
+ * Whether a sharing that a peer has sent (the second parameter) removes this party from the key. That sharing
+ * must be newer than every confirmed sharing that is stored here.
  *
- * This party has no record of that sharing to compare it with, and the proofs of a confirmation are bound
- * only to the sharing id (`shid`). So the sharing must have a `history`, from which its id is recomputed.
+ * The sharing must also have a `history`, because only then can its id (`shid`) be recomputed from its
+ * fields. A confirmation proves only that id, and this party has no copy of the sharing to compare with. So
+ * without a `history`, the peer could attach false parties or a false epoch to a real confirmation.
  */
 const hasLeft = ({ sharings }: StoredKey, { history, parties, epoch }: Sharing, self: PartyName): boolean =>
   history !== undefined &&
@@ -49,18 +54,19 @@ export class Confirmations {
   readonly #context: ConfirmationsContext;
   readonly #logger: TransportLogger;
   /**
-   * The unanswered questions, each as a peer name followed by a key id in hex. Only answers to these
-   * questions are verified, so a peer cannot trigger verifications at will.
+   * The questions that this party has sent and that have no answer yet. Each entry is a peer name followed by
+   * a key id in hex. Only answers to these questions are verified, so a peer cannot make this party verify
+   * proofs at will.
    */
   readonly #asked = new Set<string>();
   /**
-   * For each key id in hex, the peers that have asked about the key. Each peer has the id of the sharing that
-   * was confirmed here when it asked.
+   * For each key id in hex, the peers that have asked this party for a confirmation. The value for a peer is
+   * the id of this party's last confirmed sharing at the time of the question.
    */
   readonly #askingPeers = new Map<string, Map<PartyName, string | undefined>>();
   /**
-   * The keys for which `keys forget` is running. The operator has agreed that this party's share may be
-   * erased.
+   * The ids (in hex) of the keys for which the command `keys forget` is running. With that command, the
+   * operator agrees that this party's share may be erased.
    */
   readonly #forgotten = new Set<string>();
   readonly #condition = new Condition();
@@ -85,7 +91,10 @@ export class Confirmations {
       for (const peer of this.#peersUp()) this.#ask(peer, stored);
   }
 
-  /** Handles a peer's question for the confirmation of a sharing whose epoch is at least `above`. */
+  /**
+   * Handles a peer's request for a confirmation. Answers if the last confirmed sharing here has an epoch of
+   * at least `above`. Also remembers the peer, so that {@link changed} can send it the next confirmation.
+   */
   asked(from: PartyName, { key, above }: ControlBody<'unconfirmed'>): void {
     const { store } = this.#context;
     try {
@@ -100,8 +109,8 @@ export class Confirmations {
   }
 
   /**
-   * Called when a different sharing of the key may have come into force. Sends its confirmation to the peers
-   * that asked before this party had it.
+   * Called when the key may have a new confirmed sharing. Sends the confirmation to the peers that asked
+   * before this party had it.
    */
   changed(keyId: Uint8Array): void {
     const askingPeers = this.#askingPeers.get(toHex(keyId));
@@ -131,7 +140,9 @@ export class Confirmations {
   }
 
   /**
-   * Returns the action to take for a confirmation, or undefined if the confirmation is not new or is invalid.
+   * Verifies a confirmation from a peer, and returns a function that applies it. Returns undefined if the
+   * confirmation is invalid, is already stored, or is for a sharing that this party does not know. While
+   * `keys forget` runs, an unknown sharing is accepted if it removes this party.
    */
   #actionFor(
     from: PartyName,
@@ -155,8 +166,8 @@ export class Confirmations {
   }
 
   /**
-   * Logs a damaged key file, and rethrows any other error. A peer's message about a damaged key must not stop
-   * the daemon, because the other keys are still usable.
+   * Logs `error` if it reports a damaged key file, and rethrows any other error. The other keys are still
+   * usable, so the daemon must not stop when a peer's message refers to the damaged key.
    */
   #reportDamagedKey(peer: PartyName, error: unknown): void {
     if (!(error instanceof MpcError && error.code === 'FILE')) throw error;
@@ -164,8 +175,9 @@ export class Confirmations {
   }
 
   /**
-   * Erases this party's share of a key that was reshared to other holders, once a peer proves the resharing.
-   * Throws `USAGE` if no peer does so within {@link ANSWER_MILLIS}.
+   * Implements `keys forget`, for a key that was reshared to other holders without this party. Asks the peers
+   * for the confirmation of that resharing, and erases this party's share when one arrives. Throws `USAGE` if
+   * none arrives within {@link ANSWER_MILLIS}.
    */
   async forget(key: StoredKey, signal: AbortSignal): Promise<void> {
     const { store, self, clock } = this.#context;
@@ -199,8 +211,9 @@ export class Confirmations {
   #ask(peer: PartyName, key: ListedKey): void {
     const { keyId } = key;
     const { confirmed, sharing } = inForce(key);
-    // Also ask for the current epoch if a confirmation is missing, because the unconfirmed sharing may have
-    // the same epoch as the sharing in force.
+    // `above` is the lowest epoch to ask for. It is normally the epoch after the confirmed sharing. But two
+    // sharings can have the same epoch. So while a confirmation is missing, ask for the confirmed sharing's
+    // epoch too. If no sharing is confirmed, start at the oldest stored one.
     const above = confirmed
       ? sharing.epoch + (lacksConfirmation(key) ? 0 : 1)
       : key.sharings.at(-1)!.sharing.epoch;

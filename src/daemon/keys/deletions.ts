@@ -1,7 +1,9 @@
 /**
- * Erases the shares of a deleted key once its waiting period is over (docs/security/protocol.md §9). This
- * party's clock alone is not enough to decide that, because a single start with a wrong date would destroy a
- * key whose deletion could still be cancelled. So either the peers or the operator must agree.
+ * Erases this party's shares of a deleted key (docs/security/protocol.md §9). A deletion has a waiting
+ * period, during which it can be cancelled. The shares are erased when that period is over.
+ *
+ * This party's clock alone must not decide that the period is over. Otherwise, starting the daemon once with
+ * a wrong date would destroy the shares too early. So either the peers or the operator must agree.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { Condition } from '../../core/condition.js';
@@ -20,12 +22,12 @@ import type { ControlBody } from '../control-messages.js';
 const CHECK_EVERY_MILLIS = 3_600_000;
 
 /**
- * How long to wait for the answers of all other holders. This is also long enough for their connections to be
- * established after startup.
+ * How long to wait for the answers of the other holders. This is long enough even just after startup, when
+ * the holders still have to connect.
  */
 const ANSWER_MILLIS = 10_000;
 
-/** The name under which the key is locked for erasure, in place of a request id. */
+/** The owner of a key's lock is normally a request id. An erasure has no request, so it uses this name. */
 const DELETION = 'deletion';
 
 type DeletionsContext = Pick<
@@ -35,7 +37,7 @@ type DeletionsContext = Pick<
 
 type DeletionAnswer = ControlBody<'deletion-answer'>['answer'];
 
-/** A question to the other holders of a key: is its waiting period over? */
+/** A question to the other holders of a deleted key: is the waiting period of the deletion over? */
 interface DeletionQuestion {
   readonly message: ControlBody<'deletion'>;
   readonly peers: readonly PartyName[];
@@ -51,8 +53,8 @@ export class Deletions implements Disposable {
   #timer: Disposable | undefined;
 
   /**
-   * Checks for keys to erase immediately, and then every hour while any deletion is pending. `failed` is
-   * called with the reason when a share cannot be erased yet.
+   * Checks for keys to erase immediately, and then every hour while any deletion is pending. Calls `failed`
+   * with the reason when a key's waiting period is over, but its shares cannot be erased.
    */
   constructor(context: DeletionsContext, failed: (error: MpcError) => void) {
     this.#context = context;
@@ -68,14 +70,16 @@ export class Deletions implements Disposable {
   }
 
   /**
-   * Answers a peer's question whether the waiting period of a key is over. If this party has already erased
-   * its share, it answers by its clock alone.
+   * Answers a peer that asks whether the waiting period of a deleted key is over. `at` is the end of the
+   * period according to the peer. If this party has already erased its share, it only compares `at` with its
+   * own clock.
    */
   asked(from: PartyName, { id, key, at }: ControlBody<'deletion'>): void {
     const { store, clock, post } = this.#context;
     const [stored] = store.list([key]);
     const now = clock.now();
-    // A damaged key is not listed. So if any key is damaged, it may be the one that the peer asks about.
+    // `store.list` leaves out damaged keys. So if the key is missing and some key is damaged, this party
+    // cannot tell whether it has erased the key. It then objects by answering `kept`.
     const isUnknown = stored === undefined && store.faults.length > 0;
     const isOver = now.getTime() >= at && (stored === undefined || isDeletionDue(stored.terms, now));
     const isKept = isUnknown || (stored !== undefined && !isDeleted(stored));
@@ -90,14 +94,17 @@ export class Deletions implements Disposable {
     this.#condition.changed();
   }
 
-  /** Called when the attributes of the key may have changed. */
+  /** Called when the key may have been marked for deletion. */
   changed(keyId: Uint8Array): void {
     if (this.#context.store.list([keyId]).some(isDeleted)) this.#scheduleCheck();
   }
 
   /**
-   * Erases the shares of a key. `by` is the operator, or the peers that agreed. Throws `USAGE` if the waiting
-   * period is not over by this party's clock, unless `isAbandoned` is true.
+   * Erases this party's shares of a key. `by` says who agreed: the operator, or the listed peers.
+   *
+   * Throws `USAGE` if the waiting period is not over by this party's clock. `isAbandoned` skips that check.
+   * It is for a key that was recovered from a backup, and that no other holder shares with this party any
+   * more.
    */
   async erase(
     { keyId, terms: attributes }: ListedKey,
@@ -143,16 +150,19 @@ export class Deletions implements Disposable {
   }
 
   /**
-   * Erases the shares if no holder objects, and the holders that agree satisfy the signing policy. If this
-   * party approved the deletion itself, rather than learning of it in a recovery, the agreement of all other
-   * holders is also enough.
+   * Asks the other holders, and erases the shares if none of them objects and one of these conditions is met:
+   *
+   * - The peers that agree form a quorum without this party.
+   * - All other holders agree, and this party approved the deletion itself. A party that knows of the
+   *   deletion only through a recovery from backups needs the quorum.
    */
   async #eraseIfAgreed(key: ListedKey): Promise<void> {
     const { self, store, keys, random, signal } = this.#context;
     const { keyId, terms: attributes } = key;
     try {
       const { parties, policy } = inForce(keys.stored(keyId)).sharing;
-      // After a recovery the date comes from peers, and can be before 1970, so clamp it to zero.
+      // After a recovery from backups, `deletedAt` comes from peers and can be any date. The message allows
+      // no negative time, so send zero for a date before 1970.
       const message = { id: random(32), key: keyId, at: Math.max(0, Date.parse(attributes.deletedAt!)) };
       const question: DeletionQuestion = {
         message,

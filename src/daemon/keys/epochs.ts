@@ -1,7 +1,7 @@
 /**
- * Detects parties with stale shares, for example after a state folder was restored from an old copy. Daemons
- * send each other the epochs of their shares when they connect. A peer's epochs are an unverified claim, so
- * they never change anything on disk.
+ * Detects parties with stale (outdated) shares, for example after a state folder was restored from an old
+ * copy. When two daemons connect, they send each other the epochs of their shares. What a peer sends for one
+ * key is called a claim. A claim cannot be verified, so it never changes anything on disk.
  */
 import { fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -17,7 +17,10 @@ type EpochClaim = ControlBody<'epochs'>['keys'][number];
 /** The lowest and the highest epoch of a party's shares of a key, or `null` if the party has no share. */
 type EpochRange = EpochClaim['held'];
 
-/** The maximum number of claims that are stored per peer for keys that this party does not have. */
+/**
+ * Limits the claims that are stored per peer. Once a peer has this many, its further claims are stored only
+ * for keys that this party has.
+ */
 const MAX_UNKNOWN = 1_000;
 
 /** A party that cannot sign with a key, because its share is stale or missing. */
@@ -34,9 +37,11 @@ export interface StaleShare {
 
 export class Epochs {
   readonly #context: EpochsContext;
-  /** The claims that did not match this party's shares when they arrived, keyed by peer and key id in hex. */
+  /**
+   * The peers' claims that did not match this party's shares on arrival, by peer and then by key id in hex.
+   */
   readonly #claims = new Map<PartyName, Map<string, EpochRange>>();
-  /** The key names that came with those claims, keyed by peer and key id in hex. */
+  /** The key names that came with the claims in `#claims`, by peer and then by key id in hex. */
   readonly #names = new Map<PartyName, Map<string, string>>();
   /** The epochs that were last announced to the holders after a change, keyed by key id in hex. */
   readonly #announced = new Map<string, string>();
@@ -77,8 +82,9 @@ export class Epochs {
   }
 
   /**
-   * Handles a peer's `epochs` message. Replies for each key whose epochs do not match. Without the reply the
-   * peer could miss a mismatch, because this party announces only keys that it shares with the peer.
+   * Handles a peer's `epochs` message. For each key whose epochs do not match, replies with this party's own
+   * epochs. Otherwise the peer might never learn of the mismatch: this party announces a key only to the
+   * parties that it knows as holders, and it may not have the key at all.
    */
   received(peer: PartyName, { isAnswer, keys }: ControlBody<'epochs'>): void {
     const claims = this.#claims.get(peer) ?? new Map<string, EpochRange>();
@@ -101,7 +107,7 @@ export class Epochs {
   }
 
   /**
-   * Whether `peer` and this party have no sharing of the key in common, according to the peer's report. `key`
+   * Whether `peer` and this party have no sharing of the key in common, according to the peer's claim. `key`
    * is the key id in hex.
    */
   differs(peer: PartyName, key: string): boolean {
@@ -122,12 +128,15 @@ export class Epochs {
     return false;
   }
 
-  /** Returns up to `most` stale shares, including this party's own, of the keys that `isWanted` accepts. */
+  /**
+   * Returns up to `most` stale shares, both of peers and of this party. `isWanted` selects the keys by their
+   * ids in hex.
+   */
   stale(most: number, isWanted: (key: string) => boolean = () => true): StaleShare[] {
     const found: StaleShare[] = [];
     const ids = [...new Set([...this.#claims.values()].flatMap((claims) => [...claims.keys()]))];
-    // List first the keys that this party holds or that many peers report. Otherwise one peer could push real
-    // keys off the list by inventing keys.
+    // Start with the keys that this party holds, and continue with the keys that the most peers report.
+    // Otherwise one peer could fill the list with invented keys, and hide the real ones.
     const weightOf = (id: string): number =>
       this.#listed(fromHex(id)!)
         ? MAX_PARTIES
@@ -141,8 +150,9 @@ export class Epochs {
   }
 
   /**
-   * Throws `DISAGREEMENT` if so many holders report newer shares than this party's that the remaining holders
-   * do not form a quorum.
+   * Throws `DISAGREEMENT` if this party cannot sign with the key because its own share is stale. That is the
+   * case if a peer reports a newer share, and the holders whose shares still match this party's do not form a
+   * quorum.
    */
   checkOwn(id: string): void {
     const { self, store } = this.#context;
@@ -197,16 +207,17 @@ export class Epochs {
 }
 
 /**
- * Excludes keys that are still being created or are pending deletion. Holders store a new key, and erase a
- * deleted one, at different times, so a mismatch is normal for those keys.
+ * False for a key that is still being created or is pending deletion. A mismatch is normal for such a key,
+ * because its holders do not all store it or erase it at the same moment.
  */
 const isInUse = (key: ListedKey): boolean => !isPending(inForce(key)) && key.terms.deletedAt === null;
 
 function epochRangeOf(key: ListedKey | undefined): EpochRange {
   if (key === undefined) return null;
   const epochs = key.sharings.map(({ sharing }) => sharing.epoch);
-  // A recovered share without a confirmation may come from a failed refresh. Report 0 as its oldest epoch, so
-  // that it makes no other party look stale.
+  // A share that was recovered from a backup may come from a failed refresh, unless all holders are known to
+  // have stored that sharing (`confirmed`). Its epoch could then be higher than the real one, and the other
+  // holders would look stale. So report 0 as the oldest epoch.
   const { confirmed, origin } = inForce(key);
   return { oldest: origin === 'backup' && !confirmed ? 0 : Math.min(...epochs), newest: Math.max(...epochs) };
 }
@@ -216,6 +227,9 @@ function epochClaimOf(key: ListedKey): EpochClaim {
   return key.terms.name === null ? claimed : { ...claimed, name: key.terms.name };
 }
 
-/** Whether all shares of `one` are older than the oldest share of `other`. */
+/**
+ * Whether all shares in the range `one` are older than the oldest share in the range `other`. Having no share
+ * counts as older.
+ */
 const isBehind = (one: EpochRange, other: EpochRange): boolean =>
   other !== null && (one?.newest ?? -1) < other.oldest;

@@ -1,7 +1,9 @@
 /**
- * Estimates the spend totals of a party that has lost its state folder, so that it can still enforce daily
- * limits. Every request that the party signed was also signed by other parties, and is included in their
- * spend totals. Their totals therefore give an upper bound.
+ * Estimates the spend totals of a party that has lost its state folder. Spend totals are the amounts that a
+ * party has signed in the last 24 hours. The party needs them to enforce daily limits.
+ *
+ * Every request that the party signed was also signed by some of its peers, and is included in their spend
+ * totals. So the peers' totals give an upper bound for the lost ones.
  */
 import type { SpendEntry } from '../../approvals/spend-entries.js';
 import { DIGITS, decimal, unitsOf } from '../../content/amount.js';
@@ -12,8 +14,8 @@ import { inForce } from '../../party/sharings.js';
 import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
 
 /**
- * How long after a recovery the amounts of the lost machine still count: one day, plus the ten minutes that
- * one spend entry spans.
+ * How long the estimated totals count after a recovery: one day and ten minutes. Amounts are stored in time
+ * slots of ten minutes, and count for one day after the end of their slot.
  */
 export const SPEND_TOTALS_MILLIS = (24 * 60 + 10) * 60_000;
 
@@ -27,23 +29,26 @@ function smallestQuorumSize(node: PolicyNode): number {
 export interface LostSpendTotals {
   readonly entries: readonly SpendEntry[];
   /**
-   * The peers that have not sent their spend totals yet, if they could have formed a quorum with this party
-   * without any peer that has.
+   * The peers whose spend totals are still needed. The peers that have not answered are needed if they form a
+   * quorum with this party. Such a quorum could have signed requests that appear in none of the totals
+   * received so far.
    */
   readonly awaited: readonly PartyName[];
 }
 
-/** Computes this party's spend totals from the totals that its peers have sent. */
+/** Estimates this party's lost spend totals from the totals that its peers have sent. */
 export function lostSpendTotalsOf(store: Keystore, keys: readonly StoredKey[]): LostSpendTotals {
   const { folder, trusted } = recoveryStateOf(store);
   if (folder === null) return { entries: [], awaited: [] };
   const sharings = keys.map((key) => inForce(key).sharing);
   const hasAnswered = (name: PartyName): boolean => Object.hasOwn(folder.sums, name);
   const awaited = new Set<PartyName>();
-  // Each request that this party signed is included in the totals of at least this many of the peers that
-  // have answered. So the reported amounts can be divided by this number.
+  // Each request that this party signed appears in the totals of at least `witnesses` of the peers that have
+  // answered. The sum of their totals therefore counts the request at least that many times. So the sum is
+  // still an upper bound after a division by `witnesses`.
   let witnesses = Number.POSITIVE_INFINITY;
   for (const { parties, policy } of sharings) {
+    // This party never answers itself, so `silent` includes this party.
     const silent = parties.filter((name) => !hasAnswered(name));
     if (isSatisfied(policy, new Set(silent))) for (const name of silent) awaited.add(name);
     witnesses = Math.min(witnesses, smallestQuorumSize(policy) - silent.length);

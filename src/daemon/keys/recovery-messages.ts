@@ -1,6 +1,9 @@
 /**
- * The control messages with which a recovering party asks its peers for the state that it has lost
- * (docs/security/protocol.md §12).
+ * The messages between daemons with which a party completes its recovery from backups
+ * (docs/security/protocol.md §12). The party asks its peers for what it has lost:
+ *
+ * - The current attributes of its keys: name, message types and state.
+ * - The spend totals: the amounts that were signed in the last 24 hours, which count against daily limits.
  */
 import { z } from 'zod';
 import { entrySchema } from '../../approvals/spend-entries.js';
@@ -13,10 +16,13 @@ import { attributesSchema } from '../../storage/keystore/attributes.js';
 /** The maximum number of keys in one question or answer. */
 export const MAX_ASKED = 200;
 
-/** The maximum number of sharings of one key in a report. */
+/** The maximum number of sharings that an answer lists for one key. */
 export const MAX_REPORTED = 512;
 
-/** The maximum number of spend entries in an answer. */
+/**
+ * The maximum number of entries in an answer with spend totals. An entry is the amount that one rule has
+ * counted in one time slot.
+ */
 export const MAX_SPEND_ENTRIES = 1_000;
 
 const reportedSpendEntry = entrySchema.extend({
@@ -29,10 +35,11 @@ const reportedSpendEntry = entrySchema.extend({
 
 export const RECOVERY_SCHEMAS = {
   /**
-   * The sender has recovered its shares of these keys. `folder` is true if the sender has a new state folder.
+   * The question. The sender has recovered its shares of `keys`, and asks what the receiver knows about these
+   * keys. If `folder` is true, the sender has a new state folder and asks for the receiver's spend totals.
    */
   recovering: z.strictObject({ keys: z.array(keyIdField).max(MAX_ASKED), folder: z.boolean() }),
-  /** The sender's report on the keys that the receiver has recovered. */
+  /** The answer to `recovering`: what the sender knows about each key that the receiver has recovered. */
   'terms-held': z.strictObject({
     keys: z
       .array(
@@ -40,26 +47,34 @@ export const RECOVERY_SCHEMAS = {
           key: keyIdField,
           held: z.union([
             /**
-             * `none`: the sender has no share of the key. `removed`: the receiver is not a holder of the key.
-             * `lost`: the sender does not know the key's attributes.
+             * Why the sender reports no attributes:
+             *
+             * - `none`: the sender has no share of the key.
+             * - `removed`: the receiver is not a holder of the sender's current sharing.
+             * - `lost`: the sender does not know the key's attributes either.
              */
             z.enum(['none', 'removed', 'lost']),
             /**
-             * The key's attributes, the id of the sharing in force, and the time at which that sharing was
-             * created.
+             * The key's attributes (`terms`), the id of its current sharing (`shid`), and the time at which
+             * that sharing was created (`since`).
              */
             z.strictObject({ terms: attributesSchema, shid: bytesField(32), since: dateField }),
           ]),
-          /** The ids of the sharings that the sender would use together with the receiver. */
+          /** The ids of the sender's sharings of the key that it is willing to use with the receiver. */
           sharings: z.array(bytesField(32)).max(MAX_REPORTED).exactOptional(),
-          /** The highest epoch for which the sender has a confirmation. */
+          /**
+           * The highest epoch for which the sender has a confirmation: the proof that all holders have stored
+           * their shares.
+           */
           confirmed: epochField.nullable().exactOptional(),
-          /** Whether the sender's own attributes come from a recovery that is not complete yet. */
+          /**
+           * True if the sender is itself still recovering the key, so that its attributes may be outdated.
+           */
           unverified: z.boolean().exactOptional(),
         }),
       )
       .max(MAX_ASKED),
   }),
-  /** The sender's spend totals, for a receiver with a new state folder. */
+  /** The answer to `recovering` with `folder` set: the sender's spend totals. */
   remembered: z.strictObject({ sums: z.array(reportedSpendEntry).max(MAX_SPEND_ENTRIES) }),
 } as const;

@@ -1,4 +1,7 @@
-/** Builds the report that this party sends to a peer that has recovered a key. */
+/**
+ * Builds the answer to a peer that has recovered its share of `key` from a backup. The answer reports what
+ * this party knows about the key: its attributes (name, message types and state) and its sharings.
+ */
 import type { PartyName } from '../../core/errors.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
 import { sharesSince } from '../../party/share-age.js';
@@ -12,8 +15,9 @@ export function reportFor(peer: PartyName, store: Keystore, key: StoredKey | und
   if (key === undefined) return { held: 'none' };
   const losses = recoveryStateOf(store);
   const id = printId(key.keyId);
-  // A sharing from an unfinished operation may come into force only among recovering parties that trust each
-  // other. So such sharings are reported only in that case.
+  // A pending sharing comes from a key generation, import or resharing that has not finished. Parties may
+  // start to use such a sharing only if they are all recovering and trust each other (`backup recover
+  // --trust`). So report pending sharings only if this party is recovering the key too, and trusts the peer.
   const offersAll = losses.isRecovering(id) && losses.trusted.includes(peer);
   const sharings = key.sharings
     .filter((info) => info.sharing.parties.includes(peer) && (offersAll || !isPending(info)))

@@ -1,10 +1,18 @@
 /**
- * Decides the next step in the recovery of one key, from the reports of its other holders
- * (docs/security/protocol.md §12).
+ * Decides the next step for a key that this party has recovered from a backup (docs/security/protocol.md
+ * §12). The backup may be outdated, so the key is blocked until the reports of its other holders allow its
+ * release.
  *
- * Every report is an unverified claim. So a single holder can at most delay the recovery. A change requires
- * either a group of holders that satisfies the signing policy without this party, or the holders that the
- * operator trusts.
+ * A report cannot be verified. So a single holder must not be able to do more than delay the recovery. A
+ * change needs the same report from a quorum that does not include this party, or from the holders that the
+ * operator trusts (`backup recover --trust`).
+ *
+ * Terms in this file:
+ *
+ * - The *attributes* of a key are its name, message types and state. Their `number` rises with each change.
+ * - A *manifest* is a file beside the backups that records the attributes. It is signed with a share.
+ * - A sharing is *confirmed* if there is proof that all its holders have stored their shares.
+ * - The sharing *in force* is the one that this party currently uses.
  */
 import { equalBytes } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
@@ -24,8 +32,9 @@ export interface RecoveryEvidence {
   readonly key: StoredKey;
   readonly stage: RecoveryStage;
   /**
-   * The reports of the peers. A peer's report is included only after its freezes and suspensions have
-   * arrived.
+   * The reports of the peers. A peer's report is included only after the peer has also sent all the key
+   * freezes and approver suspensions that it knows of. Otherwise this party could release a frozen key, and
+   * sign with it.
    */
   readonly reports: ReadonlyMap<PartyName, RecoveryReport>;
   readonly trusted: readonly PartyName[];
@@ -33,8 +42,9 @@ export interface RecoveryEvidence {
 }
 
 export type RecoveryStep =
-  /** Put this sharing in force although it has no confirmation. */
+  /** Put this sharing in force, although it is not confirmed. */
   | { readonly do: 'use'; readonly sharing: Sharing }
+  /** Store the attributes `terms`, which `parties` have reported. */
   | { readonly do: 'take'; readonly terms: KeyAttributes; readonly parties: readonly PartyName[] }
   | { readonly do: 'release' }
   | { readonly do: 'wait'; readonly reason: string };
@@ -60,9 +70,10 @@ const witnessesOf = (evidence: RecoveryEvidence): PartyName[] =>
   });
 
 /**
- * Returns the step that accepts attributes from an outdated manifest, after other holders have reported the
- * same ones. The manifest's version number may be forged, so it is capped at the highest number that those
- * holders report.
+ * Returns the step for the stage `outdated`, in which the stored attributes come from the manifest of a
+ * sharing that is not in force. The step accepts these attributes, because other holders have reported the
+ * same ones. The manifest's `number` may be forged, so it is capped at the highest number that those holders
+ * report.
  */
 function witnessedAttributes(evidence: RecoveryEvidence): RecoveryStep {
   const { terms: attributes } = evidence.key;
@@ -86,8 +97,8 @@ const holdersOf = ({ self, key }: RecoveryEvidence): PartyName[] =>
 function attributesOf({ key, reports }: RecoveryEvidence, peer: PartyName): KeyAttributes | undefined {
   const { held, unverified, confirmed } = reports.get(peer) ?? {};
   const { sharing, confirmation } = inForce(key);
-  // Ignore the attributes of a peer that has recovered an earlier sharing. That peer only repeats a manifest
-  // that was signed with an old share.
+  // Ignore the attributes of a peer that is itself recovering, and has only an earlier sharing than this
+  // party. That peer only repeats its manifest, which was signed with an old share.
   const isOutdated = unverified && confirmation && sharing.history && (confirmed ?? -1) < sharing.epoch;
   return typeof held === 'object' && !isOutdated ? held.terms : undefined;
 }
@@ -99,8 +110,8 @@ const hasSharing = ({ reports }: RecoveryEvidence, peer: PartyName, { shid }: Sh
   reports.get(peer)?.sharings?.some((each) => equalBytes(each, shid)) ?? false;
 
 /**
- * Whether `peers` satisfy the key's signing policy. Without a confirmation, any of the stored sharings may be
- * the one in force, so the peers must satisfy the policy of each.
+ * Whether `peers` satisfy the key's signing policy. If no sharing is confirmed, this party cannot tell which
+ * of its stored sharings is the right one. The peers must then satisfy the policy of each.
  */
 function satisfyPolicy({ key }: RecoveryEvidence, peers: readonly PartyName[]): boolean {
   const candidates = inForce(key).confirmed ? [inForce(key)] : key.sharings;
@@ -114,8 +125,9 @@ function trustedAmong({ trusted, reports }: RecoveryEvidence, parties: readonly 
 }
 
 /**
- * Whether a claim that all of `group` make can be believed: the group must satisfy the signing policy, or
- * contain all trusted holders. A trusted holder that does not know the attributes is not counted.
+ * Whether this party can believe something that all peers in `group` report. The group must either satisfy
+ * the signing policy, or contain all trusted holders. A trusted holder that does not know the attributes need
+ * not be in the group.
  */
 function isCredible(evidence: RecoveryEvidence, group: readonly PartyName[]): boolean {
   const voting = trustedAmong(evidence, holdersOf(evidence)).filter(
@@ -126,7 +138,7 @@ function isCredible(evidence: RecoveryEvidence, group: readonly PartyName[]): bo
   );
 }
 
-/** Whether `peer` reports a confirmed sharing that supersedes one of this party's sharings. */
+/** Whether `peer` reports a confirmed sharing that is newer than this party's oldest stored sharing. */
 const isAhead = ({ key, reports }: RecoveryEvidence, peer: PartyName): boolean =>
   (reports.get(peer)?.confirmed ?? -1) > key.sharings.at(-1)!.sharing.epoch;
 
@@ -159,9 +171,13 @@ function commonSharing(evidence: RecoveryEvidence): Sharing | undefined {
 }
 
 /**
- * Returns the attributes that `peer` reports, if they are newer than the stored ones. Attributes with the
- * same number also count as newer if they add a name, because a recovered key is stored without its name
- * while another key has that name.
+ * Returns the attributes that `peer` reports, if they are newer than the stored ones. They are newer in these
+ * cases:
+ *
+ * - This party has no reliable attributes.
+ * - Their `number` is higher.
+ * - Their `number` is the same, and they have a name while the stored ones have none. A recovered key is
+ *   stored without its name if another key already has that name.
  */
 function newerAt(evidence: RecoveryEvidence, peer: PartyName): KeyAttributes | undefined {
   const { key, stage, clock } = evidence;
@@ -205,13 +221,15 @@ function objectionOf(evidence: RecoveryEvidence, peer: PartyName): string | unde
     return `${peer} reports that ${self} is not a holder; if that is right, run \`ecdsa-mpc keys forget KEY\``;
   if (isAhead(evidence, peer))
     return `${peer} reports newer shares; recover the newest backups, or run \`ecdsa-mpc reshare --all --lost ${self}\` at ${peer}`;
-  // Anybody could have forged an unconfirmed manifest. So even with a higher number, it does not override the
-  // report of a holder that is not recovering.
+  // If the sharing is not confirmed, anybody could have forged it and its manifest. So the stored attributes
+  // then do not override the report of a holder that is not recovering, even if their `number` is higher.
   const isOutranked = stage === 'unverified' && !inForce(key).confirmed && !reports.get(peer)?.unverified;
   const attributes = isOutranked ? attributesOf(evidence, peer) : newerAt(evidence, peer);
   if (attributes === undefined || textOf(attributes) === textOf(key.terms)) return undefined;
   const allowsDefaults =
     attributes.state === 'enabled' && key.terms.kinds.every((kind) => attributes.kinds.includes(kind));
+  // In the stage `single`, the key came from one backup file without a manifest, and has default attributes.
+  // A peer that allows at least as much as those defaults does not conflict with them.
   if (stage === 'single' && allowsDefaults) return undefined;
   return `${peer} reports other attributes (${textOf(attributes)}), and too few holders confirm them; run \`ecdsa-mpc keys terms\` at ${peer}`;
 }
@@ -231,8 +249,9 @@ function whyNotReleased(evidence: RecoveryEvidence): string | undefined {
   if (silent.length > 0 && !satisfyPolicy(evidence, sharers) && trustedAmong(evidence, holders).length === 0)
     return noAnswer;
 
-  // A peer that is itself recovering does not count as a supporter, because its manifest may be just as
-  // outdated.
+  // Supporters are the holders whose reports agree with the key as it is stored here. They can overrule an
+  // objection. A peer that is itself recovering is not a supporter, because its manifest may be as outdated
+  // as this party's.
   const witnesses = witnessesOf(evidence);
   const supporters = witnesses.filter(
     (peer) => sharers.includes(peer) && !reports.get(peer)!.unverified && !objections.get(peer),

@@ -1,11 +1,14 @@
 /**
- * Completes this party's recovery with the help of its peers, and answers the peers during their recoveries
- * (docs/security/protocol.md §12).
+ * Completes this party's recovery from backups with the help of its peers, and helps the peers with their own
+ * recoveries (docs/security/protocol.md §12). A recovering party asks for two things:
  *
- * - A recovered key is blocked until `recovery-step.ts` releases it. A peer's report counts only after that
- *   peer has sent all its statements.
- * - A party with a new state folder asks its peers for their spend totals, in case it replaces a lost folder.
- *   Spend totals can only restrict signing, so the answer of a single peer is accepted.
+ * - A report on each recovered key, with its sharings and attributes (name, message types and state). The
+ *   backup may be outdated, so the key is blocked until `recovery-step.ts` releases it. A peer's report
+ *   counts only after the peer has sent all its statements: signed decisions such as freezes. Otherwise this
+ *   party could release a frozen key, and sign with it.
+ * - The spend totals: the amounts signed in the last 24 hours, which count against daily limits. Every party
+ *   with a new state folder asks for them, because the folder may replace a lost one. Spend totals can only
+ *   restrict signing, so a peer's answer is accepted without support from other peers.
  */
 import { equalBytes, fromHex } from '../../core/bytes.js';
 import { boundsOf } from '../../core/clock.js';
@@ -37,30 +40,32 @@ type RecoveryContext = Pick<
 export class Recovery {
   readonly #context: RecoveryContext;
   readonly #losses: RecoveryState;
-  /**
-   * `#reports` has the reports of the other holders. `#askedUnder` has the sharing that was in force here
-   * when they were asked. Both are keyed by key id in hex.
-   */
+  /** The reports of the other holders, by key id in hex and then by peer. */
   readonly #reports = new Map<string, Map<PartyName, RecoveryReport>>();
+  /** For each key id in hex, the id of this party's current sharing when it last asked for reports. */
   readonly #askedUnder = new Map<string, string>();
   /**
-   * For each key id in hex, the peers that have asked about the key, with the last report that was sent to
-   * each. These peers get a new report after every change.
+   * For each key id in hex, the peers that have asked about the key. The value for a peer is the last report
+   * that it was sent, as JSON. A peer gets a new report whenever the report changes.
    */
   readonly #askingPeers = new Map<string, Map<PartyName, string>>();
   /** The peers that were asked for their spend totals and have not answered yet. */
   readonly #asked = new Set<PartyName>();
+  /** The peers that have sent all their statements. */
   readonly #reconciled = new Set<PartyName>();
   /**
-   * The recovered keys that wait for a name that another key still has. The map key is the id of that other
-   * key, in hex.
+   * The ids of the recovered keys that cannot get their name yet, because another key still has that name.
+   * Each is stored under the id (in hex) of that other key.
    */
   readonly #awaitingName = new Map<string, Uint8Array>();
-  /** The signing policies for which the spend totals were computed. */
+  /**
+   * The signing policies of this party's keys when the lost spend totals were last estimated. The estimate
+   * depends on the policies, so a new policy requires a new estimate.
+   */
   #policies: ReadonlySet<string> = new Set();
   #awaitedSpendTotals: readonly PartyName[] = [];
 
-  /** Throws `FILE` if the file `losses` cannot be used. */
+  /** Throws `FILE` if the file `losses`, which records the progress of the recovery, cannot be used. */
   constructor(context: RecoveryContext) {
     this.#context = context;
     this.#losses = recoveryStateOf(context.store);
@@ -82,8 +87,9 @@ export class Recovery {
   }
 
   /**
-   * Corrects the recorded time of the recovery if it is in the future. Otherwise a clock that was ahead
-   * during the recovery could block the daily limits for weeks.
+   * Corrects the recorded time of the recovery if it is in the future. That happens if the clock was ahead
+   * during the recovery. Daily limits can count as used up until a day after the recorded time, so a wrong
+   * time could block payments for weeks.
    */
   followClock(): void {
     const { latest, settled } = boundsOf(this.#context.clock);
@@ -150,8 +156,8 @@ export class Recovery {
   /** Handles the spend totals that `peer` has sent. Only one answer per peer is accepted. */
   spendTotalsReceived(peer: PartyName, { sums: spendTotals }: ControlBody<'remembered'>): void {
     if (!this.#asked.delete(peer)) return;
-    // Cap the time of each entry, so that a peer cannot make an amount count for more than a day after the
-    // recovery.
+    // An amount counts for one day after its `until`. Cap `until`, so that a peer cannot make an amount count
+    // for longer than {@link SPEND_TOTALS_MILLIS} after the recovery.
     const latest = this.#losses.folder!.at + SPEND_TOTALS_MILLIS - 86_400_000;
     const entries = spendTotals.map((entry) => ({ ...entry, until: Math.min(entry.until, latest) }));
     this.#losses.recordPeerSpendTotals(peer, entries);
@@ -210,9 +216,9 @@ export class Recovery {
     const id = printId(keyId);
     const key = this.#losses.isRecovering(id) ? this.#stored(keyId) : undefined;
     if (key === undefined) return undefined;
-    // Ignore the report of a peer that has sent an unverifiable freeze, unless the key is frozen here anyway.
-    // The freeze may be a genuine one from an approver who has since been removed, and another peer may be
-    // hiding it.
+    // Ignore the report of a peer that has sent a freeze which this party cannot verify. The freeze may be
+    // genuine, but signed by an approver who has since been removed. The report could then release a key that
+    // should be frozen. There is no such risk if an approver's freeze already blocks the key here.
     const isReportUsable = (peer: PartyName): boolean =>
       this.#reconciled.has(peer) &&
       (freezesOf(this.#context.store).byApprovers(id).length > 0 ||
@@ -222,8 +228,8 @@ export class Recovery {
   }
 
   /**
-   * Returns the next step, but waits if that step would give the key a name that another key has. The name
-   * counts as free if the other key has it only from an outdated manifest.
+   * Returns the next step. If that step would give the key a name that another key has, returns a `wait` step
+   * instead. The exception is when the other key is about to lose the name (see `#isOutdated`).
    */
   #stepOf(evidence: RecoveryEvidence): RecoveryStep {
     const step = nextStep(evidence);
@@ -244,7 +250,10 @@ export class Recovery {
           .find((each) => each.terms.name === name && !equalBytes(each.keyId, keyId));
   }
 
-  /** Whether the key's name comes from a manifest, and its holders report a different name. */
+  /**
+   * Whether the key is being recovered too, and its next step replaces its name with the one that its holders
+   * report.
+   */
   #isOutdated({ keyId, terms: attributes }: ListedKey): boolean {
     const evidence = this.#evidenceOn(keyId);
     const step = evidence && nextStep(evidence);
@@ -252,8 +261,8 @@ export class Recovery {
   }
 
   /**
-   * Performs the next step of the key's recovery. The key ring then calls {@link changed}, which triggers the
-   * following step.
+   * Performs the next step of the key's recovery. Each step that changes the key leads to a call of
+   * {@link changed}, which triggers the following step.
    */
   #advance(keyId: Uint8Array): void {
     const { store, keys } = this.#context;
@@ -280,8 +289,8 @@ export class Recovery {
     const { store, post } = this.#context;
     const keys = keyIds.flatMap((key) => {
       const stored = this.#stored(key);
-      // A damaged key could be the one that the peer asks about, so send no report instead of reporting that
-      // there is no share.
+      // If the key is missing and some stored key is damaged, the two could be the same key. So send no
+      // report, instead of wrongly reporting that this party has no share.
       if (stored === undefined && store.faults.length > 0) return [];
       const report = reportFor(peer, store, stored);
       const askingPeers = this.#askingPeers.get(printId(key));

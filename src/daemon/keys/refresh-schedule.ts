@@ -1,9 +1,11 @@
 /**
- * Implements the setting `refreshEvery`: the daemon requests a refresh of the keys whose shares are older
- * than that period. This is an ordinary request, on which each party decides as usual.
+ * Implements the setting `refreshEvery`. A key is *due* when its shares are older than the period in that
+ * setting. The daemon then requests a refresh. This is an ordinary request, on which each party decides as
+ * usual.
  *
- * Keys that need approvers go into one request, and keys that need none go into another. At most one request
- * of each sort is open at a time. Keys that a holder's rules deny are left out.
+ * Keys whose refresh needs approvers go into one request, and the other keys go into a second request. At
+ * most one request of each sort is open at a time. A key is left out if a holder's approval policy denies its
+ * refresh.
  *
  * The wall clock is used only to determine which keys are due. Pauses use the monotonic clock, and no timer
  * is longer than a minute.
@@ -21,14 +23,15 @@ import type { PublicContext } from '../context.js';
 const DAY_MILLIS = 86_400_000;
 
 /**
- * The limits of the interval between checks for due keys. Within these limits, the daemon checks ten times
- * per period.
+ * The shortest and the longest interval between checks for due keys. Within these limits, the interval is a
+ * tenth of the period.
  */
 const CHECK_MILLIS = { least: 200, most: 60_000 } as const;
 
 /**
- * Holders take turns, so that they do not all request the same refresh. Each holder waits this much longer
- * than the previous one, which is enough time to see the previous holder's request.
+ * The holders of a key take turns in the order of their names, so that they do not all request the same
+ * refresh. Each holder waits this much longer than the previous one. That is enough time for the previous
+ * holder's request to arrive.
  */
 const TURN_MILLIS = 3_000;
 
@@ -36,12 +39,15 @@ const TURN_MILLIS = 3_000;
 const MAX_KEYS = 1_000;
 
 /**
- * The maximum number of rejections by approval hooks before the schedule pauses. This is enough to find one
- * rejected key among {@link MAX_KEYS} by bisection.
+ * When an approval hook rejects a request for many keys, the request is split in half and retried. The
+ * retries stop after this many rejections. That is enough to find one rejected key among {@link MAX_KEYS}.
  */
 const MAX_REJECTIONS = 12;
 
-/** The maximum number of keys that are named for one problem, and of problems that are listed. */
+/**
+ * Limits both the number of keys that one problem message names, and the number of messages about failed
+ * refreshes.
+ */
 const MAX_NAMED = 10;
 
 export interface RefreshScheduleOptions {
@@ -49,17 +55,20 @@ export interface RefreshScheduleOptions {
   readonly preview: (keys: readonly Uint8Array[], holders: readonly PartyName[]) => Promise<RefreshPreview>;
   /**
    * Requests one refresh of the keys with these ids (in hex). The promise rejects with the error that ended
-   * the request. In a batch operation, `failed` is called for each key that fails.
+   * the request. If the request covers several keys, `failed` is called for each key that fails.
    */
   readonly refresh: (
     keys: readonly string[],
     failed: (key: string, reason: string) => void,
   ) => Promise<unknown>;
-  /** Returns the ids of the keys for which a holder already has an open request to replace the shares. */
+  /** Returns the ids of the keys whose shares an open request of some holder is already about to replace. */
   readonly underWay: () => ReadonlySet<string>;
   /** Whether `peer` has no share of the key that matches this party's share. */
   readonly differs: (peer: PartyName, key: string) => boolean;
-  /** Returns the reason why a holder could not replace its backup of the key, if there is one. */
+  /**
+   * Returns the reason why some holder could not write a new backup after a refresh of the key, or undefined
+   * if there is none.
+   */
   readonly whyNoBackups: (key: ListedKey) => string | undefined;
   readonly warn: (reason: string) => void;
 }
@@ -76,8 +85,9 @@ export interface ScheduleStatus {
 }
 
 /**
- * The retry state of one sharing of a key: the number of consecutive failed refreshes, and the time of the
- * next attempt on the monotonic clock.
+ * The retry state of one key. It applies only while the key's current sharing has the id `sharing`.
+ * `failures` counts the consecutive failed refreshes. `at` is the time of the next attempt, on the monotonic
+ * clock.
  */
 interface RefreshRetry {
   readonly sharing: string;
@@ -92,15 +102,15 @@ export const NO_BACKUPS =
 
 export class RefreshSchedule implements Disposable {
   readonly #options: RefreshScheduleOptions;
-  /**
-   * Both maps are keyed by key id in hex. `#ready` has the time since which each key has been due and ready
-   * for a refresh.
-   */
+  /** The retry state of each key, by key id in hex. */
   readonly #retries = new Map<string, RefreshRetry>();
+  /**
+   * For each key id in hex, the time since which the key has been due and nothing has prevented its refresh.
+   */
   #ready = new Map<string, number>();
   /**
-   * The ids of the keys in the open request that needs approvers. The refresh of other keys does not wait for
-   * that request.
+   * The ids of the keys whose refresh request is open and needs approvers. The refresh of other keys does not
+   * wait for that request.
    */
   #awaited = new Set<string>();
   #restUntil = 0;
@@ -172,23 +182,25 @@ export class RefreshSchedule implements Disposable {
   }
 
   /**
-   * Requests a refresh if keys are due and it is this party's turn. Returns the milliseconds until this
-   * party's turn, or `Infinity` if no key is waiting for it.
+   * Requests a refresh if keys are due and it is this party's turn. If the turn has not come yet, returns the
+   * milliseconds until then. Otherwise returns `Infinity`.
    */
   #askIfDue(period: number): number {
     const { self, clock } = this.#options.context;
     const now = clock.millis();
     const underWay = this.#options.underWay();
-    // Include keys that are nearly due, so that the approvers are asked only once.
+    // Include keys that are nearly due. Otherwise the approvers would get another request soon after this
+    // one.
     const old = this.#keys().filter(
       (key) => this.#ageOf(key) >= 0.9 * period && !this.#awaited.has(printId(key.keyId)),
     );
-    // Postpone the keys that another request is already refreshing. If that request fails, this party should
-    // not ask the same approvers again immediately.
+    // Postpone the keys that another request is already refreshing. Otherwise, if that request failed, this
+    // party would immediately ask the same approvers again.
     for (const key of old)
       if (underWay.has(printId(key.keyId))) this.#postpone(key, period / 30, period, false);
-    // Sort by retry time, so that keys which are postponed repeatedly do not starve the keys that have other
-    // holders.
+    // One call handles only the keys that have the same holders as the first due key. So put first the keys
+    // that have waited longest for a retry. Otherwise keys that fail again and again could always come first,
+    // and keys with other holders would never be refreshed.
     const retryAt = (key: ListedKey): number => this.#retryOf(key)?.at ?? 0;
     const possible = old
       .filter((key) => now >= retryAt(key) && this.#whyCannotRefresh(key) === undefined)
@@ -204,8 +216,8 @@ export class RefreshSchedule implements Disposable {
     }, Infinity);
     const wait = Math.max(turn, this.#restUntil) - now;
     if (wait > 0) return wait;
-    // Put only keys with the same holders into one request, so that each of its parties holds all of its
-    // keys.
+    // Put only keys with the same holders into one request, so that every party that decides on the request
+    // holds all of its keys.
     const holdersOf = (key: ListedKey): string => inForce(key).sharing.parties.toSorted().join();
     void this.#ask(
       possible.filter((key) => holdersOf(key) === holdersOf(due[0]!)).slice(0, MAX_KEYS),
@@ -215,8 +227,8 @@ export class RefreshSchedule implements Disposable {
   }
 
   /**
-   * Splits keys that have the same holders into two requests: one that needs approvers, and one that does
-   * not. Waits only for the second.
+   * Requests the refresh of `keys`, which all have the same holders. Makes one request for the keys that need
+   * approvers, and one for the other keys. Resolves without waiting for the request that needs approvers.
    */
   async #ask(keys: readonly ListedKey[], period: number): Promise<void> {
     const { preview, underWay, warn } = this.#options;
@@ -255,8 +267,8 @@ export class RefreshSchedule implements Disposable {
   }
 
   /**
-   * Refreshes the keys if at least one of them is due. An approval hook that rejects a batch operation does
-   * not say which key is the cause, so a rejected batch is split in half and each half is retried.
+   * Refreshes the keys in one batch, if at least one of them is due. When an approval hook rejects a batch,
+   * it does not say which key is the cause. So the batch is then split in half, and each half is retried.
    */
   async #refresh(
     keys: readonly ListedKey[],
@@ -266,8 +278,8 @@ export class RefreshSchedule implements Disposable {
     if (!keys.some((key) => this.#ageOf(key) >= period)) return;
     const { context, refresh, warn } = this.#options;
     const began = context.clock.millis();
-    // Put keys that have failed before last, so that they do not use up {@link MAX_REJECTIONS} before the
-    // other keys are tried.
+    // Try the keys with the fewest earlier failures first. Otherwise keys that are always rejected could use
+    // up {@link MAX_REJECTIONS} before the other keys are tried.
     const failuresOf = (key: ListedKey): number => this.#retryOf(key)?.failures ?? 0;
     const batches = [keys.toSorted((one, other) => failuresOf(one) - failuresOf(other))];
     for (let rejections = 0; batches.length > 0 && rejections < MAX_REJECTIONS && !this.#isOver; ) {
@@ -294,15 +306,15 @@ export class RefreshSchedule implements Disposable {
         if (isSplit) batches.unshift(batch.slice(0, batch.length >> 1), batch.slice(batch.length >> 1));
       }
     }
-    // Rest for as long as the refresh took, up to a minute. Signing then gets half of the time even if the
-    // period is very short.
+    // Before the next refresh, rest for as long as this one took, up to a minute. Otherwise, with a very
+    // short period, refreshes would run all the time and leave no time for signing.
     const now = context.clock.millis();
     this.#restUntil = now + Math.min(now - began, CHECK_MILLIS.most);
   }
 
   /**
-   * Postpones the next attempt for a key. The pause starts at `first`, but at no less than 5 seconds, and
-   * doubles with each failure. It is capped at a quarter of the period, or at 5 minutes if that is longer.
+   * Postpones the next attempt for a key. The pause starts at `first` milliseconds (at least 5 seconds), and
+   * doubles with each failure. Its upper limit is a quarter of the period or 5 minutes, whichever is longer.
    */
   #postpone(
     key: ListedKey,
@@ -383,8 +395,11 @@ const namesOf = (keys: readonly ListedKey[]): string =>
 const isRefusal = ({ code }: MpcError): boolean => code === 'REJECTED' || code === 'TIMEOUT';
 
 export interface RefreshPreview {
-  /** The prediction for each key, in the order in which the keys were given. */
+  /**
+   * For each key, how its holders are expected to decide on a refresh. The order is that of the keys passed
+   * to `preview`.
+   */
   readonly keys: readonly { readonly deniedBy: readonly PartyName[]; readonly needsApprovers: boolean }[];
-  /** The holders whose approval hooks decide on whole batches. */
+  /** The holders that have an approval hook which decides on a request for many keys as a whole. */
   readonly batchHooks: readonly PartyName[];
 }

@@ -26,8 +26,11 @@ export const clientBackupField = backupField.pick({ to: true }).partial().option
 export const clientBackupParams = z.strictObject({ key: keyField, backup: clientBackupField });
 
 /**
- * Throws `FORBIDDEN` if `backup` names a file or a recovery key other than the configured one, or if no
- * recovery key is configured.
+ * Throws `FORBIDDEN` in these cases:
+ *
+ * - `backup` names a file to write.
+ * - `backup` names a recovery key that is not the configured one.
+ * - No recovery key is configured.
  */
 export function checkBackup({ client, service }: ClientView, backup: unknown): void {
   const refused = (what: string, hint: string): MpcError =>

@@ -58,14 +58,16 @@ const clientSchema = clientOfFormat1.extend({
   keys: keyIds.max(MAX_KEYS),
   /** The keys that the client has created. */
   made: keyIds.max(MAX_CREATED_KEYS),
-  /** The keys that the client has started to create but has not completed. The client cannot use them. */
+  /**
+   * The keys whose creation the client has started, but which are not complete. The client cannot use them.
+   */
   begun: keyIds.max(MAX_CREATED_KEYS),
   /** Whether the restriction to `kinds` also applies to the keys that the client has created. */
   limitsMade: z.boolean(),
   webhook: webhookSchema.nullable().default(null),
   /**
-   * The patterns of the derivation paths to which the client is restricted, for all its keys. Null means no
-   * restriction.
+   * Patterns of derivation paths, such as `7/*`. With each of its keys, the client may use only the paths
+   * that match. Null means no restriction.
    */
   path: z.array(z.string()).nullable().default(null),
 });
@@ -85,8 +87,8 @@ export function readClients(store: Keystore): readonly Client[] {
   using content = store.readOwn('clients');
   if (content === undefined) return [];
   const { clients } = decodeAs(anyFormat, content.bytes, CONTENT_MAX_BYTES, Infinity);
-  // Fill in the fields that format 1 lacks. That format does not record whether the operator chose the
-  // message types, so they restrict all keys (`limitsMade`).
+  // Fill in the fields that format 1 lacks. That format does not record whether `kinds` was the operator's
+  // choice or the default. So assume the stricter case, in which `kinds` restricts all keys (`limitsMade`).
   return clients.map((client) => ({
     made: [],
     begun: [],
@@ -107,7 +109,7 @@ export function writeClients(store: Keystore, clients: readonly Client[]): void 
   store.writeOwn('clients', content);
 }
 
-/** The client name that the ssh-agent uses for its requests. */
+/** The client name under which the daemon's built-in ssh-agent makes its requests. */
 export const SSH_AGENT = 'ssh-agent';
 
 /** The fields of a new client. */
@@ -116,8 +118,8 @@ export const newClient = z.strictObject({
   /** The keys to grant, each given by its name or by the first digits of its id. */
   keys: z.array(z.string().max(80)),
   /**
-   * The allowed message types. By default, these are all types that the granted keys sign, and a key that the
-   * client creates can be used for all of its types.
+   * The message types that the client may sign. The default is all types that the granted keys sign. With the
+   * default, a key that the client creates is not restricted: the client may sign all types of that key.
    */
   kinds: kindsField.optional(),
   may: z.array(z.enum(PERMISSIONS)).max(PERMISSIONS.length),

@@ -5,12 +5,14 @@
  * This folder stores the clients, enforces their permissions, and runs their calls:
  *
  * - This file and `clients-file.ts` store the clients.
- * - `session.ts` has the actions that endpoints perform for an authenticated client.
+ * - `session.ts` has the actions that the API endpoints perform for an authenticated client.
  * - `permissions.ts` and `paths.ts` check permissions, and `view.ts` limits what a client can see.
- * - `requests.ts` recognises repeated calls, and `quota.ts` limits the memory that a client can use.
+ * - `requests.ts` recognises a call that a client sends again, so that it creates no second request.
+ * - `quota.ts` limits the memory that a client can use.
  *
- * Clients are stored in the state folder, encrypted like shares. The daemon must store each client's secret
- * itself rather than a hash, because AWS clients sign their calls with the secret.
+ * Clients are stored in the state folder, encrypted like shares. The daemon stores each client's secret, and
+ * not just a hash of it. Clients of the AWS KMS API sign their calls with the secret, and the daemon needs
+ * the secret to verify those signatures.
  */
 
 import { z } from 'zod';
@@ -171,10 +173,12 @@ export class Clients implements Disposable {
   }
 
   /**
-   * Returns the callbacks that assign a new key to the `client` that requested it. A `keygen` can also
-   * complete a key whose creation was interrupted, possibly for another caller. So the client gets a key only
-   * if it has both started and completed that key. Throws `USAGE` if the client has reached its limit of
-   * created keys.
+   * Returns the callbacks that assign a new key to the `client` that requested it. Throws `USAGE` if the
+   * client has reached its limit of created keys.
+   *
+   * The client gets the key only if it has both started and completed its creation. Completing is not enough,
+   * because a `keygen` can also complete an interrupted creation that somebody else started. The client would
+   * then gain access to that caller's key.
    */
   makerFor(client: Client): NewKeyListener {
     this.#checkKeyQuota(client);
@@ -192,13 +196,13 @@ export class Clients implements Disposable {
   }
 
   /**
-   * Throws `USAGE` if the client has reached its limit of created keys. At the limit, erased keys are first
-   * removed from the client's lists.
+   * Throws `USAGE` if the client has reached its limit of created keys. Before it throws, it tries to make
+   * room by removing erased keys from the client's lists.
    */
   #checkKeyQuota(client: Client): void {
     const isFull = (): boolean => client.made.length + client.begun.length >= MAX_CREATED_KEYS;
-    // Do not prune while any key is damaged. The store does not list a damaged key, so the client would lose
-    // a key that may still be repaired.
+    // Remove nothing while any key is damaged. `store.list` leaves out a damaged key, so it would look
+    // erased. The client would then lose a key that may still be repaired.
     if (isFull() && this.#store.faults.length === 0) {
       const stored = (ids: readonly Uint8Array[]) => this.#store.list(ids).map(({ keyId }) => keyId);
       this.#change(client, { made: stored(client.made), begun: stored(client.begun) });
@@ -210,8 +214,8 @@ export class Clients implements Disposable {
   }
 
   /**
-   * Stores the new key lists, and updates `client` in place, because its open sessions refer to that object.
-   * For a client that has been removed, nothing is stored.
+   * Stores the new key lists of `client`. Also updates the `client` object in place, because open sessions
+   * refer to that object. If the client has been removed, its lists are not stored.
    */
   #change(client: Client, keys: Pick<Client, 'made' | 'begun'>): void {
     writeClients(
@@ -249,7 +253,7 @@ export const keyIdsOf = ({ keys, made }: Client): readonly Uint8Array[] => keys.
 
 export const hasCreatedKey = ({ made }: Client, keyId: Uint8Array): boolean => has(made, keyId);
 
-/** Returns the list entries of the client's keys that are stored at this party. */
+/** Returns those of the client's keys that are stored at this party. */
 export const keysOf = (client: Client, store: PublicStore): readonly ListedKey[] =>
   store.list(keyIdsOf(client));
 
@@ -263,8 +267,8 @@ export function keyNamed(client: Client, store: PublicStore, wanted: string): St
 }
 
 /**
- * Returns the id of the key with this name. A damaged key is treated as not found, because its error could
- * reveal a key that the client has no access to.
+ * Returns the id of the key with this name. A damaged key is treated as not found. Otherwise the error would
+ * tell a client that the key exists, even if the client has no access to it.
  */
 function idOfName(store: PublicStore, name: string): Uint8Array | undefined {
   try {

@@ -1,6 +1,6 @@
 /**
- * Checks whether this party would accept a signing call. No peer or approver is asked, and nothing is signed,
- * counted or recorded.
+ * Checks whether this party would accept a client's call to sign. No peer or approver is asked. Nothing is
+ * signed, counted against limits or recorded.
  */
 import { MpcError } from '../../core/errors.js';
 import { whyNot } from '../../daemon/approvals/refusal.js';
@@ -10,7 +10,7 @@ import type { CallParams, Client } from './clients.js';
 import { checkPaths } from './paths.js';
 
 /**
- * Throws the error with which this party would end the request of `client`. The dry run cannot predict the
+ * Throws the error that `client` would get from this party for the real call. The dry run cannot predict the
  * decisions of peers and approvers.
  */
 export async function dryRun(service: Service, client: Client, params: CallParams): Promise<void> {

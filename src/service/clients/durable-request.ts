@@ -1,4 +1,7 @@
-/** Presents a client's durable request to the endpoints as a {@link ClientRequest}. */
+/**
+ * Wraps a durable request in the interface {@link ClientRequest}, so that the API endpoints can treat it like
+ * any other request of a client.
+ */
 import type { Clock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
 import type { RequestState } from '../../daemon/requests/states.js';

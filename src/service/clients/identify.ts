@@ -1,5 +1,6 @@
 /**
- * Detects the type of a message that arrives without a message type, and whose SHA-256 hash is to be signed.
+ * Detects the message type, such as an X.509 certificate or a JWT, when a client does not state it. The
+ * client only sends the message and asks for a signature of its SHA-256 hash, as in the AWS KMS API.
  */
 import {
   guessMessageType,
@@ -13,17 +14,17 @@ import { MpcError } from '../../core/errors.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
 
 /**
- * Decodes the message as the type `kind`, and returns its digests in hex. Throws `CONTENT` if the decoder
- * rejects the message.
+ * Decodes the message as the type `kind`, and returns the hashes that would be signed for it, in hex. Throws
+ * `CONTENT` if the decoder rejects the message.
  */
 type DecodeDigests = (kind: MessageTypeName) => Promise<readonly string[]>;
 
 /**
- * Returns the message type among `kinds` whose decoder accepts `message` and yields its SHA-256 hash as the
- * digest.
+ * Returns the first message type among `kinds` that fits `message`. A type fits if its decoder accepts the
+ * message, and would sign exactly the message's SHA-256 hash.
  *
- * Throws `CONTENT` if there is no such type. If the message resembles one of the types, the error is that of
- * this type's decoder. Otherwise the error lists the reasons of all decoders.
+ * Throws `CONTENT` if no type fits. If the message resembles one of the types, the error comes from the
+ * decoder of that type. Otherwise the error lists the reasons of all decoders.
  */
 export async function identifyKind(
   message: Uint8Array,
@@ -61,7 +62,10 @@ const inOtherForm = (kind: MessageTypeName): MpcError =>
     'send exactly the bytes whose SHA-256 is to be signed',
   );
 
-/** Matches the hex of the first bytes of an SSH message: the length prefix of a session id, or `SSHSIG`. */
+/**
+ * Matches the first bytes, in hex, of a message that SSH signs. A login begins with the 4-byte length of a
+ * session id, and a file signature begins with `SSHSIG`.
+ */
 const SSH = /^(?:000000|535348534947)/;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * The descriptions and tags that KMS clients give to keys. They stay in this daemon's journal, and no rule
- * reads them.
+ * The descriptions and tags that clients of the AWS KMS API give to keys. They are stored only at this party,
+ * and have no effect on approval rules.
  */
 import { z } from 'zod';
 import { toHex } from '../../core/bytes.js';

@@ -1,6 +1,6 @@
 /**
  * Enforces the derivation paths to which a client is restricted. The checks run on decoded messages, because
- * the paths in a PSBT are known only after decoding.
+ * the paths in a Bitcoin transaction (PSBT) are known only after decoding.
  */
 import { isAtPath, pathText } from '../../approvals/paths.js';
 import type { DecodedMessage } from '../../content/message-type.js';
@@ -12,8 +12,9 @@ export const allowsPath = (client: Client, path: Path): boolean =>
   client.path === null || isAtPath(client.path, path);
 
 /**
- * Whether the client may use every key derived from `path`. No pattern can name the index -1, so only a
- * wildcard matches it, and it can represent all indices.
+ * Whether the client may use every key derived from `path`. The index -1 stands for any index: no pattern can
+ * contain -1, so only a `*` matches it. Two levels are tested, because a `*` at the end of a pattern also
+ * matches all deeper levels.
  */
 const allowsAllBelow = (client: Client, path: Path): boolean =>
   path.length < MAX_PATH_LENGTH && allowsPath(client, [...path, -1]) && allowsPath(client, [...path, -1, -1]);
@@ -29,7 +30,10 @@ export function checkSigner(client: Client, path: Path): void {
   if (!allowsPath(client, path)) throw forbiddenPath(client, `sign with ${keyText(path)}`);
 }
 
-/** Throws `FORBIDDEN` unless the client may use every key that signs, and every key that receives change. */
+/**
+ * Throws `FORBIDDEN` unless the client may use every key that signs, and every key that receives the change
+ * of a Bitcoin payment.
+ */
 export function checkPaths(
   client: Client,
   messages: readonly Pick<DecodedMessage, 'digests' | 'change'>[],
@@ -42,9 +46,10 @@ export function checkPaths(
 }
 
 /**
- * Returns the part of a `public-key` result that the client may see. An extended public key reveals all keys
- * derived from it, so it is included only if the client may use all of those keys. Throws `FORBIDDEN` if the
- * client may use neither the key itself nor all keys derived from it.
+ * Returns the part of a `public-key` result that the client may see. The result contains an extended public
+ * key, from which the public keys of all derived keys can be computed. So the extended key is included only
+ * if the client may use all those derived keys. If the client may use only the requested key, it gets the
+ * result without the extended key. Otherwise throws `FORBIDDEN`.
  */
 export function publicKeyFor(
   client: Client,

@@ -1,7 +1,10 @@
 /**
- * Defines the permission that a client needs for each command and operation, and filters the results that it
- * gets. A client's permissions apply only to its own keys. Every operation that is not listed here, and every
- * command that is marked {@link NEVER}, is forbidden to all clients.
+ * Defines the permission that a client needs for each operation and command, and filters the results that the
+ * client gets. An *operation*, such as `sign`, is a request on which the parties decide. A *command*, such as
+ * `status`, is answered by this party alone.
+ *
+ * A client's permissions apply only to its own keys. No client may use an operation that is not listed here,
+ * or a command that is marked {@link NEVER}.
  */
 import { OPERATION_NAMES, type OperationName } from '../../config/operations.js';
 import { printable } from '../../core/untrusted.js';
@@ -55,8 +58,8 @@ interface CommandPermission<N extends CommandName> extends PermissionRule {
 }
 
 const OPERATION_PERMISSIONS: { readonly [N in OperationName]?: OperationPermission | typeof NEVER } = {
-  // The default is `NEVER`. The only key attribute that a client can change is the name of a key that has
-  // none yet: see `checkNaming`.
+  // The default is `NEVER`. One exception bypasses this table: a client may give a name to a key that has
+  // none yet (see `checkNaming`).
   ...Object.fromEntries(OPERATION_NAMES.map((name) => [name, NEVER])),
   sign: { needs: 'sign', params: authoriseSigning },
   // The new key is assigned to the client: see `Clients.makerFor`.
@@ -142,9 +145,9 @@ export const checkPermission = (client: Client, operation: OperationName): void 
   void granted(OPERATION_PERMISSIONS[operation], client, operation);
 
 /**
- * Throws `FORBIDDEN` unless the client may name the key. In AWS KMS, a key is created first and named later.
- * So a client that could have named its key in `keygen` may do so afterwards, but only once. The parties
- * evaluate this like any other change of key attributes.
+ * Throws `FORBIDDEN` unless the client may give the key a name. In the AWS KMS API, a key is created first
+ * and named later. So a client may name a key that it has created, as long as the key has no name. The
+ * parties still decide on this like on any other change to a key.
  */
 export function checkNaming(client: Client, { keyId, terms: attributes }: ListedKey): void {
   checkPermission(client, 'keygen');
@@ -234,7 +237,8 @@ function ownRequestState(
 }
 
 /**
- * Cancels one of the client's own requests. Another caller's request gives the same error as an unknown id.
+ * Cancels one of the client's own requests. Another caller's request gives the same error as an unknown id,
+ * so that the client cannot tell whether that request exists.
  */
 function cancelOwn(
   view: ClientView,
@@ -272,9 +276,11 @@ function seenRequest(view: ClientView, id: string): ListedRequest {
 }
 
 /**
- * Approves a request on behalf of a client. Approving a signing request causes a signature, so the client
- * needs permission for its message types and paths. A client is an application and not a human, so it can
- * approve a high-risk message only if `approveAlso` lists the risk flags.
+ * Approves a request on behalf of a client. Approving a request to sign causes a signature, so the client
+ * needs permission for the request's message types and derivation paths.
+ *
+ * A message that its decoder flags as high-risk normally needs a human, and a client is an application. So a
+ * client can approve such a message only if the setting `approveAlso` lists all of the message's risk flags.
  */
 function approve(
   view: ClientView,

@@ -1,6 +1,7 @@
 /**
- * Limits the memory that all clients share, by number of slots and by bytes. A client can hold at most as
- * much as remains free. A single client therefore gets at most half, and cannot use up the capacity of the
+ * Limits the memory that all clients share. Each stored item, such as an open request, takes one slot and
+ * some bytes. A client may never hold more than what remains free. For example, of 100 slots, the first
+ * client can take 50, and a second client can then take 25. So no client can use up the capacity of the
  * others.
  */
 import { MpcError } from '../../core/errors.js';
@@ -9,7 +10,7 @@ export interface QuotaLimits {
   /** The maximum number of slots and of bytes, for all clients together. */
   readonly count: number;
   readonly bytes: number;
-  /** The maximum number of slots for one client. Set it only for a limit below half of `count`. */
+  /** An additional limit on the slots of one client. It has an effect only if it is below half of `count`. */
   readonly ofClient?: number;
 }
 
@@ -50,6 +51,8 @@ export class Quota {
   #add(client: string, count: number, bytes: number): void {
     const [all, limits] = [this.#all, this.#limits];
     const own = this.#clients.get(client) ?? { count: 0, bytes: 0 };
+    // After the change, the client holds `own + count`, and `limit - (all + count)` remains free. The first
+    // amount must not exceed the second. The same applies to bytes.
     const isTooMany = own.count + all.count + 2 * count > limits.count || own.count + count > limits.ofClient;
     const isTooLarge = own.bytes + all.bytes + 2 * bytes > limits.bytes;
     if ((count > 0 && isTooMany) || (bytes > 0 && isTooLarge))

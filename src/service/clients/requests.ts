@@ -1,10 +1,10 @@
 /**
  * Tracks the requests that clients have made over the network. Approvers can take longer to decide than a
- * client keeps its connection open. So a request continues after its client disconnects, and a client that
- * repeats the call gets the answer to its first request.
+ * client keeps its connection open. So a request continues after its client disconnects. If the client then
+ * sends the same call again, it gets the answer to its first request.
  *
- * When a request has ended, only its answer is kept, as JSON text. All of this state is in memory. Requests
- * that survive a restart are in `daemon.lasting`.
+ * When a request has ended, only its answer is kept, as JSON text. All of this state is in memory. Durable
+ * requests, which survive a restart, are kept in `daemon.durable` instead.
  */
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../core/clock.js';
@@ -15,12 +15,12 @@ import type { OpenCall, SubmittedRequest } from '../parts.js';
 import type { OperationResult } from '../schemas.js';
 import { Quota, type QuotaLimits } from './quota.js';
 
-/** How long the outcome of a request, or an announced message, stays in memory. */
+/** How long the outcome of a request stays in memory. The same time applies to {@link Announcements}. */
 export const REMEMBERED_MILLIS = 10 * 60_000;
 
 /**
- * The limits for all clients together. They apply separately to open requests, remembered answers and
- * announced messages. One client can use at most half.
+ * The limits for all clients together. Open requests, remembered answers and {@link Announcements} each have
+ * their own limits of this size. One client can use at most half.
  */
 const LIMITS: QuotaLimits = { count: 20_000, bytes: 64 * 1024 * 1024 };
 
@@ -28,8 +28,8 @@ const LIMITS: QuotaLimits = { count: 20_000, bytes: 64 * 1024 * 1024 };
 type SubmitRequest<N extends OperationName> = () => Promise<SubmittedRequest<N>>;
 
 /**
- * The outcome of a request. An error is kept only as a description, because the error object would keep the
- * whole request in memory through its cause and its stack.
+ * The outcome of a request. An error is kept only as a description. The error object itself would refer to
+ * the whole request through its cause and its stack, and so prevent its garbage collection.
  */
 type ClientRequestOutcome<N extends OperationName = OperationName> =
   | { readonly result: OperationResult<N> }
@@ -51,8 +51,8 @@ export interface CallFingerprint {
   readonly hash: string;
   readonly bytes: number;
   /**
-   * Identifies the current version of the rules at all parties. If the rules refused a call, a repetition
-   * gets the same refusal only while this value is unchanged.
+   * A value that changes whenever the approval rules of any party may have changed. If the rules refused a
+   * call, a repetition gets the same refusal only while this value is unchanged.
    */
   readonly rules?: unknown;
 }
@@ -109,8 +109,9 @@ class RecentRequest<N extends OperationName = OperationName> implements ClientRe
   }
 
   /**
-   * Does not use `Promise.race`, because each call would then leak a promise handler for as long as the
-   * request is open.
+   * Returns the result, or undefined after `millis` milliseconds. `Promise.race` would be simpler, but it
+   * adds a handler to the request's promise that cannot be removed. A client that polls a long-running
+   * request would pile up such handlers.
    */
   within(clock: Clock, millis: number): Promise<OperationResult<N> | undefined> {
     if (typeof this.#state === 'string') return this.outcome;
@@ -128,7 +129,8 @@ class RecentRequest<N extends OperationName = OperationName> implements ClientRe
   }
 
   /**
-   * Wakes the waiting callers, and drops all data except `end`. Returns the size of the JSON that is kept.
+   * Records the outcome `end`, and wakes the waiting callers. Keeps the outcome as JSON, and releases the
+   * request's other data. Returns the length of the JSON.
    */
   end(end: ClientRequestOutcome): number {
     for (const ended of this.#waiting) ended();
@@ -152,8 +154,8 @@ interface ReusableAnswer {
   readonly name: string;
   readonly request: Promise<RecentRequest>;
   /**
-   * The version of the rules when the request was created. `isRefusedByRules` says whether those rules
-   * refused it.
+   * The value of {@link CallFingerprint.rules} when the request was created. `isRefusedByRules` says whether
+   * the approval rules of that time refused the request.
    */
   readonly rules: unknown;
   isRefusedByRules: boolean;
@@ -186,8 +188,8 @@ export class ClientRequests {
 
   /**
    * Calls `act` to create the request for `params`. If `client` has made the same call before, returns the
-   * earlier request instead, provided that it is still open or has ended with a signature or a rejection.
-   * Errors that occur before the request exists are thrown.
+   * earlier request instead. That applies only if the earlier request is still open, or has ended with a
+   * signature or a rejection. Throws if `act` fails to create the request.
    */
   ask<N extends OperationName>(
     client: string,
@@ -304,8 +306,9 @@ export class ClientRequests {
   }
 
   /**
-   * Evicts the oldest answers until the limits are met. First the client of `own` is cut down to half of the
-   * limits. Then answers are evicted from whichever client uses the most.
+   * Evicts remembered answers, oldest first, until the limits are met. `own` has the answers of the client
+   * that has just added one. That client is first cut down to half of the limits. Any further answers are
+   * evicted from whichever client uses the most.
    */
   #evictOverLimit(own: EndedRequests): void {
     const { count, bytes } = this.#limits;
@@ -321,15 +324,19 @@ export class ClientRequests {
 /** A message to sign, in the form in which it appears in a call. */
 type MessageItem = Readonly<Record<string, unknown>> & { readonly kind?: string | undefined };
 
-/** A message to sign, and the index of the digest whose signature the client wants. */
+/**
+ * A message to sign. Some messages need signatures of several digests, so `index` says which one the client
+ * wants.
+ */
 export interface AnnouncedMessage {
   readonly item: MessageItem;
   readonly index: number;
 }
 
 /**
- * Holds the messages that clients have announced. A client announces a message so that it can later request a
- * signature by sending only the digest.
+ * Holds the messages that clients have announced. Some APIs send only the digest to sign, but approvers need
+ * to see the whole message. So a client first announces the message, and the daemon later finds it by its
+ * digest.
  */
 export class Announcements {
   readonly #clock: Clock;

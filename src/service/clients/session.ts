@@ -1,4 +1,7 @@
-/** The actions of an authenticated client, for both HTTPS and KMS. */
+/**
+ * The actions of an authenticated client. They are used by the REST API, the AWS KMS API and the other HTTPS
+ * endpoints.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { anyOf } from '../../core/abort-signal.js';
@@ -90,8 +93,8 @@ export class ClientSession {
   }
 
   /**
-   * Returns the holders whose freezes prevent this party from signing with the key. The list is empty if
-   * signing is possible.
+   * Returns the holders at which the key is frozen, if those freezes prevent this party from signing.
+   * Otherwise returns an empty list.
    */
   frozenAt(key: StoredKey): readonly string[] {
     const frozen = describeFrozen(this.#store, key);
@@ -109,22 +112,26 @@ export class ClientSession {
   }
 
   /**
-   * Does a dry run: throws the error that would stop this party from requesting a signature of `item` with
-   * the key.
+   * A dry run of signing `item` with the key. Throws the error that this party would give for the real call.
+   * Nothing is signed.
    */
   async checkSigning({ keyId }: StoredKey, { item }: AnnouncedMessage): Promise<void> {
     const params = authoriseOperation(this.#view, 'sign', { key: printId(keyId), items: [item] });
     await dryRun(this.#context.service, this.client, params);
   }
 
-  /** Requests an operation on keys from all participants. A repeated call joins the earlier request. */
+  /**
+   * Creates a request for an operation, such as `sign` or `refresh`. If the client repeats an earlier call,
+   * returns the earlier request instead.
+   */
   async ask<N extends OperationName>(operation: N, asked: CallParams): Promise<ClientRequest<N>> {
     return await this.#ask(operation, asked, (params) => authoriseOperation(this.#view, operation, params));
   }
 
   /**
-   * Requests a signature that replaces the requests `predecessors`. The call must have an idempotency key. A
-   * rejection of any predecessor also rejects the new request.
+   * Creates a request to sign that replaces the earlier requests with the ids `predecessors`. That is needed
+   * when an Ethereum transaction gets another nonce. `asked` must have an idempotency key. A rejection of any
+   * predecessor also rejects the new request.
    */
   async signInPlaceOf(predecessors: string[] | undefined, asked: CallParams): Promise<ClientRequest<'sign'>> {
     return await this.#askDurable('sign', asked, {
@@ -133,7 +140,7 @@ export class ClientSession {
     });
   }
 
-  /** Requests a new key. The call never joins an earlier request, even if an identical one is open. */
+  /** Requests a new key. Each call creates its own request, even if an identical one is open. */
   async createKey(asked: CallParams): Promise<ClientRequest<'keygen'>> {
     return await this.#ask(
       'keygen',
@@ -143,7 +150,7 @@ export class ClientSession {
     );
   }
 
-  /** Requests the first name for a key that the client has created. */
+  /** Requests a name for a key that the client has created and that has no name yet. */
   async name(key: StoredKey, name: string): Promise<ClientRequest<'terms'>> {
     return await this.#ask('terms', { key: printId(key.keyId), name }, (params) => {
       checkNaming(this.client, key);
@@ -153,7 +160,7 @@ export class ClientSession {
 
   /**
    * Whether any key of this party has this name. Throws `FORBIDDEN` unless the client has the permission
-   * `keygen`, with which it could learn the same from an error.
+   * `keygen`. Such a client learns nothing new here, because creating a key with a taken name would fail too.
    */
   isNameTaken(name: string): boolean {
     checkPermission(this.client, 'keygen');
@@ -175,8 +182,9 @@ export class ClientSession {
   }
 
   /**
-   * Like {@link answerTo}, for an endpoint that gives the client the request id if there is no result yet.
-   * The client will ask again with that id, so the request is first made durable and written to disk.
+   * Like {@link answerTo}, but if there is no result yet, makes the request durable and waits until it is on
+   * disk. This is for endpoints that then give the client the request id. The client will ask again with that
+   * id, possibly after a restart of the daemon.
    */
   async answerOrMakeDurable<N extends OperationName>(
     request: ClientRequest<N>,
@@ -193,8 +201,8 @@ export class ClientSession {
 
   /**
    * Requests a signature for one message, and returns the signature of its digest number `index`. Returns
-   * undefined if the request is still waiting for approval. `once` can return an earlier request instead of
-   * creating a new one.
+   * undefined if the request is still waiting for approval. `once` lets the endpoint detect retries: it
+   * either calls `ask` to create the request, or returns an earlier request.
    */
   async sign(
     { keyId }: StoredKey,
@@ -219,7 +227,8 @@ export class ClientSession {
   }
 
   /**
-   * Returns the last request that has replaced `request`, or `request` itself if it has not been replaced.
+   * Follows the replacements of `request` (see {@link signInPlaceOf}), and returns the newest one. Returns
+   * `request` itself if it has not been replaced.
    */
   latest(request: ClientRequest): ClientRequest {
     const next = successorOf(this.#context.service, request.id);
@@ -227,8 +236,9 @@ export class ClientSession {
   }
 
   /**
-   * Stores a message whose digests the client will later submit for signing, so that approvers can see the
-   * message behind a digest. Returns the digests in hex.
+   * Announces a message: stores it, and returns its digests in hex. The client can later ask for a signature
+   * by sending only a digest. The daemon then finds the stored message, so that approvers can see what is
+   * signed.
    */
   async announce({ key: wanted, ...message }: CallParams): Promise<string[]> {
     const params = parse(paramsSchema, { key: wanted, items: [message] });
@@ -261,8 +271,8 @@ export class ClientSession {
 
   /**
    * Returns the item to sign in order to get a signature of the SHA-256 hash of `message`. If the key signs
-   * raw digests, the item is the hash. Otherwise it is the message with its detected type. Throws `CONTENT`
-   * if the message has no type that the key signs.
+   * raw digests, the item is the hash. Otherwise the item is the message, with its detected message type.
+   * Throws `CONTENT` if the message fits none of the key's message types.
    */
   async identify(key: StoredKey, message: Uint8Array): Promise<AnnouncedMessage> {
     checkPermission(this.client, 'sign');
@@ -270,8 +280,9 @@ export class ClientSession {
     if (kinds.includes('digest'))
       return { item: { kind: 'digest', message: base64(messageDigest(message)) }, index: 0 };
     const text = base64(message);
-    // Try the client's own message types first. The key's other types are tried too, so that the later
-    // permission check can name the type that the client may not sign.
+    // Try the client's own message types first. Also try the key's other types, although the client may not
+    // sign them. The later permission check can then name the forbidden type, which is more helpful than an
+    // error that no type fits.
     const all = new Set([...kindsOf(this.client, key), ...kinds]);
     const kind = await identifyKind(message, [...all], (each) =>
       this.#decode(key, { kind: each, message: text }).then(digestsOf),
@@ -292,8 +303,9 @@ export class ClientSession {
     const { service, requests } = this.#context;
     const { accessKeyId } = this.client;
     if (asked.idempotencyKey !== undefined) return await this.#askDurable(operation, asked, { authorise });
-    // Authorise first, because a repeated call needs permission too. The authorised call has the full key id,
-    // so a repetition is recognised whether it names the key by name or by id.
+    // Authorise first, because a repeated call needs permission too. `authorise` also replaces the key's name
+    // with its full id. So two calls count as identical even if one gives the name and the other gives the
+    // id.
     const params = authorise(asked);
     const { asking, fields } = splitParams(params);
     const content = sorted({ ...fields, note: asking.note || undefined }, 0);
@@ -302,8 +314,8 @@ export class ClientSession {
       service.daemon.exchange.rulesNumber + service.context.statements.changes,
     );
     const requester = { authorise, repetition: { order: same.hash } };
-    // Version 0.3.0 stored requests under the hash of the call without sorting its fields, so look for that
-    // hash too.
+    // `same` is a hash of the call with its fields sorted. Version 0.3.0 stored durable requests under a hash
+    // of the unsorted fields, so look for that hash too.
     const asSent = {
       order: callFingerprint({ operation, order: { ...params, detach: undefined }, label }).hash,
     };
@@ -365,14 +377,15 @@ export class ClientSession {
   }
 
   /**
-   * Returns the client as a {@link User} of the service. Its signal ignores the client's connection, so
-   * requests continue after a disconnect. Requests that are not durable end when the daemon stops.
+   * Returns the client as a {@link User} of the service. The user's `signal` is aborted when the client is
+   * removed or the daemon stops, which ends the requests that are not durable. It is not aborted when the
+   * client disconnects, so requests continue after that.
    */
   #user(): User & Disposable {
     const { context, clients } = this.#context.service;
     const ending = anyOf(context.signal, clients.removalOf(this.client));
-    // After a storage failure (`FILE`), let the call through. The service knows the request of a repeated
-    // call, and can answer with its id.
+    // If the daemon is stopping because its storage has failed (`FILE`), let the call through. The call may
+    // repeat an earlier one, and the service can then still tell the client the id of the earlier request.
     if (ending.signal.aborted && asMpcError(ending.signal.reason).code !== 'FILE') {
       ending[Symbol.dispose]();
       throw ending.signal.reason;

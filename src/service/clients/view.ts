@@ -29,9 +29,9 @@ export class ClientView {
   }
 
   /**
-   * Returns the client's key with this name or full id. If `wanted` is undefined and the client was granted
-   * exactly one key, returns that key. Otherwise throws `USAGE`, with the same error for an unknown key and
-   * for a key that is not the client's.
+   * Returns the client's key with this name or full id. `wanted` may be undefined if the client was granted
+   * exactly one key. Throws `USAGE` if no key is found. An unknown key and another client's key give the same
+   * error, so that the client cannot tell which keys exist.
    */
   key(wanted: string | undefined): StoredKey {
     const { client } = this;
@@ -110,8 +110,8 @@ export class ClientView {
   #isSeen(): (listed: ListedRequest) => boolean {
     const { self } = this.service.context;
     const isOwnKey = this.#isOwnKey();
-    // The client name in a peer's request is only that peer's claim, so the name is compared only for this
-    // party's own requests.
+    // A peer has its own clients, and can put any client name into its requests. So compare the client name
+    // only for requests that started at this party.
     return ({ request: { from, facts } }) =>
       isOwnKey(facts) || (from === self && facts.client === this.client.name);
   }

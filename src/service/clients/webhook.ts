@@ -18,8 +18,8 @@ export const webhookSchema = z.strictObject({
     encode: ({ bytes }) => bytes,
   }),
   /**
-   * The only CA certificates that are trusted for the receiver, in PEM. If null, the default CAs of Node.js
-   * are trusted.
+   * The CA certificates, in PEM, that may sign the TLS certificate of the server at `url`. No others are
+   * trusted. If null, the default CAs of Node.js are trusted.
    */
   ca: z.string().nullable(),
 });
@@ -32,13 +32,13 @@ export const webhookFields = {
   webhookCa: z.string().max(16_000).optional(),
 };
 
-/** Returns the secret in the format that Standard Webhooks libraries expect. */
+/** Returns the secret in the format that libraries for the "Standard Webhooks" specification expect. */
 export const webhookSecretText = ({ secret }: Webhook): string =>
   `whsec_${Buffer.from(secret.bytes).toString('base64')}`;
 
 /**
- * Creates the webhook of a new client. The caller must dispose of its secret. Throws `USAGE` for invalid
- * input. The error omits the URL, because a URL may contain an access token.
+ * Creates the webhook of a new client. The caller must dispose of the webhook's secret. Throws `USAGE` for
+ * invalid input. The error omits the URL, because a URL may contain an access token.
  */
 export function newWebhook(text: string | undefined, ca: string | undefined): Webhook | null {
   const url = text === undefined ? undefined : checkedUrl(text);

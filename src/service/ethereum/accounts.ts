@@ -1,6 +1,6 @@
 /**
- * The Ethereum accounts of a client: its keys that have an Ethereum message type, and the keys derived from
- * them.
+ * Finds the Ethereum accounts of a client. An account is one of the client's keys that may sign an Ethereum
+ * message type, or a key derived from such a key.
  */
 import { setImmediate } from 'node:timers/promises';
 import { isPathPattern } from '../../approvals/paths.js';
@@ -31,8 +31,9 @@ export interface EthereumAccount {
 }
 
 /**
- * Selects the accounts that a client wants to use. An empty `keys` selects all of the client's keys. An empty
- * `paths` selects the paths that the client is restricted to, or else the keys themselves.
+ * The accounts that a client wants to use, which it selects with `?key=` and `?path=` in the URL. An empty
+ * `keys` selects all of the client's keys. If `paths` is empty, the derivation paths in the client's
+ * permissions are used. If the permissions have no paths either, the keys are used without derivation.
  */
 export interface AccountSelection {
   readonly keys: readonly string[];
@@ -40,14 +41,17 @@ export interface AccountSelection {
 }
 
 export const MAX_ACCOUNTS = 1_000;
-/** The number of accounts that the last `*` in a path expands to. */
+/**
+ * The number of accounts that the last `*` in a path pattern expands to. For example, `7/*` gives `7/0` to
+ * `7/19`.
+ */
 const PER_STAR = 20;
 const MAX_REMEMBERED = 20_000;
 
 export class EthereumAccounts {
   /**
-   * A cache of addresses by client, key and path. Entries stay valid, because a client's permissions never
-   * change.
+   * A cache of addresses by client, key and path. A lookup checks the client's permissions, but its result
+   * can still be reused, because a client's permissions never change.
    */
   readonly #addresses = new Map<string, Promise<string | undefined>>();
 
@@ -126,7 +130,8 @@ export class EthereumAccounts {
 }
 
 /**
- * Derives an account's address. Returns undefined if the key is incomplete, or does not support derivation.
+ * Derives an account's address. Returns undefined if the creation of the key has not finished, or if the key
+ * does not support derivation.
  */
 async function addressOf(
   session: ClientSession,

@@ -1,6 +1,7 @@
 /**
- * The interface through which the service calls a chain's node. The node is not trusted: approvers see every
- * field that is filled in from its responses.
+ * The interface through which the service calls the JSON-RPC node of an Ethereum chain. The node is not
+ * trusted. Its responses fill in fields of a transaction, such as the fees, but approvers see all of those
+ * fields before anything is signed.
  */
 import { MpcError } from '../../core/errors.js';
 
@@ -16,8 +17,8 @@ export interface ChainNode {
 /** The node that all accounts of a chain share. */
 export interface SharedNode extends ChainNode {
   /**
-   * Waits until the rate limit allows one more account to poll. Calls through the returned node count against
-   * that limit.
+   * Accounts poll the node for the state of their transactions, under a common rate limit. Waits until that
+   * limit allows one more account to poll. Calls through the returned node count against the limit.
    */
   turnToPoll(): Promise<ChainNode>;
 }
@@ -37,7 +38,9 @@ export class NodeRefusal extends MpcError {
 
 export const hexOf = (number: bigint | number): string => `0x${number.toString(16)}`;
 
-/** Parses `value`, a hex quantity that `node` has returned. Throws `UNREACHABLE` if it is not one. */
+/**
+ * Parses `value`, a hex number that `node` has returned. Throws `UNREACHABLE` if `value` is anything else.
+ */
 export function numberFrom(node: ChainNode, value: unknown, what: string): bigint {
   if (typeof value === 'string' && /^0x[0-9a-fA-F]{1,64}$/.test(value)) return BigInt(value);
   throw new MpcError('UNREACHABLE', `the node of chain ${node.chain} gives no number for ${what}`, {
@@ -45,7 +48,7 @@ export function numberFrom(node: ChainNode, value: unknown, what: string): bigin
   });
 }
 
-/** Calls a method whose result is a quantity, and parses that result. */
+/** Calls a method whose result is a hex number, and parses that result. */
 export const askNumber = async (node: ChainNode, method: string, ...params: unknown[]): Promise<bigint> =>
   numberFrom(node, await node.call(method, ...params), method);
 

@@ -1,5 +1,6 @@
 /**
- * The outbox's calls to a node: sending a transaction, and finding out which transaction has used a nonce.
+ * Calls to an Ethereum node that send a signed transaction, and find out which transaction has used a nonce.
+ * `outbox.ts` uses them to track transactions until they are mined.
  */
 import { z } from 'zod';
 import { askNumber, type ChainNode, hexOf, isKnownTo, NodeRefusal } from './chain-node.js';
@@ -29,8 +30,9 @@ const DEFINITE = [
 ];
 
 /**
- * The only error that counts as definite even if it mentions the nonce, as Hardhat's version of it does. Any
- * other error that mentions the nonce may come from a node that has just mined the transaction.
+ * An error that mentions the nonce normally proves nothing, because the node may have just mined this very
+ * transaction. This error is the exception: it proves that the transaction was dropped, although Hardhat's
+ * text for it mentions the nonce.
  */
 const UNDERPRICED = /replacement transaction underpriced/i;
 
@@ -79,8 +81,8 @@ const minedSchema = z.object({
 });
 
 /**
- * Converts a node's error response to undefined. Nodes return errors for data that they have pruned or not
- * yet indexed.
+ * Resolves to undefined if the node answers with an error. Nodes return errors for data that they have pruned
+ * or not yet indexed.
  */
 const unlessRefused = <T>(answer: Promise<T>): Promise<T | undefined> =>
   answer.catch((error: unknown) => (error instanceof NodeRefusal ? undefined : Promise.reject(error)));
@@ -108,16 +110,17 @@ export async function receiptOf(
 }
 
 /**
- * Returns the hash of the transaction that used a nonce. Searches for the block in which the account's
- * transaction count passed the nonce, so it succeeds only if the node still has the state before that block.
+ * Returns the hash of the transaction from the account `from` that used `nonce`. Searches for the first block
+ * in which the account's transaction count is above the nonce. This works only if the node still has the
+ * state of the block before that one. Returns undefined if the transaction is not found.
  */
 export async function findTransactionWithNonce(
   node: ChainNode,
   from: string,
   nonce: bigint,
 ): Promise<string | undefined> {
-  // Invariant of the search: the nonce is used as of block `high`. At block `low` it is unused, or the node
-  // has no state for that block.
+  // The search steps back from the latest block in doubling steps, and then bisects. At block `high`, the
+  // nonce is always used. At block `low`, the nonce is unused, or the node has no state for that block.
   let [low, high] = [-1, quantity.safeParse(await node.call('eth_blockNumber')).data ?? 0];
   for (let step = 1; high - low > 1; step *= 2) {
     const block = Math.max(high - step, Math.floor((low + high) / 2));

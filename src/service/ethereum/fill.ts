@@ -1,4 +1,7 @@
-/** Fills in the gas and the fees that a client has left out of a transaction. */
+/**
+ * Fills in the gas and the fees that a client has left out of an Ethereum transaction. The values come from
+ * the chain's JSON-RPC node.
+ */
 import type { Fees, TransactionFields } from '../../content/ethereum/unsigned.js';
 import { MpcError } from '../../core/errors.js';
 import { askNumber, type ChainNode, hexOf, NodeRefusal, numberFrom } from './chain-node.js';
@@ -17,7 +20,7 @@ export interface TransactionParams extends Omit<TransactionFields, 'nonce' | 'ga
   readonly maxPriorityFeePerGas: bigint | undefined;
 }
 
-/** The gas of a plain transfer. It never changes, so it needs no margin. */
+/** The gas of a plain transfer. It never changes, so no safety margin is added to this estimate. */
 const PAYMENT_GAS = 21_000n;
 /** The maximum gas of a transaction on a chain with EIP-7825. */
 const TRANSACTION_GAS_CAP = 2n ** 24n;
@@ -45,9 +48,9 @@ export async function gasOf(
   const asked = nodeFor('gas', node);
   const estimate = await askNumber(asked, 'eth_estimateGas', call);
   if (estimate === PAYMENT_GAS) return estimate;
-  // Add 20 %, because contract state can change while the request waits for approval. Limit the result to the
-  // EIP-7825 cap and the block gas limit. Ignore a limit that is below the estimate itself, because it
-  // evidently does not apply to this chain.
+  // Add a margin of 20 %, because contract state can change while the request waits for approval. The result
+  // must not exceed the EIP-7825 cap or the block gas limit. But if the node's own estimate exceeds one of
+  // these limits, that limit evidently does not apply to this chain, and is ignored.
   return [TRANSACTION_GAS_CAP, await ofLatestBlock(asked, 'gasLimit')].reduce<bigint>(
     (gas, cap) => (cap !== undefined && cap >= estimate && cap < gas ? cap : gas),
     estimate + estimate / 5n,

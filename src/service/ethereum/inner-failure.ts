@@ -1,7 +1,13 @@
 /**
- * Detects failed inner calls in a transaction whose receipt reports success (status 1). A Safe and the
- * ERC-4337 EntryPoint catch the failure of a call and report it in an event. Any contract can emit such an
- * event, so an event counts only if it comes from a contract that the transaction asks to execute a call.
+ * Detects an Ethereum transaction whose receipt reports success (status 1), although a call inside it has
+ * failed. That happens with a Safe (a smart contract wallet) and with the ERC-4337 EntryPoint. Both execute a
+ * call on behalf of the sender, catch its failure, and report the failure in an event.
+ *
+ * Any contract can emit such an event. So an event counts only if the transaction has asked that very
+ * contract to execute a call.
+ *
+ * A *wrapper* is a contract function whose arguments contain further calls, such as `execTransaction` of a
+ * Safe.
  */
 
 import { decodeCall, selectorOf } from '../../content/ethereum/abi.js';
@@ -38,7 +44,9 @@ const moduleEvent = byTopic({
   '0xacd2c8702804128fdb0db2bb49f6d127dd0181c13fd45dbfe16de0930e2bd375': 'failure',
 });
 
-/** The data of `UserOperationEvent` begins with the words `nonce` and `success`. */
+/**
+ * The topic of `UserOperationEvent`. The event's data begins with two 32-byte words: `nonce` and `success`.
+ */
 const USER_OPERATION_EVENT = '0x49628fd1471006c1482da88028e9ce4dbb080b815c9b0344d39e5a8e6ec1419f';
 
 const operationEvent: EventDecoder = ({ topics, data }) =>
@@ -68,15 +76,17 @@ export async function hasInnerFailure(
   if (!logs.some((log) => decoders.some((outcomeOf) => outcomeOf(log) === 'failure'))) return false;
   const library = await loadLibrary();
   const { to, value, data } = library.Transaction.fromHex(signed).raw;
-  // An empty context is enough. Wrappers use it only to look up names for the fields that approvers see.
+  // An empty `context` is enough. The decoders of wrappers use it only to look up the names that approvers
+  // see, and nothing is displayed here.
   const scene: CallContext = { chain, signer: '', account: '', context: {} as DecoderContext, library };
   const call: RawCall = { to, value, data: fromHex(data.replace(/^0x/, ''))!, account: '', way: 'entry' };
   const executions = executionsIn(call, scene, MAX_DEPTH);
   return executions.some(({ contract, outcomeOf }) => {
     const asked = executions.filter((each) => each.contract === contract && each.outcomeOf === outcomeOf);
     const outcomes = logs.filter(({ address }) => address === contract).map(outcomeOf);
-    // Also require that a success event is missing. A recipient can make the same Safe execute an additional
-    // transaction, and a failure of that transaction does not mean that the payment failed.
+    // A failure event alone proves nothing. The recipient of a payment can make the same Safe execute one
+    // more transaction, which may fail although the payment succeeded. So also require fewer success events
+    // than executions that were asked for.
     return (
       outcomes.includes('failure') && outcomes.filter((each) => each === 'success').length < asked.length
     );

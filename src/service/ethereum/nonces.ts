@@ -1,6 +1,6 @@
 /**
- * Chooses and checks the nonces of an account. A new transaction gets the lowest nonce that is used neither
- * at the node nor by a transaction in progress.
+ * Chooses and checks the transaction nonces of an Ethereum account. A new transaction gets the lowest nonce
+ * that is free both at the chain's node and among the daemon's own transactions in progress.
  */
 import { anyOf } from '../../core/abort-signal.js';
 import type { Clock } from '../../core/clock.js';
@@ -9,13 +9,15 @@ import { type ChainNode, isKnownTo } from './chain-node.js';
 import { holdsNonce, isOpen, type TrackedTransaction, type TransactionHead } from './transaction-store.js';
 
 /**
- * How long a signed transaction that is not in the outbox keeps its nonce reserved even though the node does
- * not know it. This gives the transaction time to reach the node.
+ * How long a signed transaction keeps its nonce reserved if the daemon is not sending it, as after
+ * `eth_signTransaction`. This gives the transaction time to reach the node. After this time, the nonce stays
+ * reserved only if the node knows the transaction.
  */
 const SPREADING_MILLIS = 10_000;
 /**
- * How long a transaction can make the account's later transactions wait. Automatic rules decide within this
- * time. Approvers take longer, so later transactions are then submitted without waiting for the decision.
+ * The longest time for which a new transaction waits for the decision on an earlier one (see
+ * {@link giveHeadStart}). Automatic rules decide within this time. Approvers take longer, and the new
+ * transaction does not wait for them.
  */
 export const HEAD_START_MILLIS = 2_000;
 
@@ -45,8 +47,8 @@ export async function freeNonce(
 }
 
 /**
- * Throws `USAGE` if the chain has already used the nonce, so that approvers are not asked about a transaction
- * that can never be mined.
+ * Throws `USAGE` if `nonce` is below `next`, the account's next nonce on the chain. Such a transaction can
+ * never be mined, so approvers should not be asked about it.
  */
 export function checkUnused(nonce: bigint, next: bigint): void {
   if (nonce < next)
@@ -60,18 +62,23 @@ export function checkUnused(nonce: bigint, next: bigint): void {
 }
 
 /**
- * Checks a transaction whose client chose a nonce that the `rivals` already have. Throws `USAGE` if it would
- * replace a different payment by accident. That is the case if the other payment belongs to another client,
- * or if this transaction is a retry and the other payment has taken its nonce since. Cancellations are always
- * allowed.
+ * Checks a new transaction whose nonce the client chose. `rivals` are the earlier transactions with the same
+ * nonce. Throws `USAGE` if the new transaction would replace a different payment by accident. That is assumed
+ * in two cases:
+ *
+ * - The different payment belongs to another client.
+ * - The new transaction is a retry, and the different payment has taken the nonce since the first attempt.
+ *
+ * A cancellation (a transfer of 0 to the account itself) is always allowed.
  */
 export function checkReplacement(
   { owner, payment }: Pick<TransactionHead, 'owner' | 'payment'>,
   isCancellation: boolean,
   rivals: readonly TrackedTransaction[],
 ): void {
-  // A transaction that has lost the nonce to another one is not its holder. If a reorganisation frees the
-  // nonce again, the winner is back in the mempool, and a retry of the loser must not replace it.
+  // Skip transactions that were refused or replaced, so that the transaction that won the nonce counts as its
+  // holder. After a chain reorganisation, that winner is back in the mempool, and a retry of a loser must not
+  // replace it.
   const hasLost = ({ state }: TransactionHead): boolean => state === 'refused' || state === 'replaced';
   const holders = rivals.filter((each) => holdsNonce(each) && !each.head.stopped && !hasLost(each.head));
   const holder = holders.at(-1);
@@ -88,8 +95,11 @@ export function checkReplacement(
 }
 
 /**
- * Waits briefly for the account's oldest open transaction to end, so that automatic rules decide on one
- * transaction at a time. A denial by the rules then leaves no nonce gap below a signed transaction.
+ * Waits briefly until the account's oldest unfinished transaction has a result. Called before a new
+ * transaction chooses its nonce.
+ *
+ * Otherwise two transactions could get the nonces 5 and 6, and the automatic rules could deny the first and
+ * sign the second. The signed transaction would then be stuck behind the unused nonce 5.
  */
 export async function giveHeadStart(
   all: readonly TrackedTransaction[],

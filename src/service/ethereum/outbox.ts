@@ -1,11 +1,17 @@
 /**
- * The outbox of one account. It sends each signed transaction to the node immediately, resends it when the
- * chain reaches its nonce, and watches it until its block is final. It also cancels waiting requests whose
- * nonce the chain has used.
+ * The outbox of one Ethereum account. It sends each signed transaction to the chain's node immediately, and
+ * resends it when the chain reaches its nonce. It then watches the transaction until its block is final. The
+ * outbox also cancels a signing request that still waits for approval if the chain has used the request's
+ * nonce.
  *
  * The outbox works in rounds. Each round reads the account's transaction counts from the node, and then
- * handles each nonce separately. All state that must survive a restart is in the journal: see
- * `transaction-store.ts`.
+ * handles each nonce separately. All state that must survive a restart is stored by `transaction-store.ts`.
+ *
+ * Terms in this file:
+ *
+ * - *Rivals* are transactions with the same nonce.
+ * - A *speed-up* repeats an earlier transaction (the *original*) with the same nonce and higher fees.
+ * - A *caller* is a JSON-RPC call that waits for the result of a transaction.
  */
 import { fromHex } from '../../core/bytes.js';
 import { Semaphore } from '../../core/condition.js';
@@ -43,22 +49,24 @@ import {
 } from './transaction-store.js';
 
 /**
- * The length of a tick. The outbox measures time in ticks, so that changes to the system clock do not affect
- * it.
+ * The interval of the outbox's timer. The outbox measures time by counting these ticks, so that changes to
+ * the system clock do not affect it.
  */
 export const TICK_MILLIS = 5_000;
+/** The number of ticks in a minute. */
 const MINUTE = 12;
 /** If there is nothing to send, the node is polled only once in this many ticks. */
 const IDLE_TICKS = 3;
 /**
- * A node can report that it has a transaction and still never forward it, as rollup replicas do. So every
- * `RESEND_TICKS` ticks, the transactions with the lowest `RESEND_NONCES` nonces are resent even if the node
- * has them.
+ * A node can report that it has a transaction and still never forward it. The replica nodes of rollups do
+ * that. So every `RESEND_TICKS` ticks, the transactions for the account's next `RESEND_NONCES` nonces are
+ * resent, even if the node has them.
  */
 const [RESEND_TICKS, RESEND_NONCES] = [6, 16n];
 /**
- * For its first ticks, the outbox sends only if a quorum has reported its freezes. After a restart, this
- * gives peers time to report a freeze that this party has missed.
+ * A key may have been frozen while this party was down, and the peers need time to report that after a
+ * restart. So during its first ticks, the outbox sends only if this party and the peers that have reported
+ * their freezes form a quorum.
  */
 const START_TICKS = 2;
 
@@ -68,24 +76,22 @@ type SameNonceTransactions = readonly TrackedTransaction[];
 /** The state of the chain as the node reported it in one round. */
 interface ChainView {
   readonly node: ChainNode;
-  /**
-   * The account's next nonce according to the latest block. `pending` also counts the transactions in the
-   * node's pool.
-   */
+  /** The account's next nonce according to the latest block. */
   readonly latest: bigint;
+  /** Like `latest`, but also counts the transactions in the node's pool. */
   readonly pending: bigint;
   /** The number of the newest final block. It is queried once a minute, and is undefined in other rounds. */
   readonly final: number | undefined;
   readonly isResendDue: boolean;
 }
 
-/** Describes the mined transaction that has used the nonce of a waiting request. */
+/** Describes the mined transaction that has used the nonce of a request which still waits for approval. */
 export interface NonceUse {
   readonly nonce: bigint;
   readonly hash: string | undefined;
   /**
-   * Whether the mined transaction is the same payment with different fees. If `hash` is unknown: whether it
-   * might be.
+   * Whether the mined transaction is the same payment with different fees. If `hash` is undefined, true means
+   * only that it might be the same payment.
    */
   readonly isSame: boolean;
 }
@@ -94,7 +100,7 @@ interface TransactionOutboxOptions extends Pick<TransactionHead, 'chain' | 'from
   readonly service: PublicParts;
   readonly node: SharedNode | undefined;
   readonly warn: (error: MpcError) => void;
-  /** Ends a transaction that is not yet signed, because the chain has used its nonce. */
+  /** Called to end a transaction that is not yet signed, when the chain has used its nonce. */
   readonly overtaken: (tracked: TrackedTransaction, use: NonceUse) => Promise<void>;
   /** Called when nothing is left to watch. */
   readonly emptied: () => void;
@@ -112,15 +118,15 @@ export class TransactionOutbox {
    * does not delay the others.
    */
   readonly #busy = new Set<bigint>();
-  /**
-   * The nonces that were resent in the current tick. `#searched` holds the nonces whose block was searched
-   * for in the current minute.
-   */
+  /** The nonces whose transaction was resent in the current tick. */
   readonly #resent = new Set<bigint>();
+  /**
+   * The used nonces for which the chain was searched in the current minute, to find the mined transaction.
+   */
   readonly #searched = new Set<bigint>();
   /**
-   * For each unsigned speed-up whose nonce is used: the tick at which it started to wait for the receipt of
-   * the original transaction.
+   * For each unsigned transaction whose nonce is used: the tick at which the outbox first failed to find out
+   * which transaction had used the nonce. See `#settleUnknown`.
    */
   readonly #receiptDue = new WeakMap<TrackedTransaction, number>();
   /** Limits concurrent receipt lookups, so that connections to the node remain free for sending. */
@@ -131,13 +137,16 @@ export class TransactionOutbox {
   #isFinalityDue = false;
   #isResendDue = false;
   #waitsToPoll = false;
-  /** If the next round is a periodic poll: the rate-limited node that it must use. */
+  /** The rate-limited node that the next round must use. Set only if the timer has started that round. */
   #polled: ChainNode | undefined;
   /** The reason why the last round failed, if it did. */
   #nodeFailure: string | undefined;
   #nextRound: Promise<void> | undefined;
   #lastRound = Promise.resolve();
-  /** The transaction that currently blocks the account, and the tick at which it started to do so. */
+  /**
+   * The transaction that currently blocks the account's later transactions, and the tick since which it has
+   * done so.
+   */
   #lowest: { readonly ordered: TrackedTransaction | undefined; readonly since: number } | undefined;
 
   constructor(options: TransactionOutboxOptions) {
@@ -157,8 +166,8 @@ export class TransactionOutbox {
   }
 
   /**
-   * Immediately finds out which transaction has used `nonce`. The caller must already have seen that `node`
-   * counts the nonce as used.
+   * Immediately finds out which transaction has used `nonce`, and updates the rivals. Call it only after
+   * `node` has reported that the nonce is used.
    */
   async settle(nonce: bigint, node: ChainNode): Promise<void> {
     this.#searched.delete(nonce);
@@ -169,8 +178,8 @@ export class TransactionOutbox {
   }
 
   /**
-   * Sends a refused transaction to the node again, for a caller that retries. Returns `false` if the
-   * transaction may not be sent.
+   * Resends a transaction that the node has refused before. Called when a client retries. Returns `false` if
+   * the transaction may not be sent.
    */
   async offerAgain(refused: TrackedTransaction, node: ChainNode): Promise<boolean> {
     const signed = this.#store.signedOf(refused);
@@ -237,8 +246,9 @@ export class TransactionOutbox {
     ]);
     const view: ChainView = { node, latest, pending: pooled > latest ? pooled : latest, final, isResendDue };
     this.#nodeFailure = undefined;
-    // Mined transactions need checking only when finality is due, or when the account's count has decreased,
-    // as after a reorganisation.
+    // Normally, check only the transactions whose nonce is not known to be used. Check the mined ones too
+    // when it is time to look for final blocks, or when the account's transaction count has decreased, which
+    // suggests a chain reorganisation.
     const due = isFinalityDue || latest < this.#latest ? this.#all : this.#active;
     this.#latest = latest;
     const rivalsAt = (nonce: bigint): SameNonceTransactions =>
@@ -246,6 +256,7 @@ export class TransactionOutbox {
     for (const nonce of new Set([latest, ...due.map(({ head }) => BigInt(head.nonce))])) {
       const rivals = rivalsAt(nonce);
       if (!rivals.some((each) => isWatched(each) || (nonce < latest && isOpen(each)))) continue;
+      // Find a lower nonce that this one has to wait for, and the transaction that holds it, if there is one.
       const before = [view.pending, latest].find((each) => each < nonce);
       const holder = rivalsAt(before ?? -1n).findLast((each) => !each.head.stopped && holdsNonce(each));
       for (const each of rivals)
@@ -294,8 +305,8 @@ export class TransactionOutbox {
 
   async #outcomeOf(winner: TrackedTransaction, { status, logs }: Receipt): Promise<'mined' | 'reverted'> {
     const signed = this.#store.signedOf(winner);
-    // Keep a recorded revert. The signed bytes are dropped once the block is final, and without them an inner
-    // failure cannot be detected again.
+    // Keep the state `reverted` if the signed bytes are gone. They are deleted once the block is final.
+    // `hasInnerFailure` needs them, so the state could otherwise wrongly change to `mined`.
     if (signed === undefined && winner.head.state === 'reverted') return 'reverted';
     const hasFailed =
       status === 0 ||
@@ -312,8 +323,9 @@ export class TransactionOutbox {
           other !== each && other.head.offered && isWatched(other) && isSamePayment(each, other, rivals),
       );
       if (isUnsigned(each)) {
-        // If this is a speed-up, wait up to a minute before ending it. A node's receipts can lag behind its
-        // transaction count, and the caller should get the hash of the original transaction.
+        // If this is a speed-up, the original has probably been mined, and the caller should get the
+        // original's hash. A node's receipts can lag behind its transaction count, so wait up to a minute for
+        // the receipt before ending the speed-up.
         const since = this.#receiptDue.get(each) ?? this.#ticks;
         this.#receiptDue.set(each, since);
         if (!hasOriginal || this.#ticks - since >= MINUTE)
@@ -341,9 +353,9 @@ export class TransactionOutbox {
     const undone = rivals.filter(
       (each) => isWatched(each) && !isPending(each) && !isRefusedButMayBeMined(each),
     );
-    // The `undone` transactions were settled by a block, yet the node counts their nonce as unused. If a
-    // receipt still exists, the count came from a lagging node. Otherwise the chain was reorganised, and
-    // their state is reset below.
+    // For the `undone` transactions, an earlier round found the nonce used in a block. But the node reports
+    // the nonce as unused. If a receipt still exists, that report came from a node that lags behind.
+    // Otherwise the chain was reorganised, and their state is reset below.
     if (undone.length > 0 && (await receiptOf(node, hashesOf(rivals))) !== undefined) return;
     for (const each of undone) {
       const { state, offered } = each.head;
@@ -354,8 +366,9 @@ export class TransactionOutbox {
     if (newest === undefined) return;
     const { offered, state, hash } = newest.head;
     if (offered) {
-      // A forced resend needs the signed bytes. Version 0.3.0 did not store them, so for its transactions the
-      // outbox relies on the node's report that it has them.
+      // `isForced` resends the transaction even if the node says that it has it (see `RESEND_TICKS`). That
+      // needs the signed bytes, which version 0.3.0 did not store. For a transaction of that version, the
+      // outbox has to believe the node.
       const isForced =
         isResendDue &&
         nonce <= pending &&
@@ -371,9 +384,8 @@ export class TransactionOutbox {
 
   async #offer(tracked: TrackedTransaction, node: ChainNode, isDue: boolean): Promise<void> {
     const signed = this.#store.signedOf(tracked);
-    // Version 0.3.0 did not store the signed bytes, so this transaction cannot be resent. Stop watching it,
-    // which frees its nonce for the next payment. That version did the same when the node had forgotten a
-    // transaction.
+    // The signed bytes are missing for a transaction that version 0.3.0 stored, so it cannot be resent. Stop
+    // watching it, which frees its nonce for the next payment.
     if (signed === undefined) return this.#store.advance(tracked, 'sent', { final: true });
     if (!this.#maySend(tracked)) return;
     const isFirst = !tracked.head.offered;
@@ -388,16 +400,17 @@ export class TransactionOutbox {
     if (isTaken) this.#markSent(tracked);
     else if (isFirst && isDefinite(error))
       this.#store.advance(tracked, 'refused', { refusal: error.message });
-    // Give the caller only the error code. If the message contained the node's own wording, ethers and viem
-    // would treat it as a definite failure.
+    // Give the caller only the error code, because the transaction may still be mined. If the message
+    // contained the node's own wording, ethers and viem would recognise it and report a definite failure.
     else if (isDue)
       return this.#delayed(tracked, `the node answers with the error ${error.number}`, error.message);
     this.wake();
   }
 
   /**
-   * Records that the node has the transaction. Only a queued transaction changes state, because a repeated
-   * call may have found it in a block while this node call was in progress.
+   * Records that the node has the transaction, if the transaction is still `queued`. While the outbox waited
+   * for the node, a client's retry may have found the transaction in a block. That later state must not be
+   * overwritten.
    */
   #markSent(tracked: TrackedTransaction): void {
     if (tracked.head.state === 'queued') this.#store.advance(tracked, 'sent');
@@ -408,14 +421,14 @@ export class TransactionOutbox {
   }
 
   /**
-   * Whether the transaction may be sent now. Its client and key must still exist, and sending pauses while a
-   * freeze would prevent this party from signing.
+   * Whether the transaction may be sent at the moment. Its client and its key must still exist. Sending also
+   * pauses while a freeze would prevent this party from signing with the key.
    */
   #isPermitted(tracked: TrackedTransaction): boolean {
     const { clients, context } = this.#options.service;
     if (clients.withId(tracked.head.owner) === undefined) return false;
     const key = context.store.key(fromHex(tracked.head.key)!);
-    // Stop sending for good. A party that has lost the key would not learn that the key is frozen.
+    // This party does not hold the key any more, so it would not learn of a freeze. Stop sending for good.
     if (key === undefined) {
       this.#store.stop(tracked);
       return false;
@@ -430,8 +443,8 @@ export class TransactionOutbox {
   }
 
   /**
-   * Raises an alert if a nonce gap has existed for one minute, or if a transaction has not been mined within
-   * 15 minutes.
+   * Raises an alert if a transaction has not been mined within 15 minutes. The limit is one minute if the
+   * transaction is blocked by a gap: a lower nonce for which the daemon has nothing to send.
    */
   #alert(unmined: readonly TrackedTransaction[]): void {
     const { chain, from, warn } = this.#options;
@@ -452,8 +465,8 @@ export class TransactionOutbox {
   }
 
   /**
-   * Reports a failure to the callers of the given transactions, and returns the reason that they are given.
-   * The details of internal errors go only to the log.
+   * Reports a failure to the callers that wait for `transactions`, and returns the text of the reason. The
+   * details of internal errors go only to the log.
    */
   #failed(transactions: readonly TrackedTransaction[], cause: unknown): string | undefined {
     if (this.#options.service.context.signal.aborted) return undefined;
@@ -466,8 +479,8 @@ export class TransactionOutbox {
   }
 
   /**
-   * Makes the waiting callers of a queued transaction get a "retry" error. `nodeError` appears only in the
-   * log.
+   * Ends the wait of the callers of a queued transaction, with an error that tells them to repeat their call.
+   * `nodeError` appears only in the log.
    */
   #delayed(tracked: TrackedTransaction, why: string, nodeError?: string): void {
     const { request, head } = tracked;
@@ -483,9 +496,10 @@ export class TransactionOutbox {
 }
 
 /**
- * Whether two transactions with the same nonce are the same payment. Equal content is not enough, because two
- * clients can submit equal payments and be assigned the same nonce one after the other. So the client must be
- * the same, or the later transaction must have named the nonce explicitly.
+ * Whether two transactions with the same nonce are the same payment. Equal content is not enough. Two clients
+ * can each submit an equal payment, and the second can be assigned the nonce after the first has lost it. So
+ * either both transactions must come from one client, or the client of the later one must have chosen the
+ * nonce itself.
  */
 function isSamePayment(
   one: TrackedTransaction,
@@ -502,8 +516,8 @@ function isSamePayment(
 }
 
 /**
- * Returns the hashes that may have used the nonce. The newest comes first, because it is usually the one that
- * is mined.
+ * Returns the hashes of the transactions that may have used the nonce. The newest comes first, because it is
+ * usually the one that is mined.
  */
 const hashesOf = (rivals: SameNonceTransactions): (string | undefined)[] =>
   rivals.toReversed().flatMap(({ head }) => [head.replacedBy, head.hash]);

@@ -1,7 +1,17 @@
 /**
- * Decides whether a call is a retry or a new payment. This is hard for two reasons. `eth_sendTransaction` has
- * no id, and a response that was written may never have been read, because ethers leaves its connection open
- * after a timeout. See "Retry without paying twice" in `docs/integrations/json-rpc.md`.
+ * Decides whether a call of `eth_sendTransaction` is a retry or a new payment. See "Retry without paying
+ * twice" in `docs/integrations/json-rpc.md`. This is hard for two reasons:
+ *
+ * - The call has no idempotency key, so a retry looks like a second payment with the same content.
+ * - The daemon cannot tell whether a response was read. ethers leaves its connection open after a timeout.
+ *
+ * Terms in this file:
+ *
+ * - *Equal* calls have the same client, account, recipient, value and data. *Identical* calls also agree in
+ *   all other fields, such as gas and fees.
+ * - A transaction is *refused* if the chain's node answered it with an error. It may still be mined.
+ * - A result is *delivered* once it has been written to a caller. `head.told` is the time of that.
+ * - A *rerun* is a second run of a tool such as forge, which chooses nonces itself.
  */
 import { limitsOf } from '../../content/ethereum/unsigned.js';
 import { fromHex } from '../../core/bytes.js';
@@ -26,21 +36,22 @@ import {
 } from './transaction-store.js';
 
 /**
- * A response that is sent within this time counts as received, because no tool times out this soon by
- * default. A hash that is sent after this time is called "late".
+ * A response that is sent within this time of the call counts as received, because no tool times out so soon
+ * by default. A transaction hash that is sent later is marked `late`: its caller may have given up.
  */
 export const PROMPT_MILLIS = 5_000;
 /**
- * How long an identical call with an explicit nonce still gets a result that was already delivered. After any
- * error, forge repeats a call four times within ten seconds, and approvers should not be asked each time.
+ * How long a delivered result is given again to identical calls that specify a nonce. After any error, forge
+ * repeats a call four times within ten seconds. Approvers should not be asked again for each repeat.
  */
 const ECHO_MILLIS = 15_000;
 /** How long equal calls count as retries if the earlier result may not have reached any caller. */
 const UNDELIVERED_MILLIS = 3_600_000;
 
 /**
- * The maximum number of similar, consecutively refused transactions that are signed for one payment. The
- * limit is needed because each is watched until its nonce is used, and an application may retry forever.
+ * The maximum number of refused transactions in a row that are signed for one payment, with similar gas and
+ * fees. The daemon has to watch each of them until its nonce is used. Without a limit, an application that
+ * retries forever would pile them up.
  */
 export const MAX_REFUSALS = 8;
 
@@ -54,8 +65,8 @@ interface SendTransactionCall extends PaymentIdentity {
   /** When the call arrived, according to `Clock.millis`. */
   readonly arrived: number;
   /**
-   * Whether the call sends 0 to the account itself. All such calls have equal content, even if they are meant
-   * to use up different nonces.
+   * Whether the call sends 0 to the account itself, which serves only to use up a nonce. All such calls are
+   * equal, even if they are meant for different nonces.
    */
   readonly isCancellation: boolean;
 }
@@ -91,12 +102,16 @@ export class RetryDetector {
     const tracked = this.#store.named(name);
     if (tracked === undefined) return undefined;
     const { ended, told, nonceIs, hash } = tracked.head;
-    // Reuse a pending transaction whose nonce the client chose. If it were signed again, the node would
-    // refuse the second copy and mine the first. Signing it again could also undo a cancellation.
+    // Reuse a pending transaction whose nonce the client chose. If a second copy were signed, the node would
+    // refuse that copy and mine the first. A second copy could also replace a cancellation that was sent in
+    // between.
     if (nonceIs === 'given' && isPending(tracked)) return tracked;
     if (ended === undefined) return tracked;
-    // A result that no caller has received also applies to this call. After it is delivered, an identical
-    // call without a nonce is a second payment, and a call with a nonce gets the same result only briefly.
+    // `answers` says whether this call gets the earlier result:
+    //
+    // - If the result has not been delivered, it does. The exception is an old failure without a signature.
+    // - If the result has been delivered, a call without a nonce is a second payment. A call with a nonce
+    //   gets the result again, but only for `ECHO_MILLIS`.
     const answers =
       told === undefined
         ? hash !== undefined || !this.#isOver(ended + UNDELIVERED_MILLIS)
@@ -120,16 +135,16 @@ export class RetryDetector {
     const attempts = this.#lastAttempts(call).filter((each) => !call.isCancellation || filled.includes(each));
     const late = [...filled, ...attempts].findLast((each) => this.#isLate(each));
     if (late !== undefined && isPendingOrPaid(late)) throw hashMayBeUndelivered(late);
-    // The late transaction is neither pending nor mined, so another transaction has used its nonce. The call
-    // gets that failure.
+    // The transaction with the late hash is neither pending nor mined, so another transaction has used its
+    // nonce. Give this call the error that says so.
     if (late !== undefined) return { earlier: late };
     const newest = filled.slice(-1).filter((each) => !wasRefused(each));
     const last = [...attempts, ...newest].findLast(isUnresolved);
     if (last === undefined) return {};
     const nonce = isRefusedButMayBeMined(last) ? await this.#nonceOfRetry(last, node) : undefined;
     if (nonce !== undefined) return { nonce };
-    // Calls that differ in gas or fees and arrive within `PROMPT_MILLIS` of each other are separate payments,
-    // not retries.
+    // An equal call that is not identical differs in gas or fees. If it arrives within `PROMPT_MILLIS` of the
+    // earlier call, no tool can have timed out yet, so it is normally a separate payment.
     const isRetry =
       wasRefused(last) || last.head.nonceIs === 'given' || call.arrived - last.arrived > PROMPT_MILLIS;
     return isRetry && isUnresolved(last) ? { earlier: last } : {};
@@ -146,20 +161,22 @@ export class RetryDetector {
     }
     checkUnused(nonce, next);
     if (call.isCancellation || same.length > 0) return {};
-    // Check for refused attempts of this payment with a different nonce. This call may be a rerun, because a
-    // rerun tool takes whichever nonce is free by then. But it may also be a second payment, so it gets an
-    // error rather than the earlier hash.
+    // Check whether this payment was refused earlier with a different nonce. This call may then be a rerun,
+    // because a rerun takes whichever nonce is free at that time. But the call may also be a second payment.
+    // So it gets an error, and not the earlier hash as its result.
     for (const last of this.#lastAttempts(call)) {
       if (isRefusedButMayBeMined(last) && BigInt(last.head.nonce) < next) await this.#explain(last, node);
       if (isRefusedButMayBeMined(last)) throw mayBeMined(last, 'this call has another nonce');
       if (isOpen(last)) throw stillWaiting(last);
-      // The error on the next line contains the hash. Record the hash as delivered late, so that equal calls
-      // keep getting that error, because forge repeats any call that fails.
+      // The error thrown below tells the caller the hash. Mark the hash as `late`, so that further equal
+      // calls get the same error. Otherwise forge, which repeats any call that fails, would pay twice with
+      // its next call.
       if (isUnresolved(last)) this.told(last, true, Number.POSITIVE_INFINITY);
       if (this.#isLate(last) && isPendingOrPaid(last)) throw hashMayBeUndelivered(last);
     }
-    // Also detect the rerun of a payment that is still waiting. A rerun takes a different nonce if a lower
-    // nonce has become free, or if another payment also holds the nonce of the waiting one.
+    // Also detect the rerun of a payment that still waits for its result. Such a rerun normally takes the
+    // same nonce. It takes a different one if a lower nonce has become free, or if another payment also holds
+    // the nonce of the waiting payment.
     const isShared = ({ head }: TrackedTransaction): boolean =>
       this.#store
         .withNonce(accountOf(head), BigInt(head.nonce))
@@ -175,14 +192,14 @@ export class RetryDetector {
   }
 
   /**
-   * For each nonce at which the node refused this payment, returns the transaction that represents all
-   * attempts with that nonce. That is the last attempt that was not refused, or else the last attempt.
+   * Returns one transaction for each nonce at which the node refused this payment. Among the attempts with
+   * that nonce, it is the last one that was not refused. If all were refused, it is the last one.
    */
   #lastAttempts(payment: PaymentIdentity): TrackedTransaction[] {
     const transactions = this.#store.ofPayment(payment).filter(mayPay);
     const nonces = new Set(transactions.filter(wasRefused).map(({ head }) => head.nonce));
-    // Keep only the nonces whose first attempt was refused. A refusal after an accepted transaction concerns
-    // a speed-up, and leaves no doubt about the payment itself.
+    // Keep only the nonces whose first attempt was refused. If the node accepted the first attempt, a later
+    // refusal only concerns an attempt to raise the fees. The payment itself is then not in doubt.
     return [...nonces]
       .map((nonce) => transactions.filter(({ head }) => head.nonce === nonce))
       .filter(([first]) => wasRefused(first!))
@@ -207,7 +224,7 @@ export class RetryDetector {
     const { head } = refused;
     const nonce = BigInt(head.nonce);
     // Query `pending` before `latest`. In the opposite order, a transaction that is mined between the two
-    // queries could be missed.
+    // queries would be mistaken for one that is still pending.
     const pending = await countOf(node, head.from, 'pending');
     if (nonce < (await countOf(node, head.from, 'latest'))) {
       await this.#explain(refused, node);
@@ -219,9 +236,10 @@ export class RetryDetector {
   }
 
   /**
-   * Returns the refused transaction to resend instead of signing `message`, if there is one. This applies
-   * after `MAX_REFUSALS` consecutive refusals, unless the gas or a fee in `message` differs from the last
-   * refused transaction by a factor of two or more.
+   * Returns a refused transaction that should be sent again instead of signing the new transaction `message`.
+   * That is the case after `MAX_REFUSALS` refusals in a row. Returns undefined if there were fewer. Also
+   * returns undefined if `message` at least doubles or halves the gas or a fee of the last refused
+   * transaction.
    */
   async refusedAlike(
     call: PaymentIdentity,
@@ -243,8 +261,9 @@ export class RetryDetector {
   }
 
   /**
-   * Returns the error to report for a call that failed with `error`. While another attempt of the same
-   * payment may still be mined, the failure is not definite, so the result is an `UNDECIDED` error instead.
+   * Returns the error to report for a call that failed with `error`. If another attempt of the same payment
+   * may still be mined, the caller must not conclude that the payment has failed. In that case, returns an
+   * `UNDECIDED` error. Otherwise returns `error` itself.
    */
   afterRefusal(call: PaymentIdentity, nonce: bigint | undefined, error: MpcError): MpcError {
     if (error.code === 'UNDECIDED' || error.code === 'BUG' || (error instanceof RequestError && error.goesOn))
@@ -277,8 +296,9 @@ export class RetryDetector {
     if (told === undefined) this.#store.change(tracked, { told: now, late: isLate || undefined });
     else if (late && !isLate) this.#store.change(tracked, { late: undefined });
     if (!isHash) return;
-    // The hash also resolves the refused attempts of the same payment, so mark them as delivered. Do not mark
-    // the original of a speed-up, because its own caller may still retry.
+    // The hash also tells the caller the outcome of the payment's refused attempts, so mark those as
+    // delivered too. Do not mark an accepted attempt that this transaction has replaced with higher fees,
+    // because the caller of that attempt may still retry.
     for (const each of this.#store.withNonce(accountOf(tracked.head), BigInt(nonce)))
       if (
         wasRefused(each) &&
@@ -316,7 +336,10 @@ const wasRefused = ({ head }: TrackedTransaction): boolean => head.refusal !== u
 const isPendingOrPaid = (tracked: TrackedTransaction): boolean =>
   isPending(tracked) || paidBy(tracked.head) !== undefined;
 
-/** Whether the transaction has made its payment or may still make it, and no caller has received the hash. */
+/**
+ * Whether the transaction has made its payment or may still make it, while no caller has received its hash as
+ * a result.
+ */
 const isUnresolved = (tracked: TrackedTransaction): boolean =>
   isOpen(tracked) ||
   isRefusedButMayBeMined(tracked) ||

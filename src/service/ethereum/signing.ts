@@ -1,6 +1,6 @@
 /**
- * Helpers for signing one message with an Ethereum account through a durable request, and for returning the
- * result in the form that wallets use.
+ * Helpers that sign one message or transaction with an Ethereum account, through a durable request. The
+ * result is returned in the form that Ethereum wallets use.
  */
 import { finisherOf } from '../../content/signed.js';
 import { fromHex } from '../../core/bytes.js';

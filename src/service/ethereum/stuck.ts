@@ -1,23 +1,28 @@
-/** Finds the transaction that blocks an account, for the outbox's alert. */
+/**
+ * Finds and describes the unmined transaction that blocks an Ethereum account, for the alert that `outbox.ts`
+ * raises. A chain accepts nonces only in sequence, so one stuck transaction blocks all later ones.
+ */
 import { behindText } from '../../core/sent-transaction.js';
 import type { TrackedTransaction } from './transaction-store.js';
 
 interface StuckTransaction {
   readonly ordered: TrackedTransaction;
   /**
-   * The transactions that are blocked by a nonce gap, which is a lower nonce for which the daemon has nothing
-   * to send.
+   * The transactions that are blocked by a gap. A gap is a lower nonce for which the daemon has no
+   * transaction to send.
    */
   readonly afterGap: readonly TrackedTransaction[];
 }
 
 /**
- * Finds the transaction with the lowest nonce after a gap or, if there is no gap, the lowest nonce overall.
- * `unmined` must be sorted oldest first.
+ * Selects the transaction that the alert should name. Among the transactions that a gap blocks, it is the one
+ * with the lowest nonce. If there is no gap, it is the one with the lowest nonce of all. `unmined` must be
+ * sorted oldest first.
  */
 export function lowestOf(unmined: readonly TrackedTransaction[]): StuckTransaction | undefined {
-  // For each nonce consider only the newest transaction, because only that one is sent. If the alert named an
-  // older one, speeding it up would undo its replacement.
+  // For each nonce, consider only the newest transaction, because only that one is sent. The alert advises
+  // resending the named transaction with higher fees. For an older transaction, that would bring back a
+  // payment that was replaced on purpose.
   const newest = new Map(unmined.map((each) => [Number(each.head.nonce), each]));
   const sorted = [...newest].sort(([one], [other]) => one - other).map(([, each]) => each);
   const afterGap = sorted.filter(({ behind }) => behind !== undefined && behind.request === undefined);

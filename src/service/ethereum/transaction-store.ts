@@ -1,6 +1,11 @@
 /**
- * Stores the transactions that clients submit over JSON-RPC in the journal. Only the metadata (the head) of
- * each transaction is kept in memory. Messages and results are read from disk when needed.
+ * Stores the Ethereum transactions that clients submit over JSON-RPC. They are kept in the journal, the
+ * daemon's database on disk. Only the metadata of each transaction (its *head*) is also kept in memory. The
+ * rest (its *body*) is read from disk when needed.
+ *
+ * A signed transaction that the daemon has to send is *in the outbox*: `outbox.ts` sends it to the chain's
+ * node, and watches it until its block is final. A transaction is *open* until it has a result for its
+ * callers.
  */
 
 import { z } from 'zod';
@@ -18,11 +23,9 @@ import { transactionField } from '../../storage/audit/fields.js';
 import type { JournalTable } from '../../storage/journal/journal.js';
 
 const headSchema = z.strictObject({
-  /**
-   * `owner` is the client's access key id. `name` is a hash of the call, by which an identical call finds
-   * this transaction.
-   */
+  /** The access key id of the client that submitted the transaction. */
   owner: z.string(),
+  /** A hash of the JSON-RPC call. An identical call finds this transaction by it. */
   name: z.string(),
   chain: z.int(),
   /** The account: its address in lower case, its key id, and its derivation path. */
@@ -34,8 +37,11 @@ const headSchema = z.strictObject({
   /** The nonce, in decimal. */
   nonce: z.string(),
   /**
-   * Who chose the nonce. `given`: the client. `filled`: the daemon, and the nonce is fixed. `movable`: the
-   * daemon, which may change the nonce to close a gap.
+   * Who chose the nonce:
+   *
+   * - `given`: the client.
+   * - `filled`: the daemon, which must not change it.
+   * - `movable`: the daemon, which may change it before signing, to fill a lower nonce that has become free.
    */
   nonceIs: z.enum(['given', 'filled', 'movable']),
   /** A hash of what the transaction does, without nonce, gas and fees. */
@@ -43,20 +49,24 @@ const headSchema = z.strictObject({
   /** The idempotency key under which the durable signing request can be found. */
   idempotencyKey: z.string(),
   /**
-   * The id of the latest signing request. `predecessors` lists the earlier requests, which had other nonces.
+   * The id of the latest signing request. Each change of the nonce needs a new request, and `predecessors`
+   * lists the ids of the earlier ones.
    */
   request: z.string().optional(),
   predecessors: z.array(z.string()).optional(),
   /**
-   * Times in milliseconds since 1970. `since`: when the transaction was submitted. `ended`: when its result
-   * was determined. `told`: when that result was first sent to a client.
+   * Times in milliseconds since 1970:
+   *
+   * - `since`: when the transaction was submitted.
+   * - `ended`: when its result was determined.
+   * - `told`: when that result was first sent to a client.
    */
   since: z.int(),
   ended: z.int().optional(),
   told: z.int().optional(),
   /**
-   * Set if the hash was sent so late that the caller may have given up, and the client has not queried that
-   * hash since.
+   * Set if the transaction's hash was returned so late that the caller may have given up. Cleared when the
+   * client queries that hash, which proves that it has received the hash.
    */
   late: z.literal(true).optional(),
   /** The hash of the signed transaction. `state` is set once the transaction has entered the outbox. */
@@ -113,6 +123,7 @@ export const storedSchema = z.strictObject({
  * The in-memory state of one transaction that a client has submitted. Only `head` is stored in the journal.
  */
 export class TrackedTransaction {
+  /** The lower nonce that this transaction has to wait for, and the request that holds that nonce, if any. */
   behind: SentTransaction['behind'];
   nodeError: string | undefined;
   expiry: Disposable | undefined;
@@ -124,8 +135,8 @@ export class TrackedTransaction {
   /** Why the node does not have the signed transaction yet. */
   trouble: MpcError | undefined;
   /**
-   * Set when the daemon tries to withdraw the signing request. Settles once the daemon has replaced or ended
-   * the request, or has found that it cannot be withdrawn.
+   * Set when the daemon tries to cancel the signing request, because the nonce has to change or is already
+   * used. Settles when the request has been replaced or ended, or has turned out to be impossible to cancel.
    */
   moving: Promise<void> | undefined;
   /** Wakes waiting callers when `head` or `trouble` changes. */
@@ -142,14 +153,14 @@ export class TrackedTransaction {
 }
 
 /**
- * The minimum time that a finished transaction is kept, even if a caller has received its result. Nodes keep
- * a transaction with a future nonce for the same time.
+ * The minimum time that a finished transaction is kept, even if a caller has received its result. It matches
+ * the time for which nodes keep a transaction that waits for a lower nonce.
  */
 const KEPT_MILLIS = 3 * 3_600_000;
 
 /**
- * Returns the index key of an account. It omits the client, because all transactions of an account share one
- * nonce sequence, whichever client submits them.
+ * Returns the string that identifies an account in the indexes. It does not include the client, because all
+ * transactions of an account share one nonce sequence, whichever client submits them.
  */
 export const accountOf = ({ chain, from }: Pick<TransactionHead, 'chain' | 'from'>): string =>
   `${chain} ${from}`;
@@ -168,7 +179,7 @@ function setIn(index: TransactionIndex, key: string, tracked: TrackedTransaction
 }
 
 export class TransactionStore {
-  /** The current alert of each outbox, by account. */
+  /** For each account with a stuck transaction, the text of the current alert. */
   readonly problems = new Map<string, string>();
   readonly #context: PublicContext;
   readonly #table: JournalTable<z.output<typeof storedSchema>>;
@@ -193,8 +204,8 @@ export class TransactionStore {
       const head = this.#table.get(id)?.head;
       if (head !== undefined) this.#track(this.#index(new TrackedTransaction(id, head)));
     }
-    // Upgrade the refused transactions of version 0.4.0, which did not watch them and let their entries
-    // expire.
+    // Upgrade the entries that version 0.4.0 wrote for transactions which the node refused. That version let
+    // such entries expire. They must be kept and watched, because the transaction may still be mined.
     for (const each of this.all.filter(({ head }) => head.state === 'refused' && head.refusal === undefined))
       this.advance(each, 'refused', { refusal: this.#outcomes.getIfIntact(each.request)?.nodeError ?? '' });
   }
@@ -207,7 +218,10 @@ export class TransactionStore {
     return this.#byRequest.get(id);
   }
 
-  /** Returns the `transaction` field that is shown for the request `id`. */
+  /**
+   * Returns the state of the transaction that the request `id` signs. Users see it as the request's
+   * `transaction` field.
+   */
   describe(id: string): SentTransaction | undefined {
     const tracked = this.ofRequest(id);
     if (tracked === undefined || !isWatched(tracked)) return this.#outcomes.getIfIntact(id);
@@ -240,7 +254,10 @@ export class TransactionStore {
     return [...(this.#byNonce.get(`${account} ${nonce}`) ?? [])];
   }
 
-  /** Returns a client's `eth_sendTransaction` transactions for the same payment, oldest first. */
+  /**
+   * Returns the transactions that one client has submitted with `eth_sendTransaction` for the same payment,
+   * oldest first.
+   */
   ofPayment(payment: PaymentFields): TrackedTransaction[] {
     return [...(this.#byPayment.get(paymentOf(payment)) ?? [])];
   }
@@ -266,9 +283,9 @@ export class TransactionStore {
   }
 
   /**
-   * Updates a transaction in the journal and in memory. Reads the stored entry only if the arguments do not
-   * supply all of its content. Otherwise a failed read could prevent a newly created signing request from
-   * being linked to its transaction.
+   * Updates a transaction in the journal and in memory. If the arguments supply the entry's whole content,
+   * the stored entry is not read. This matters when the id of a new signing request is stored: a failed read
+   * would leave that request open, with no transaction that refers to it.
    */
   change(
     tracked: TrackedTransaction,
@@ -302,9 +319,9 @@ export class TransactionStore {
     if (state === tracked.head.state && Object.keys(fields).length === 0) return;
     const { request } = tracked;
     const head = { ...tracked.head, ...fields, state };
-    // A refused transaction has been mined after all, but its caller has only seen the refusal. Mark the
-    // result as undelivered, so that the next equal call gets the hash. This is unnecessary if a retry
-    // exists, because the retry reports the payment.
+    // A transaction that the node refused has been mined after all, but its caller has seen only the refusal.
+    // Clear `told` and `ended`, so that the next call for the same payment gets the hash instead of paying
+    // again. This is unnecessary if the client has already retried, because the retry reports the payment.
     if (
       tracked.head.state === 'refused' &&
       !paidBy(tracked.head) &&
@@ -334,7 +351,8 @@ export class TransactionStore {
   stop(tracked: TrackedTransaction): void {
     const { head } = tracked;
     const rivals = this.withNonce(accountOf(head), BigInt(head.nonce));
-    // If this transaction was sent, also stop the older transactions that it was meant to replace.
+    // If this transaction has been sent, also stop the older ones with the same nonce. This transaction was
+    // meant to replace them, and the outbox would otherwise go back to sending them.
     const older = head.offered && !head.stopped ? rivals.slice(0, rivals.indexOf(tracked)) : [];
     for (const each of older.filter(isPending)) this.stop(each);
     if (tracked.head.state === 'queued' && !tracked.head.offered) this.advance(tracked, 'withdrawn');
@@ -342,8 +360,8 @@ export class TransactionStore {
   }
 
   /**
-   * Stops watching a transaction if it is older than the `keepResults` setting. Called when the nonce is used
-   * but the node cannot say by which transaction.
+   * Stops watching a transaction if it is older than the `keepResults` setting. Called when the nonce is
+   * used, but the node cannot say which transaction has used it.
    */
   abandonIfOld(tracked: TrackedTransaction): void {
     if (boundsOf(this.#context.clock).settled > tracked.head.since + this.#context.settings.keepResultsMillis)
@@ -435,8 +453,11 @@ export const holdsNonce = (tracked: TrackedTransaction): boolean =>
   isOpen(tracked) || (isWatched(tracked) && !isRefusedButMayBeMined(tracked));
 
 /**
- * Whether the transaction could cause, or could have caused, a payment. That is the case if it is still open,
- * if it may have been sent to a node, or if the same payment was mined with different fees.
+ * Whether the transaction may have made its payment, or may still make it. That is the case if:
+ *
+ * - it is still open,
+ * - it may have been sent to a node, or
+ * - the same payment was mined with different fees.
  */
 export const mayPay = (tracked: TrackedTransaction): boolean =>
   isOpen(tracked) || tracked.head.offered === true || tracked.head.spedUp === true;
@@ -472,8 +493,8 @@ export function failureOf(
 ): { code: ErrorCode; message: string; hint: string } | undefined {
   const { state, hash, nonce, stopped, refusal, replacedBy } = head;
   if (paidBy(head) !== undefined) return undefined;
-  // No hint advises the caller to retry with an explicit nonce, because that nonce may belong to another
-  // payment by then.
+  // None of the hints below advises a retry with an explicit nonce. By the time of the retry, that nonce may
+  // belong to another payment, which the retry could replace.
   const but = `the transaction ${hash} is signed, but`;
   if (state === 'replaced' || replacedBy !== undefined)
     return {

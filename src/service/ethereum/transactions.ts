@@ -1,10 +1,10 @@
 /**
  * Handles the transactions that clients submit with `eth_sendTransaction` and `eth_signTransaction`.
  *
- * Tools often time out while a request waits for approval, and then call again. So repeated calls share one
- * transaction, whose nonce, gas and fees are filled in only once. A transaction continues without its
- * callers. It also survives a restart, because it is written to the journal before its durable signing
- * request is created.
+ * Tools often time out while a signing request waits for approval, and then send the same call again. Such
+ * repeated calls share one transaction, whose nonce, gas and fees are filled in only once. A transaction
+ * continues even if all its callers disconnect. It also survives a restart, because it is written to the
+ * journal (the daemon's database on disk) before its durable signing request is created.
  *
  * This folder contains the logic behind the Ethereum JSON-RPC endpoint:
  *
@@ -14,7 +14,7 @@
  * - `signing.ts` waits for the signature.
  * - `outbox.ts` sends signed transactions and watches them, using `stuck.ts` and `inner-failure.ts`.
  * - `transaction-store.ts` keeps the state in the journal.
- * - `chain-node.ts` and `chain-queries.ts` call the node.
+ * - `chain-node.ts` and `chain-queries.ts` call the chain's node.
  */
 
 import { createHash, randomUUID } from 'node:crypto';
@@ -51,11 +51,11 @@ import {
 export interface TransactionsOptions {
   readonly context: ClientsContext;
   readonly nodeOf: (chain: number) => SharedNode | undefined;
-  /** The maximum number of open transactions that one client may have for one account. */
+  /** The maximum number of transactions that one client may have open (without a result) for one account. */
   readonly most: number;
   /**
-   * Called if a signed transaction does not reach its node, and for internal errors. These need to be logged,
-   * because no caller may be waiting at that time.
+   * Logs an internal error, or the failure of a signed transaction to reach its node. Without the log, nobody
+   * might notice, because there may be no caller waiting at that time.
    */
   readonly warn: (error: MpcError) => void;
 }
@@ -88,7 +88,7 @@ export class Transactions {
   /** One lock per account, so that only one transaction at a time chooses a nonce. */
   readonly #turns = new Map<string, Semaphore>();
   readonly #outboxes = new Map<string, TransactionOutbox>();
-  /** For each JSON-RPC batch, the call hashes of its payments that have no nonce. */
+  /** For each JSON-RPC batch, the hashes of its `eth_sendTransaction` calls that have no nonce. */
   readonly #batches = new WeakMap<TransactionCaller, Set<string>>();
 
   /** Resumes the transactions that are stored in the journal. */
@@ -106,9 +106,13 @@ export class Transactions {
     const { owner, idempotencyKey, sends, hash, state, offered } = tracked.head;
     if (state === undefined && (isOpen(tracked) || (sends && hash !== undefined))) {
       const durable = this.#service.daemon.durable.repeated(owner, { idempotencyKey });
-      // Restore the request id, and upgrade entries from version 0.3.0. That version sent a transaction as
-      // soon as it was signed, so a completed request counts as offered. It stored only the hash once a node
-      // had the transaction.
+      // Restore the request id, in case the daemon stopped before storing it. Also upgrade entries that
+      // version 0.3.0 wrote without `offered` and `state`:
+      //
+      // - That version sent a transaction as soon as it was signed. So if the request is `done`, a node may
+      //   have the transaction (`offered`).
+      // - That version stored the hash only once a node had the transaction. So a hash means the state
+      //   `sent`.
       if (durable !== undefined)
         this.#store.change(tracked, {
           request: durable.id,
@@ -162,9 +166,11 @@ export class Transactions {
   }
 
   /**
-   * Returns the nonce that a tool should use next for the account `from`, given the node's count `pending`.
-   * Skips the nonces that the daemon has assigned or is sending. A nonce that a caller chose counts as free
-   * until its transaction is signed, so that a rerun of the tool takes the same nonce again.
+   * Returns the nonce that a tool should use next for the account `from`. `pending` is the node's pending
+   * transaction count. Skips the nonces that the daemon has assigned or is sending.
+   *
+   * A nonce that a tool chose itself counts as free until its transaction is signed. If the tool is run a
+   * second time, it then takes the same nonce, and cannot pay twice.
    */
   nextNonce(node: ChainNode, from: string, pending: bigint, keys: readonly string[]): Promise<bigint> {
     const account = accountOf({ chain: node.chain, from: from.toLowerCase() });
@@ -176,8 +182,9 @@ export class Transactions {
   }
 
   /**
-   * Rejects a payment without a nonce if its batch already contains an identical one. The two are not retries
-   * of each other, but a later retry could not be matched to either of them.
+   * Rejects a payment without a nonce if its JSON-RPC batch already contains an identical one. The client
+   * evidently wants two payments. But if it retried one of them later, the daemon could not tell which one
+   * the retry belongs to.
    */
   #checkBatch(caller: TransactionCaller, name: string): void {
     const names = this.#batches.get(caller) ?? new Set<string>();
@@ -202,8 +209,8 @@ export class Transactions {
       .until(() => !isOpen(tracked) || isUndecided() || tracked.trouble !== trouble, signal)
       .catch(() => {});
     const { request, head, behind } = tracked;
-    // Sending was stopped, but a node may have the transaction. Equal calls get this error until the nonce is
-    // used, so that an application that retries does not pay twice.
+    // Sending was stopped, but a node may have the transaction. Every call for the same payment gets this
+    // error until the nonce is used, so that an application that retries does not pay twice.
     if (isUndecided()) throw new RequestError(request, failureOf(head)!);
     if (head.ended === undefined) {
       if (head.state === undefined) throw stillOpen(request);
@@ -215,8 +222,9 @@ export class Transactions {
     const isHash = head.sends && body !== undefined && 'result' in body;
     await synced();
     whenTold(() => {
-      // Mark the result as delivered only if it has not changed. A refused transaction can be mined while the
-      // response waits for the other calls of its batch.
+      // Mark the result as delivered only if it is still the current result. The response may have waited for
+      // the other calls of its batch. In that time, a transaction that the node had refused may have been
+      // mined after all.
       if (tracked.head.ended === head.ended) this.#repeats.told(tracked, isHash, clock.millis() - arrived);
     });
     if (body === undefined || 'message' in body) throw noDurableRequestError();
@@ -269,9 +277,13 @@ export class Transactions {
       (await this.#outboxOf(refused.head).offerAgain(refused, nodeFor('nonce', node)))
     )
       return refused;
-    // The daemon must not move two kinds of transactions to another nonce. In a type 4 transaction, a
-    // delegation signed by the sender is valid with only one transaction nonce. And the retry of a refused
-    // transaction must keep the nonce of that transaction.
+    // The daemon may later move a transaction to another nonce (`movable`, see `#closeGap`). Two sorts of
+    // transactions must keep the nonce that the daemon chose (`filled`):
+    //
+    // - A type 4 transaction (EIP-7702). A delegation that the sender has signed is valid with only one
+    //   transaction nonce.
+    // - The retry of a transaction that the node refused. Both must have the same nonce, so that at most one
+    //   of them is mined.
     const nonceIs =
       params.nonce !== undefined ? 'given' : params.type === 4 || fixed !== undefined ? 'filled' : 'movable';
     const tracked = this.#store.add(
@@ -289,8 +301,8 @@ export class Transactions {
     try {
       await this.#ask(tracked, message);
     } catch (error) {
-      // Keep the entry after `UNDECIDED`. That error means that storage has failed, and the request may still
-      // be found at the next start.
+      // Keep the transaction after `UNDECIDED`. That error means that storage has failed, and the signing
+      // request may have reached the disk anyway. The next start of the daemon would then resume the request.
       if (asMpcError(error).code !== 'UNDECIDED') this.#store.remove(tracked);
       throw error;
     }
@@ -339,8 +351,8 @@ export class Transactions {
     } catch (cause) {
       signal.throwIfAborted();
       if (!isOpen(tracked)) return;
-      // The error may be only a failed read of the journal. That must not drop a payment that is signed or
-      // may still be signed, so try again in those cases.
+      // The error may be just a failed read of the journal, while the request is still open or is already
+      // signed. Giving up would then lose the payment, so try again in those two cases.
       const { durable } = this.#service.daemon;
       const isWaiting = durable.isOpen(tracked.request);
       const isSigned = durable.entry(tracked.request)?.state === 'done';
@@ -417,8 +429,9 @@ export class Transactions {
   }
 
   /**
-   * Withdraws a waiting request at all parties, because the chain has used its nonce. If the request is
-   * already being signed, it cannot be withdrawn, and the outbox handles the signed transaction.
+   * Cancels the signing request of `tracked` at all parties, because the chain has used its nonce. If signing
+   * has already begun, the request cannot be cancelled. The outbox then handles the signed transaction as
+   * usual.
    */
   async #overtaken(tracked: TrackedTransaction, { nonce, hash, isSame }: NonceUse): Promise<void> {
     const { request } = tracked;
@@ -442,8 +455,9 @@ export class Transactions {
   }
 
   /**
-   * Fills a nonce that has become free by moving the waiting transaction with the highest nonce into it. A
-   * chain accepts nonces only in sequence, so a gap would block all later transactions.
+   * Called when a transaction has ended without using its nonce. A chain accepts nonces only in sequence, so
+   * this gap would block all later transactions. To fill the gap, takes the transaction with the highest
+   * nonce among those that wait for approval, and moves it to the free nonce.
    */
   async #closeGap(ended: TransactionHead): Promise<void> {
     const { daemon } = this.#service;
@@ -467,9 +481,9 @@ export class Transactions {
   }
 
   /**
-   * Moves a waiting transaction to another nonce. Approvals cover the nonce, so the request is withdrawn and
-   * a new one is created. If the request cannot be withdrawn, it may have been signed, and the transaction is
-   * not moved.
+   * Moves a transaction that waits for approval to another nonce. An approval is valid for only one nonce, so
+   * the signing request is cancelled and a new one is created. If the request cannot be cancelled, it may
+   * have been signed, and the transaction is not moved.
    */
   async #move(tracked: TrackedTransaction, nonce: bigint): Promise<void> {
     const { request, head } = tracked;
