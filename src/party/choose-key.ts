@@ -10,12 +10,13 @@ import { isDeletionDue, nameOf } from '../storage/keystore/attributes.js';
 import type { PublicStore, StoredKey } from '../storage/keystore/keystore.js';
 import { isPending, newestOf } from './sharings.js';
 
-/** The minimum number of digits of a key id that select a key. */
+/** To select a key by its id, a user must give at least this many digits. */
 const MIN_DIGITS = 4;
 
 /**
- * Returns the key whose name is `wanted`, or whose id (hex) begins with it. If `wanted` is omitted, returns
- * the only stored key. Unless exactly one key matches, throws `USAGE` with a list of the keys.
+ * Returns the key whose name is `wanted`, or whose id (hex) begins with `wanted`. If `wanted` is omitted,
+ * returns the only stored key. Throws `USAGE` with a list of the keys if no key matches, if several keys
+ * match, or if the id prefix is too short.
  */
 export function chooseKey(store: PublicStore, wanted: string | undefined): StoredKey {
   const text = wanted?.toLowerCase();
@@ -50,8 +51,8 @@ export function chooseKey(store: PublicStore, wanted: string | undefined): Store
 }
 
 /**
- * Returns the name that this party has stored for the key with this id (hex). Uses `list` and not `key`,
- * because `list` does not throw for a damaged key.
+ * Returns the name that this party has stored for the key with this id (hex). Uses `store.list`, because
+ * `store.key` would throw for a damaged key.
  */
 export const storedName = (
   store: Pick<PublicStore, 'list'>,
@@ -76,8 +77,8 @@ export function checkComplete(key: StoredKey): void {
 }
 
 /**
- * Throws an error with `code` unless the key is enabled at `party`. The remedy is part of the message,
- * because peers do not receive an error's hint.
+ * Throws an error with `code` unless the key is enabled at `party`. The advice on how to fix this is in the
+ * error's message and not in its `hint`, because peers receive only the message.
  */
 export function checkEnabled(key: StoredKey, party: PartyName, code: 'USAGE' | 'DISAGREEMENT'): void {
   const { state } = key.terms;
@@ -95,7 +96,7 @@ const STATE_TEXT = {
   'pending-deletion': 'is to be deleted',
 } as const;
 
-/** Throws `USAGE` unless the key is deleted and its waiting period is over. */
+/** Throws `USAGE` unless the key is pending deletion and the waiting period of the deletion is over. */
 export function checkDeletionDue(key: StoredKey, now: Date): void {
   if (isDeletionDue(key.terms, now)) return;
   const [name, { deletedAt }] = [nameOf(key), key.terms];

@@ -1,6 +1,7 @@
 /**
- * The gate of commands that run without a daemon. Each party's operator starts the command, so no approval
- * rules apply.
+ * The gate for commands that run without a daemon. A gate is a callback that an operation must await just
+ * before its point of no return (see gate.ts). This gate only writes an audit record. It applies no approval
+ * rules, because each party's own operator has started the command.
  */
 import type { OperationName } from '../config/operations.js';
 import { toHex } from '../core/bytes.js';

@@ -1,11 +1,13 @@
 /**
  * The only code that erases shares (docs/security/protocol.md §9). Before each erasure, an audit record is
- * synced to the disk that says what is erased, why, and on whose authority. A party's last share of a key is
- * erased only
+ * synced to the disk. The record says what is erased, why, and on whose authority.
  *
- * - after a resharing that the party has approved and noted,
- * - after a deletion that it has approved, once its peers agree that the waiting period is over, or
- * - on a command of its operator.
+ * A party erases its last share of a key in only three cases:
+ *
+ * - A resharing has moved the key to other holders. The party has approved that resharing, and has stored the
+ *   public data of the new sharing.
+ * - The party has approved the deletion of the key, and its peers agree that the waiting period is over.
+ * - The party's operator orders the erasure.
  */
 import { invariant, type PartyName } from '../core/errors.js';
 import type { Confirmation } from '../protocol/key-share.js';
@@ -28,8 +30,9 @@ export class ShareEraser {
   }
 
   /**
-   * Erases the shares that `sharing` replaces, after all of its parties have proved that they hold their
-   * shares. This party must hold a share of `sharing`, or have noted it.
+   * Erases the shares that `sharing` replaces. Call it after all holders of `sharing` have proved that they
+   * have their shares. `confirmation` contains these proofs. This party must hold a share of `sharing`, or
+   * must have stored its public data with `addSuccessor`.
    */
   replaced(sharing: Sharing, confirmation: Confirmation | undefined): void {
     const why = sharing.parties.includes(this.#store.party) ? 'replaced' : 'left';
@@ -37,16 +40,17 @@ export class ShareEraser {
   }
 
   /**
-   * Erases the shares that `sharing` replaces, without a confirmation. Used if the operators of a recovered
-   * quorum trust each other, and this later sharing is the only one that they can all use.
+   * Erases the shares that `sharing` replaces, although not all holders have proved that they have their
+   * shares. This is for a quorum that was recovered from backups, and whose operators trust each other. It is
+   * used if the later `sharing` is the only sharing that this quorum can use.
    */
   overruled(sharing: Sharing): void {
     this.#confirm(sharing, undefined, { why: 'replaced', by: 'operator' });
   }
 
   /**
-   * Erases this party's shares on its operator's command, given the proof that the key has moved to other
-   * holders.
+   * Erases this party's shares on its operator's command (`keys forget`). The argument proves that the key
+   * has moved to other holders.
    */
   forgotten({ sharing, confirmation }: ConfirmedSharing): void {
     this.#store.addSuccessor(sharing);
@@ -54,8 +58,9 @@ export class ShareEraser {
   }
 
   /**
-   * Erases a deleted key after its waiting period. `by` lists the peers that agree that the period is over,
-   * or is `operator`. The operator may also erase a key that is still being recovered.
+   * Erases a deleted key after its waiting period. `by` is either the list of the peers that agree that the
+   * period is over, or `operator`. The operator may also erase a key that was not deleted, if the key's
+   * recovery from a backup is unfinished.
    */
   deleted(keyId: Uint8Array, by: readonly PartyName[] | 'operator'): void {
     const key = this.#store.key(keyId);
@@ -83,7 +88,8 @@ export class ShareEraser {
   }
 
   /**
-   * Writes and syncs one audit record for each share. `isAll` means that the party keeps no share of the key.
+   * Writes one audit record for each share, and syncs the log. `isAll` means that the party will have no
+   * share of the key left.
    */
   #record(erased: readonly SharingInfo[], isAll: boolean, cause: ErasureCause): void {
     for (const [at, { sharing }] of erased.entries())

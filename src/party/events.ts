@@ -1,7 +1,10 @@
 /**
  * The events with which a party reports its progress to the user. `--json` prints one event per line. The
- * text output and the demo are rendered from the same events, so they show nothing else. No event ever
- * contains a secret.
+ * text output and the demo are rendered from the same events, so they contain no further information. No
+ * event ever contains a secret.
+ *
+ * Some events belong to the ceremony. That is the demonstration in which the parties create a key, sign, back
+ * up their shares and refresh them.
  */
 import type { ErrorCode, ErrorDescription, PartyName } from '../core/errors.js';
 import type { BatchKeyEvent } from './batch-operations/batch-key.js';
@@ -23,16 +26,16 @@ export const STEPS = [
 export type StepName = (typeof STEPS)[number];
 
 /**
- * The wall-clock time, in milliseconds, of each step in which this party took part. `total` is the whole run,
- * counted from when the last peer connected.
+ * The wall-clock time, in milliseconds, of each step in which this party took part. `total` is the time of
+ * the whole run, from the moment when the last peer connected.
  */
 export type StepMillis = Partial<Record<StepName | 'connect' | 'total', number>>;
 
 export type PartyEvent =
   | BatchKeyEvent
   /**
-   * `backup setup` has chosen a recovery key (`recipient`) other than the one that a recovery had recorded
-   * (`noted`). Both are fingerprints.
+   * The operator has chosen the recovery key `recipient` with `backup setup`, although this party was
+   * recovered from backups that use the recovery key `noted`. Both values are fingerprints.
    */
   | {
       readonly event: 'recovery-key-overruled';
@@ -66,16 +69,19 @@ export type PartyEvent =
       /** The name of the operation. `summary` describes it in one line. */
       readonly command: string;
       readonly summary: string;
-      /** Set when the command runs without a daemon, which applies no approval rules. */
+      /** Set to false if the command runs without a daemon, because no approval rules apply then. */
       readonly rulesApplied?: false | undefined;
-      /** The participants, which may not include this party. */
+      /** The participants. This party is not necessarily one of them. */
       readonly parties: readonly PartyName[];
       readonly address: string;
       readonly curve: string;
       readonly security: number;
       readonly multiplication: string;
       readonly policy: string;
-      /** Set for an operation on a stored key. `epoch` is the latest one that this party knows. */
+      /**
+       * `keyId` and `epoch` are set for an operation on a stored key. `epoch` is the latest epoch that this
+       * party knows.
+       */
       readonly keyId?: string | undefined;
       readonly epoch?: number | undefined;
       /** The name that this party has stored for the key. */
@@ -84,7 +90,10 @@ export type PartyEvent =
       readonly quorum?: readonly PartyName[] | undefined;
       readonly receivers?: readonly PartyName[] | undefined;
       readonly items?: readonly string[] | undefined;
-      /** The SHA-256 of the message, in hex. Set only for a single plain message. */
+      /**
+       * The SHA-256 of the message, in hex. Set only for a plain message: a single message of the type
+       * `bytes` or `text` that is not signed with a derived key.
+       */
       readonly messageHash?: string | undefined;
       /** A summary of each decoded message. Set only if the command runs without a daemon. */
       readonly contents?: readonly string[] | undefined;
@@ -101,7 +110,10 @@ export type PartyEvent =
       readonly party: PartyName;
       readonly peer: PartyName;
       readonly up: boolean;
-      /** The number of events that a daemon merged into this one, because the connection is flapping. */
+      /**
+       * If the connection is lost and made again many times in a row, a daemon merges the events. This is the
+       * number of merged events.
+       */
       readonly count?: number | undefined;
     }
   /**
@@ -114,7 +126,7 @@ export type PartyEvent =
       readonly missing: readonly PartyName[];
       readonly problems: Readonly<Record<PartyName, string>>;
     }
-  /** All peers are connected. `--timeout` counts from here. */
+  /** All peers are connected. The time limit `--timeout` starts at this moment. */
   | {
       readonly event: 'connected';
       readonly party: PartyName;
@@ -165,7 +177,7 @@ export type PartyEvent =
       readonly publicKey: string;
       /** Set if `keygen` completed an interrupted key generation instead of creating a new key. */
       readonly completed?: true | undefined;
-      /** Set by `import`: the private key has existed in one piece. */
+      /** Set if the key was imported. The whole private key has then existed on one machine. */
       readonly imported?: true | undefined;
     }
   /** The participants have found the newest sharing of the stored key that all of them hold. */
@@ -191,7 +203,9 @@ export type PartyEvent =
       readonly epoch: number;
       readonly quorum: readonly PartyName[];
       readonly receivers: readonly PartyName[];
-      /** The signature as DER in hex, verified under the public key. Set only at receivers. */
+      /**
+       * The signature as DER in hex, verified under the public key. Set only at the parties in `receivers`.
+       */
       readonly der?: string | undefined;
     }
   /** This party's share was backed up. */
@@ -202,10 +216,13 @@ export type PartyEvent =
       readonly label: string;
       readonly scheme: string;
       readonly bytes: number;
-      /** Whether the recovery key was generated in this run. False if `--backup-key` named one. */
+      /**
+       * Whether the recovery key was generated in this run. False if the user supplied the recovery key, for
+       * example with `--backup-key`.
+       */
       readonly ownKey: boolean;
     }
-  /** The proof in the backup was verified. */
+  /** The backup was verified: its built-in proof shows that it contains the share. */
   | {
       readonly event: 'backup-verified';
       readonly party: PartyName;
@@ -244,8 +261,8 @@ export type PartyEvent =
       readonly backedUp: boolean;
     }
   /**
-   * The files that were written because of SAVE_BACKUP=1. `recoveryKey` is set only if the key was generated
-   * in this run.
+   * The files that were written because `SAVE_BACKUP=1` is set. `recoveryKey` is set only if the recovery key
+   * was generated in this run.
    */
   | {
       readonly event: 'saved';
@@ -258,14 +275,14 @@ export type PartyEvent =
   | DaemonEvent
   | ErrorEvent;
 
-/** The events that `serve` reports. Some of them are also sent to the callers of the daemon. */
+/** The events that the daemon (`serve`) reports. Some of them are also sent to the callers of the daemon. */
 export type DaemonEvent =
   /** The daemon is ready for requests. */
   | {
       readonly event: 'serving';
       readonly party: PartyName;
       readonly version: string;
-      /** Path of the control socket. */
+      /** The path of the local socket through which commands talk to the daemon. */
       readonly control: string;
       /** The approval mode: `manual`, `auto`, `command` or `policy`. */
       readonly approval: string;
@@ -296,13 +313,16 @@ export type DaemonEvent =
       readonly quorum?: readonly PartyName[] | undefined;
       readonly receivers?: readonly PartyName[] | undefined;
       /**
-       * Set if any quorum may sign. Names the party that receives the signatures, or is `all`. `quorum` is
-       * then only the first proposal.
+       * Set if the request lets any quorum sign. The value is the party that receives the signatures, or
+       * `all`. `quorum` is then only the first quorum that the initiator proposes.
        */
       readonly receiver?: string | undefined;
       /** For each message: its type, SHA-256 in hex, length in bytes, and the path of a derived key. */
       readonly items?: readonly string[] | undefined;
-      /** The SHA-256 (hex) and the length of the message. Set only for a single plain message. */
+      /**
+       * The SHA-256 (hex) and the length of the message. Set only for a single message of the type `bytes` or
+       * `text` that is not signed with a derived key.
+       */
       readonly messageHash?: string | undefined;
       readonly messageBytes?: number | undefined;
     }
@@ -313,7 +333,10 @@ export type DaemonEvent =
       readonly id: string;
       readonly peer?: PartyName | undefined;
       readonly decision: 'approved' | 'rejected';
-      /** The kind of decider at this party. */
+      /**
+       * Who decided at this party: the operator (`user`), the daemon automatically (`rule`), the approval
+       * hook (`command`), or the approval policy (`policy`).
+       */
       readonly by?: 'user' | 'rule' | 'command' | 'policy' | undefined;
       /** The client that decided on behalf of the operator. */
       readonly client?: string | undefined;
@@ -321,7 +344,10 @@ export type DaemonEvent =
       readonly rule?: string | undefined;
       /** All rules, if several rules together allow the request. */
       readonly rules?: readonly string[] | undefined;
-      /** The names that the key gains or loses. Set if the approval policy allows the request. */
+      /**
+       * The key names that the request gives to the key or takes from it. Set if the approval policy allows
+       * the request.
+       */
       readonly names?: readonly string[] | undefined;
       readonly reason?: string | undefined;
     }
@@ -348,8 +374,8 @@ export type DaemonEvent =
       readonly request?: string | undefined;
     }
   /**
-   * The approval policy in force has a test that fails, or an address with a wrong checksum. It stays in
-   * force.
+   * The active approval policy has a problem: one of the tests in it fails, or an address in it has a wrong
+   * checksum. The policy stays active.
    */
   | {
       readonly event: 'approval-policy-warning';
@@ -358,7 +384,10 @@ export type DaemonEvent =
       readonly hash: string;
       readonly reason: string;
     }
-  /** A peer has another approval policy than this party, or only one of them has one. */
+  /**
+   * A peer's approval policy differs from this party's, or only one of the two parties has an approval
+   * policy.
+   */
   | {
       readonly event: 'approval-policy-differs';
       readonly party: PartyName;
@@ -391,8 +420,8 @@ export type DaemonEvent =
       readonly name?: string | undefined;
     }
   /**
-   * A key was frozen at this party, or a freeze was lifted. For an approver's freeze, `person` and `id`
-   * identify it. Otherwise it is the operator's freeze.
+   * A key was frozen at this party, or a freeze was lifted. For a freeze by an approver, `person` is the
+   * approver and `id` is the id of the freeze. Both fields are missing for a freeze by the operator.
    */
   | {
       readonly event: 'freeze';
@@ -403,8 +432,8 @@ export type DaemonEvent =
       readonly id?: string | undefined;
     }
   /**
-   * A check of oblivious transfers has failed: `peer` has cheated, or is broken. The pairwise setup is never
-   * used again.
+   * A consistency check of the oblivious transfers with `peer` has failed, so `peer` has cheated or is
+   * faulty. The pairwise setup is never used again.
    */
   | {
       readonly event: 'setup-void';
@@ -437,7 +466,7 @@ export interface CeremonyDone {
   readonly publicKey: string;
   readonly message: string;
   readonly messageHash: string;
-  /** The first signature, as DER in hex. Set only at receivers. */
+  /** The first signature, as DER in hex. Set only at the parties that receive the signatures. */
   readonly signature?: string | undefined;
   readonly signatures: readonly { readonly epoch: number; readonly der: string }[];
   readonly backup: {

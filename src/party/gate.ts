@@ -1,8 +1,11 @@
 /**
- * The gate, from the point of view of an operation. Each operation has a commit point, where it calls the
- * gate. That is the last moment before this party sends or stores anything that lets others complete the
- * operation or, if there is no such moment, before it uses the result. Daemons and one-shot commands each
- * supply their own gate.
+ * Defines the gate: a callback that every operation must await at its commit point. The gate decides whether
+ * this party may continue, and writes an audit record. A daemon supplies one gate, and a command that runs
+ * without a daemon supplies another.
+ *
+ * The commit point is the last moment before this party sends or stores anything that lets others complete
+ * the operation. If the party sends and stores nothing of that kind, the commit point is just before the
+ * party uses the result.
  */
 
 import type { PartyName } from '../core/errors.js';
@@ -16,19 +19,22 @@ export interface SigningDetails {
   readonly receivers: readonly PartyName[];
   readonly digests: readonly Uint8Array[];
   /**
-   * The names of the presignatures, which are the ids (`sid`) of the sessions that created them. For Schnorr
-   * signatures, the names of their nonces.
+   * The ids of the presignatures. Each is the id (`sid`) of the session that created the presignature.
+   * Schnorr signatures have no presignatures, so for them these are the ids of their nonces.
    */
   readonly presignatures: readonly Uint8Array[];
 }
 
 /**
- * Resolves once this party may continue and the audit record of that is on the disk. A signing operation
- * passes a description of its partial signatures.
+ * Resolves once this party may continue, and the audit record of that decision is on the disk. A signing
+ * operation passes a description of its partial signatures.
  */
 export type Gate = (signing?: SigningDetails) => Promise<void>;
 
-/** The gate for keys that are never stored. No rules apply to them, and they have no audit log. */
+/**
+ * The gate for keys that are never stored, such as the key of the demo. No rules apply to such keys, and they
+ * have no audit log.
+ */
 export const EPHEMERAL_GATE: Gate = () => Promise.resolve();
 
 /** The `run` function of an operation. Only {@link gated} can create one. */
@@ -40,7 +46,7 @@ export type GatedRun<Context, Request, TOutcome> = ((
 };
 
 /**
- * Wraps `run`, and declares its commit point. `run` must await `context.gate` at that point. If it finishes
+ * Wraps `run`. `commitPoint` describes in words where `run` must await `context.gate`. If `run` finishes
  * without having passed the gate, the wrapper throws `BUG` instead of returning the result.
  */
 export function gated<Context extends { readonly gate: Gate }, Request, TOutcome>(

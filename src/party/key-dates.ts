@@ -1,6 +1,8 @@
 /**
- * Determines when this party got each of its keys. The manifest has no such date, and a refresh replaces the
- * share's file. For a key that was generated here, the audit log has the date. For any other key, the date is
+ * Determines when this party got each of its keys. The key store has no such date. The date of the share's
+ * file is not enough either, because a refresh replaces that file.
+ *
+ * If this party took part in generating the key, the audit log has the date. For any other key, the date is
  * that of the oldest evidence: an audit record, a backup or a share file.
  */
 import { basename, join } from 'node:path';
@@ -10,19 +12,19 @@ import { forEachLine, writtenAt } from '../storage/files/best-effort.js';
 import type { ListedKey } from '../storage/keystore/keystore.js';
 import { shareFile } from '../storage/keystore/manifest.js';
 
-/** The first record that names a key. */
+/** The first audit record that contains a key's id. */
 interface FirstKeyRecord {
   readonly time: number;
   /**
-   * Whether the record marks the creation of the key. The request for a new key has no key id, so the id
-   * first appears in the `holders` record or in the record of the result.
+   * Whether the record marks the generation of the key. The request for a new key has no key id yet. So the
+   * id first appears in the record of the key's holders, or in the record of the request's result.
    */
   readonly isMaking: boolean;
 }
 
 /**
- * Extracts the time, the event and the key id from a record. A regular expression is safe here, because a
- * record's fields have a fixed order, and quotes inside their values are escaped.
+ * Extracts the time, the event and the key id from an audit record, which is one line of JSON. A regular
+ * expression is safe here, because the fields have a fixed order, and quotes inside their values are escaped.
  */
 const MENTION = /^\{"n":\d+,"time":"([^"]+)","event":"([a-z-]+)".*?,"key":"([0-9a-f]{32})"/;
 

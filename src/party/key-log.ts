@@ -1,6 +1,6 @@
 /**
  * The interface through which a party records what happens to its secrets. The records go to the audit log,
- * both in a daemon and in a command without one.
+ * whether or not the party runs as a daemon.
  */
 import { join } from 'node:path';
 import type { PartyName } from '../core/errors.js';
@@ -10,6 +10,7 @@ import { exists } from '../storage/files/files.js';
 import type { EventSink } from './events.js';
 
 export interface KeyLog {
+  /** `isVoid` says whether the audit log marks a pairwise setup as invalid, so that it must not be used. */
   readonly audit: Pick<AuditLog, 'isVoid'>;
   readonly record: (event: AuditEvent) => void;
   /** Syncs all records to the disk. Throws on failure. */
@@ -22,8 +23,8 @@ export interface KeyLog {
 export const NO_LOG: KeyLog = { audit: { isVoid: () => false }, record() {}, sync() {}, emit() {} };
 
 /**
- * The audit log of a state folder, for a command that holds the folder's lock. The file is opened only when
- * it is first needed.
+ * The audit log of a state folder, for a command that runs without a daemon. The command must hold the lock
+ * on the folder. The log file is opened only when it is first needed.
  */
 export class CommandLog implements KeyLog, Disposable {
   readonly #store: { readonly folder: string; readonly party: PartyName };
@@ -65,8 +66,8 @@ export class CommandLog implements KeyLog, Disposable {
       log?.append({ event: 'closed' });
       log?.sync();
     } catch {
-      // Ignore the error. Every important record was synced before the action that it describes, and a log
-      // without `closed` merely looks as if the process had been killed.
+      // Ignore the error. Every important record was synced before the action that it describes. If the
+      // record `closed` is missing, the log merely looks as if the process had been killed.
     }
   }
 

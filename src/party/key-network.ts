@@ -1,6 +1,6 @@
 /**
- * The Bitcoin network of a key. It is stored in each of the key's sharings, so that sharing ids, backups and
- * resharings all preserve it.
+ * The Bitcoin network of a key. The network is stored in each sharing of the key. It is therefore part of the
+ * hash that identifies the sharing, and backups and resharings preserve it.
  */
 import { MAIN_NETWORK, type NetworkName, type OnNetwork } from '../core/bitcoin-networks.js';
 import { MpcError } from '../core/errors.js';
@@ -26,8 +26,8 @@ export const networkText = ({ network }: OnNetwork): string =>
   network === undefined ? '' : `, for test coins on Bitcoin's ${network}`;
 
 /**
- * If the `stored` key belongs to a different network than `sharing`, returns that network. This can happen
- * because the same key can be imported twice.
+ * If the `stored` key belongs to a different network than `sharing`, returns the network of the stored key.
+ * The two can differ if the same private key was imported twice.
  */
 export const otherNetwork = (stored: StoredKey | undefined, sharing: Sharing): NetworkName | undefined =>
   stored?.sharings

@@ -1,10 +1,13 @@
 /**
  * Gives operations access to one party's stored keys (docs/security/protocol.md §5, §9). The participants of
- * an operation first agree on a sharing and a pairwise setup. These are then loaded, and shared by all
- * operations of the process. A missing pairwise setup is created.
+ * an operation first agree on which sharing and which pairwise setup to use. If they have no common pairwise
+ * setup, they create one. All operations of the process share the loaded pairwise setups.
  *
- * A party reports nothing to its peers before it has stored it, and erases nothing before all parties have
- * confirmed the replacement. Any party can therefore exit at any moment and continue later.
+ * A sharing is confirmed once all its holders have proved that they have stored their shares. These proofs
+ * together are its confirmation. A confirmed sharing comes into force, and replaces the earlier sharings.
+ *
+ * A party stores new data before it tells its peers about that data. It erases old shares only after the new
+ * sharing is confirmed. Any party can therefore exit at any moment and continue later.
  */
 
 import { equalBytes } from '../core/bytes.js';
@@ -43,14 +46,14 @@ import { openSession, type SessionContext } from './session.js';
 import { isPending, usableOf } from './sharings.js';
 
 /**
- * The state of one operation. Loaded secrets must not keep a reference to it, because other operations may
- * still use them after this one has ended.
+ * The state of one operation. An object that holds loaded secrets must not keep a reference to this state,
+ * because other operations may still use that object after this operation has ended.
  */
 export interface OperationContext {
   readonly session: SessionContext;
   /**
-   * The prefix for the names of the operation's sessions. It is unique within the process, and the same at
-   * all participants.
+   * The prefix for the names of the operation's protocol sessions. It is unique within the process, and the
+   * same at all participants.
    */
   readonly name: string;
   readonly emit: EventSink;
@@ -65,15 +68,18 @@ export interface KeyUse {
   readonly terms?: Descriptor | undefined;
   /**
    * Whether other operations may be using the key at the same time. The participants must agree on this
-   * value. If it is true, nothing is done that could disturb those operations: if a pairwise setup or a
-   * confirmation is missing, all participants fail with `NOT_ALONE` and change nothing.
+   * value.
+   *
+   * If it is true, the participants create no pairwise setup and confirm no sharing. Both actions erase older
+   * secrets, which the other operations may still need. If one of these actions is necessary, all
+   * participants fail with `NOT_ALONE` and change nothing.
    */
   readonly shared?: boolean | undefined;
 }
 
 /**
- * A pairwise setup that is kept loaded, so that values precomputed for it are still in memory when it is
- * used.
+ * A pairwise setup that stays loaded between operations. Values can be precomputed for a setup, but they
+ * exist only in memory, and would be lost if the setup were unloaded.
  */
 export interface PrecomputingSetup extends Disposable {
   /** Whether the pairwise setup is still stored. */
@@ -93,7 +99,7 @@ export class KeyRing {
   readonly #eraser: ShareEraser;
   readonly #setups: LoadedSetups;
   readonly #changed: (keyId: Uint8Array) => void;
-  /** The keys for which this party may currently be confirming a sharing. */
+  /** The ids of the keys for which an operation is running inside {@link confirming}. */
   readonly #confirming = new Set<string>();
 
   /** `changed` is called with the id of a key whose sharings, attributes or freezes may have changed. */
@@ -122,7 +128,7 @@ export class KeyRing {
 
   /**
    * Records that all parties have confirmed `sharing`, and erases the shares that it replaces. This party
-   * must have stored or noted the sharing.
+   * must hold a share of `sharing`, or must have stored its public data with `addSuccessor`.
    */
   confirm(sharing: Sharing, confirmation?: Confirmation): void {
     this.#recordHolders(sharing);
@@ -131,8 +137,9 @@ export class KeyRing {
   }
 
   /**
-   * Marks recovered attributes as outdated if another sharing comes into force. They count only while the
-   * sharing of their manifest does, because a thief with an old share could have signed that manifest.
+   * After a recovery, a key's attributes may come from a backup manifest, which is a file that was signed
+   * with a share. This method marks such attributes as outdated if a different sharing comes into force. The
+   * manifest's share is then an old share, and a thief who has it could have signed the manifest.
    */
   #outdateAttributes({ keyId, shid }: Sharing): void {
     const present = this.store.key(keyId)?.sharings.find(({ confirmed }) => confirmed);
@@ -141,8 +148,8 @@ export class KeyRing {
   }
 
   /**
-   * Runs `erase`, which may erase this party's last share of a key. If it does, also ends any recovery of
-   * that key.
+   * Runs `erase`. If that erases this party's last share of the key, also ends any unfinished recovery of the
+   * key.
    */
   #erasing(keyId: Uint8Array, erase: () => void): void {
     erase();
@@ -150,7 +157,7 @@ export class KeyRing {
     this.#changed(keyId);
   }
 
-  /** Records who holds a new or reshared key, before this party can use its share. */
+  /** Writes an audit record of who holds a new or reshared key, before this party can use its share. */
   #recordHolders({ keyId, shid, epoch, parties, policy, history }: Sharing): void {
     const key = this.store.key(keyId);
     const info = key?.sharings.find(({ sharing }) => equalBytes(sharing.shid, shid));
@@ -173,8 +180,8 @@ export class KeyRing {
   }
 
   /**
-   * Puts a recovered sharing in force although no confirmation of it has survived. Shares are erased only if
-   * an earlier sharing is confirmed.
+   * Puts a sharing in force that was recovered from a backup, although its confirmation is lost. If the key
+   * has an earlier sharing that is confirmed, the replaced shares are erased. Otherwise nothing is erased.
    */
   useUnconfirmed(sharing: Sharing): void {
     const hasConfirmed = this.stored(sharing.keyId).sharings.some(({ confirmed }) => confirmed);
@@ -192,8 +199,9 @@ export class KeyRing {
   }
 
   /**
-   * Stores the attributes of a recovered key, which come from its manifest or were reported by `parties`. The
-   * key is on hold until they are verified.
+   * Stores the attributes of a recovered key. They come from the key's backup manifest, or from the peers in
+   * `parties`. A daemon does not sign with the key until it has checked the attributes with the other
+   * holders.
    */
   recoverAttributes(keyId: Uint8Array, terms: KeyAttributes, parties?: readonly PartyName[]): void {
     this.#storeAttributes(keyId, terms, parties);
@@ -201,7 +209,10 @@ export class KeyRing {
     this.#changed(keyId);
   }
 
-  /** Stores the attributes from the manifest of a sharing that this party does not hold. */
+  /**
+   * Stores the attributes of a recovered key, and marks them as outdated. They come from the backup manifest
+   * of a sharing in which this party has no stored share.
+   */
   recoverOutdatedAttributes(keyId: Uint8Array, terms: KeyAttributes): void {
     this.#storeAttributes(keyId, terms);
     recoveryStateOf(this.store).setStage(printId(keyId), 'outdated');
@@ -209,13 +220,14 @@ export class KeyRing {
   }
 
   /**
-   * Changes attributes other than the name and the message types. A recovered key that lacks those two keeps
-   * waiting for them.
+   * Changes attributes other than the name and the message types. If a recovered key is still waiting for its
+   * name and message types, it keeps waiting.
    */
   changeState(keyId: Uint8Array, changed: Partial<Omit<KeyAttributes, 'name' | 'kinds'>>): void {
     const { terms } = this.stored(keyId);
-    // Keep the old revision number while the attributes are unverified. With a new number, the name and
-    // message types from an old manifest would look current.
+    // Keep the old revision number if the attributes come from a backup manifest and the other holders have
+    // not yet verified them. The manifest may be old. With a new number, its name and message types would
+    // look up to date.
     const isUnverified = recoveryStateOf(this.store).stageOf(printId(keyId)) === 'unverified';
     const { number = terms.number } = isUnverified ? terms : changed;
     this.#storeAttributes(keyId, { ...terms, ...changed, number });
@@ -245,8 +257,8 @@ export class KeyRing {
   }
 
   /**
-   * Erases this party's shares of a deleted key. No operation may be using the key. `by` says who confirms
-   * that the waiting period is over.
+   * Erases this party's shares of a deleted key. No operation may be using the key. `by` says who agrees that
+   * the waiting period of the deletion is over.
    */
   erase(keyId: Uint8Array, by: readonly PartyName[] | 'operator'): void {
     this.#erasing(keyId, () => this.#eraser.deleted(keyId, by));
@@ -314,8 +326,8 @@ export class KeyRing {
   }
 
   /**
-   * Creates a pairwise setup of the sharing among `parties`, and erases the older setups that it replaces.
-   * The caller must dispose of the result.
+   * Creates a pairwise setup among `parties` for the sharing, and erases the older setups that the new one
+   * replaces. The caller must dispose of the result.
    */
   async setUp(
     { session, name, emit }: OperationContext,
@@ -336,8 +348,9 @@ export class KeyRing {
       sharings: [sharing],
       rounds: confirmedSetupRounds(multiplication),
     };
-    // Do not return the setup that the session creates. Return the stored one, which all operations share,
-    // because another operation may already have started to use it.
+    // The session creates a setup object and stores the setup. Return the instance from `#setups` and not
+    // that object. All operations must share one instance, and another operation may already have loaded the
+    // stored setup.
     using share = this.store.loadShare(keyId, shid);
     using made = await openSession(session, plan, (run) => confirmedSetup(run, multiplication, share, store));
     this.store.eraseSupersededSetups(keyId, shid, made.sid);
@@ -346,9 +359,10 @@ export class KeyRing {
   }
 
   /**
-   * Runs `act`, which may confirm one of several sharings of a key. Throws `USAGE` if another such operation
-   * is running. Two of them could confirm different sharings in a different order at each party, and each
-   * party would then erase a share that the others keep.
+   * Runs `act`, which may confirm one of several sharings of a key. Throws `USAGE` if another call for the
+   * same key is still running. Two concurrent operations could confirm two different sharings, and finish in
+   * a different order at each party. Each party would then erase its share of the sharing that other parties
+   * keep.
    */
   async confirming<T>(keyId: Uint8Array, act: () => Promise<T>): Promise<T> {
     const key = printId(keyId);
@@ -366,7 +380,8 @@ export class KeyRing {
 
   /**
    * Loads the pairwise setup that `parties` are expected to use next, and keeps it loaded for precomputation.
-   * Returns undefined if there is no such setup, or if the multiplication has nothing to precompute.
+   * Returns undefined if there is no such setup, or if the configured multiplication protocol has nothing to
+   * precompute.
    */
   loadForPrecomputation(
     session: Omit<SessionContext, 'progress'>,
@@ -415,8 +430,8 @@ export function toStore(
 }
 
 /**
- * Whether an agreement among `parties` may confirm one of several sharings. That requires all parties of a
- * usable sharing to take part.
+ * Whether the session of {@link KeyRing.agree} among `parties` may confirm one of several sharings. It can
+ * confirm a sharing only if all holders of that sharing take part.
  */
 const mayConfirmOneOf = (key: StoredKey, parties: readonly PartyName[]): boolean =>
   key.sharings.length > 1 &&

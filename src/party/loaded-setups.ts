@@ -6,15 +6,20 @@ import type { Keystore, SetupInfo, SharingInfo } from '../storage/keystore/keyst
 import type { KeyLog } from './key-log.js';
 import type { SessionContext } from './session.js';
 
-/** The loaded pairwise setups of one key ring, which all its operations share. */
+/**
+ * Loads pairwise setups from the key store, and lets all operations of the process share them.
+ *
+ * While a setup is in use, each party checks that its peers follow the protocol. If such a check fails, the
+ * setup is invalid and must never be used again.
+ */
 export class LoadedSetups {
   readonly #store: Keystore;
   readonly #log: KeyLog;
   /** The pairwise setups in use, by id, each with a reference count. */
   readonly #loaded = new Map<string, { readonly setup: PairwiseSetup; users: number }>();
   /**
-   * The ids of invalidated pairwise setups that could not be erased. Later processes learn of them from the
-   * audit log.
+   * The ids of invalid pairwise setups that could not be erased. After a restart, the audit log provides
+   * these ids.
    */
   readonly #void = new Set<string>();
 
@@ -24,9 +29,9 @@ export class LoadedSetups {
   }
 
   /**
-   * Returns a reference to the stored pairwise setup `id`, which the caller must dispose of. All operations
-   * in the process share one instance. If a check fails in one of them, the setup is therefore invalid for
-   * all before any of them sends another message.
+   * Returns a reference to the stored pairwise setup `id`. The caller must dispose of the reference. All
+   * operations in the process share one instance of the setup. So if a check fails in one operation, the
+   * setup is invalid for all operations before they can send another message.
    */
   use(session: Pick<SessionContext, 'multiplication'>, sharing: Sharing, id: Uint8Array): PairwiseSetup {
     const key = printId(id);
@@ -64,8 +69,8 @@ export class LoadedSetups {
   }
 
   /**
-   * Erases a pairwise setup after a check of `peer` has failed, because the failure leaks information about
-   * the setup to that peer. Throws if the setup cannot be erased.
+   * Erases a pairwise setup after `peer` has failed a check. The failure reveals information about this
+   * party's secrets in the setup to that peer. Throws if the setup cannot be erased.
    */
   #retire(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array, peer: PartyName): void {
     const [key, setup] = [printId(keyId), printId(id)];
@@ -97,8 +102,8 @@ export class LoadedSetups {
 }
 
 /**
- * Whether a pairwise setup has the wanted multiplication and security level, and includes all the wanted
- * parties.
+ * Whether a pairwise setup has the wanted multiplication protocol and security level, and includes all the
+ * wanted parties.
  */
 export const isSetupUsableFor = (
   setup: SetupInfo,

@@ -1,4 +1,7 @@
-/** Selects the two-party multiplication protocol that the cluster file configures. */
+/**
+ * Selects the protocol with which two parties multiply their secrets for ECDSA. The cluster file chooses
+ * between oblivious transfer (`ot`) and Paillier encryption.
+ */
 import type { ClusterConfig } from '../config/cluster.js';
 import type { Curve } from '../crypto/curve/curve.js';
 import { isEcdsa } from '../crypto/curve/names.js';

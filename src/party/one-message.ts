@@ -1,11 +1,12 @@
 /**
- * The convenience fields for approval hooks and applications that expect one message per request: `message`,
- * `text`, `messageHash`, `messageBytes`, and the event `signature`. Those written for version 0.1.0 know no
- * other fields.
+ * Supports approval hooks and applications that expect one message per request. They get the fields
+ * `message`, `text`, `messageHash` and `messageBytes`, and the event `signature`. Programs that were written
+ * for version 0.1.0 know no other fields.
  *
- * Such a consumer assumes a single message, whose SHA-256 is signed by the key itself and not by a derived
- * key. A request of that form is called plain. Any other request gets no `message` and no hash, so that an
- * allowlist of messages cannot let more through than it names.
+ * Such a program assumes that the request is plain. A plain request has a single message, and the key itself
+ * (not a derived key) signs the SHA-256 of that message. Any other request gets no `message` and no hash.
+ * Otherwise a hook with an allowlist of messages could see one allowed message, and approve a request that
+ * signs something else.
  */
 import { isUtf8 } from 'node:buffer';
 import { toHex } from '../core/bytes.js';
@@ -26,11 +27,12 @@ export interface MessageFields {
 }
 
 /**
- * Returns these fields for the messages of a signing request.
+ * Returns the {@link MessageFields} for the messages of a signing request.
  *
- * If the request is not plain, `text` contains all messages, even binary ones, so that a search for forbidden
- * words finds them. The marker lines around the messages ensure that this text cannot match an allowlist that
- * checks the whole text, its beginning or its end.
+ * If the request is not plain, `text` contains all messages, even binary ones. A hook that searches `text`
+ * for forbidden words therefore still finds them. The text begins with the line `[messages]` and ends with
+ * the line `[end]`. It therefore cannot match an allowlist that checks the whole text, its beginning or its
+ * end.
  */
 export function messageFields(messages: readonly MessageWithPath[]): MessageFields {
   const [first, second] = messages;
@@ -53,7 +55,10 @@ export interface HashFields {
   readonly messageBytes?: number | undefined;
 }
 
-/** Returns the hash and the length of a plain request's message, taken from the request's `items`. */
+/**
+ * Returns the hash and the length of the message of a plain request, and no fields for any other request.
+ * `items` has one line for each message: its type, hash, length and optional derivation path.
+ */
 export function hashFields(items: readonly string[] | undefined): HashFields {
   if (items?.length !== 1) return {};
   const [kind = '', messageHash, bytes, path] = items[0]!.split(' ');
@@ -73,7 +78,10 @@ interface SigningResultFields {
 export class SignatureEventBuilder {
   #quorum: readonly PartyName[] = [];
 
-  /** The signers. Empty for a repeated call, because no event then names the quorum. */
+  /**
+   * The signers. Empty if the call only repeated an earlier request with the same idempotency key, because no
+   * event then names the quorum.
+   */
   get quorum(): readonly PartyName[] {
     return this.#quorum;
   }
@@ -87,10 +95,7 @@ export class SignatureEventBuilder {
     };
   }
 
-  /**
-   * Like {@link signatureEvent}, but also returns undefined for a repeated call, because no event then names
-   * the quorum.
-   */
+  /** Like {@link signatureEvent}, but also returns undefined if {@link quorum} is empty. */
   eventOf(signed: SigningResultFields): PartyEvent | undefined {
     return this.#quorum.length === 0 ? undefined : signatureEvent(signed, this.#quorum);
   }

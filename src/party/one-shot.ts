@@ -32,15 +32,15 @@ export interface OneShotOptions extends PartyOptions {
 }
 
 /**
- * The session name that every one-shot command uses. Because it is always the same, parties that run
- * different commands meet in one session and notice the mismatch at once. One name is enough, because each
- * process runs only one command.
+ * The name of the protocol session of every one-shot command. Parties find each other by this name. Because
+ * it is always the same, parties that run different commands by mistake still meet, and notice the mismatch
+ * at once. One name is enough, because each process runs only one command.
  */
 export const ONE_SHOT = 'command';
 
 /**
- * Runs a command. If this party is not needed, for example because it is not in the quorum, it does not take
- * part, and the outcome contains only the sharing.
+ * Runs a command. This party may not be needed, for example because it is not in the quorum. In that case it
+ * does not take part, and the outcome contains only `sharing`.
  */
 export async function runOneShot<N extends OperationName>(
   name: N,

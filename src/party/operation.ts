@@ -1,7 +1,9 @@
 /**
- * The interface that every operation on keys implements. The folder operations/ has the implementations, and
- * gate.ts defines the gate that each one must pass. Commands without a daemon, daemons and the ceremony all
- * run the same operations.
+ * The interface that every operation on keys implements. The implementations are in the folder operations/.
+ * Daemons, commands without a daemon, and the demo ceremony all run the same operations.
+ *
+ * Each operation must pass the gate. The gate is a callback that the operation awaits just before its point
+ * of no return (see gate.ts).
  */
 import type { z } from 'zod';
 import type { ClusterConfig } from '../config/cluster.js';
@@ -30,7 +32,10 @@ interface NamedRequest {
   readonly operation: OperationName;
 }
 
-/** The return type of `nameAfter`, for each value of `keyName` in config/operations.ts. */
+/**
+ * The return type of `nameAfter`. In config/operations.ts, each operation has a field `keyName` that says
+ * what the operation does to the key's name. This interface maps each value of that field to a type.
+ */
 interface NameAfter {
   readonly kept: undefined;
   readonly set: string | null;
@@ -41,8 +46,8 @@ interface NameAfter {
 type Not<B extends boolean> = B extends true ? false : true;
 
 /**
- * The part of an operation that all participants use. `Inputs` is what a run needs in addition to the
- * {@link KeyContext}.
+ * The part of an operation that all participants use. `Inputs` is the type of the values that `run` needs in
+ * addition to the {@link KeyContext}.
  */
 export interface Operation<
   Request extends NamedRequest,
@@ -53,19 +58,19 @@ export interface Operation<
   /** The words that follow "alice asked to" in the console. */
   readonly words: string;
   /**
-   * Whether `"auto"` and the approval hook may approve a request even if `approveAlso` does not list the
-   * operation.
+   * Whether the approval mode `"auto"` and an approval hook may approve requests for this operation by
+   * default. If not, they may do so only if the setting `approveAlso` lists the operation.
    */
   readonly autoMayApprove: Not<OperationRowOf<Request['operation']>['needsPerson']>;
   /**
-   * Whether a run creates new shares and, if so, which event reports them. Every daemon shows that event,
-   * regardless of the initiator.
+   * Whether the operation creates new shares and, if so, which event reports them. Every participating daemon
+   * shows that event, even if another party is the initiator.
    */
   readonly makesShares: false | { readonly event: PartyEvent['event'] };
   readonly request: z.ZodType<Request> & z.core.$ZodTypeDiscriminable<'operation'>;
   /**
-   * Whether the operation always needs exclusive use of the key. If not, it may run concurrently with others
-   * on the same key.
+   * Whether the operation always needs exclusive use of the key. If not, it may run concurrently with other
+   * operations on the same key.
    */
   readonly exclusive: boolean;
   /**
@@ -75,15 +80,16 @@ export interface Operation<
   participants(request: Request, party: KeyHolder): Participants;
   facts(request: Request): RequestSummaryFields;
   /**
-   * Set if `facts` returns all of the request's own fields. Otherwise the request id also covers a hash of
-   * the whole request.
+   * The id of a request is a hash over the fields that `facts` returns. Set this flag if these fields
+   * describe the request completely. Without the flag, the id also includes a hash of the whole encoded
+   * request.
    */
   readonly isToldByFacts?: true;
   /** Set if several different sets of parties can perform a request. */
   readonly choice?: PartyChoice<Request>;
   /**
-   * Returns the name that the request gives its key. Returns null if the key then has no name, and undefined
-   * if the request changes no name.
+   * Returns the name that the key has after the request. Returns null if the key then has no name, and
+   * undefined if the request does not change the name.
    */
   nameAfter(request: Request): NameAfter[OperationRowOf<Request['operation']>['keyName']];
   /**
@@ -94,8 +100,8 @@ export interface Operation<
   /** Returns the key and quorum whose presignatures the request can use, or undefined if it uses none. */
   presignatures?(request: Request, participants: CurveAndPolicy): PresignatureTarget | undefined;
   /**
-   * Merges requests that have the same key, quorum and receivers. If this method is missing, each request
-   * runs alone.
+   * Merges requests that have the same key, quorum and receivers into one request, so that they can run
+   * together. If this method is missing, each request runs alone.
    */
   together?(requests: readonly Request[]): Request;
   /** Runs the operation, together with all other participants. */
@@ -103,27 +109,29 @@ export interface Operation<
 }
 
 /**
- * Chooses the parties of a request. The request id does not cover these parties, so `facts` must return all
- * other fields of the request.
+ * Chooses the parties that perform a request, if the request leaves that choice open. The chosen parties are
+ * not part of the hash that forms the request id, so they can change between attempts. The operation must
+ * therefore set `isToldByFacts`: a hash of the whole request would include the parties.
  */
 export interface PartyChoice<Request> {
-  /** Returns all parties that could take part if the request named none. */
+  /** Returns all parties from which the participants can be chosen. */
   holders(participants: Participants, party: KeyHolder): readonly PartyName[];
   /**
    * Returns connected parties that can perform the request together with this party. Returns undefined if the
-   * request names its own parties. Throws if there are no suitable parties.
+   * request does not leave the choice open. Throws if there are no suitable parties.
    */
   choose(request: Request, party: KeyHolder, peers: PeerState): readonly PartyName[] | undefined;
   /**
-   * Returns a copy of the request for these parties, which the caller must still check with `participants`.
-   * Returns undefined if the request names its own parties.
+   * Returns a copy of the request with `parties` as its participants. The caller must still check the copy
+   * with the operation's method `participants`. Returns undefined if the request does not leave the choice
+   * open.
    */
   with(request: Request, parties: readonly PartyName[]): Request | undefined;
 }
 
 /**
- * An operation, with the additional members that its initiator uses. `Params` is the API call or command of
- * this party's user, before defaults are applied.
+ * An operation, with the additional members that its initiator uses. `Params` is the type of the arguments
+ * that a user gives in an API call or a command, before defaults are applied.
  */
 export interface CallableOperation<
   Params,
@@ -136,11 +144,14 @@ export interface CallableOperation<
   /** Builds the request for an API call. Throws `USAGE` or `CONFIG` if the call cannot be performed. */
   requestOf(params: Params, party: RequesterContext): Request;
   /**
-   * Returns the destination for a backup of the new share, if the call gives one. Throws `FILE` if it cannot
-   * be used.
+   * Returns the destination for a backup of the new share, if the call gives one. Throws `FILE` if the
+   * destination cannot be used.
    */
   backupTarget?(params: Params): BackupTarget | undefined;
-  /** Returns the private key in the call, which is never part of a request. The caller must dispose of it. */
+  /**
+   * Returns the private key that the call wants to import. That key is never part of the request that the
+   * peers receive. The caller must dispose of the key.
+   */
   privateKey?(params: Params): Secret;
 }
 
@@ -157,7 +168,10 @@ export interface KeyHolder {
   readonly cluster: ClusterConfig;
   readonly store: Keystore;
   readonly clock?: Pick<Clock, 'now'> | undefined;
-  /** Whether the request is already open. A freeze does not end an open request until its attempt begins. */
+  /**
+   * Whether the request arrived earlier and is still open, so that this party is only checking it again. A
+   * freeze of the key is then ignored. The freeze stops the request later, when the parties try to run it.
+   */
   readonly isOpen?: boolean | undefined;
   /** Only a daemon has an approval policy. */
   readonly policyApprovals?: ChangeablePolicy | undefined;
@@ -168,16 +182,16 @@ export interface KeyHolder {
   readonly fingerprintOf?: ((party: PartyName) => string | undefined) | undefined;
 }
 
-/** The approval policy in force. */
+/** The active approval policy. */
 export interface ChangeablePolicy {
   /**
-   * Returns the hash of the approval policy, if the policy affects how requests for this operation are
-   * decoded.
+   * Returns the hash of the approval policy. Returns undefined if the policy does not affect how requests for
+   * this operation are decoded.
    */
   hashFor(operation: OperationName): string | undefined;
   /**
-   * Throws `CONFIG` or `DISAGREEMENT` unless `text` is a valid approval policy that can follow the one in
-   * force.
+   * Throws `CONFIG` or `DISAGREEMENT` unless `text` is a valid approval policy that may replace the active
+   * one.
    */
   checkNext(text: string): void;
   /**
@@ -187,8 +201,8 @@ export interface ChangeablePolicy {
 }
 
 /**
- * The state that an initiator needs in order to build a request. The state of the peers is optional: a daemon
- * knows it, but a one-shot command has not connected yet.
+ * The state that an initiator needs in order to build a request. The state of the peers is optional. A daemon
+ * knows it, but a command without a daemon builds its request before it connects to the peers.
  */
 export interface RequesterContext extends KeyHolder, Partial<PeerState> {
   readonly clock: Pick<Clock, 'now'>;
@@ -221,8 +235,8 @@ export interface RequestSummaryFields {
   /** The ids of the earlier requests that this request replaces. */
   readonly predecessors?: string[] | undefined;
   /**
-   * The id of the batch operation whose approval covers the request. The request id does not cover this
-   * field.
+   * The id of the batch operation whose approval also applies to this request. This field is not part of the
+   * hash that forms the request id.
    */
   readonly lot?: string | undefined;
   /** Id of the stored key, hex. */
@@ -230,8 +244,8 @@ export interface RequestSummaryFields {
   readonly quorum?: PartyName[] | undefined;
   readonly receivers?: PartyName[] | undefined;
   /**
-   * Set if any quorum may sign. Names the party that receives the signatures, or is `all`. `quorum` is then
-   * only a proposal.
+   * Set if the request lets any quorum sign. The value is the party that receives the signatures, or `all`.
+   * `quorum` is then only a proposal.
    */
   readonly receiver?: string | undefined;
   /**
@@ -260,9 +274,12 @@ export interface SignInputs {
   readonly messages?: readonly DecodedItem[] | undefined;
   /** The presignatures to consume, one for each digest. The operation disposes of them. */
   readonly presignatures?: readonly Presignature[] | undefined;
-  /** Called once the presignatures that the signing needs have been created. */
+  /** Called when the operation has finished creating its presignatures. */
   readonly presigned?: (() => void) | undefined;
-  /** Returns the store for the partial signatures that `facts` describes. Only daemons have this function. */
+  /**
+   * Returns the object that saves the partial signatures described by `facts`, so that a durable request can
+   * be finished after a restart. Only daemons have this function.
+   */
   readonly keeperOf?: ((facts: SigningDetails) => PartialKeeper<PartialSignature>) | undefined;
   /**
    * The partial signatures of an earlier attempt. If set, the run finishes that attempt, and creates no new
@@ -272,7 +289,10 @@ export interface SignInputs {
 }
 
 export interface BackupInputs {
-  /** Backs up each new share, unless there is a `backupTarget`. */
+  /**
+   * Creates the automatic backup of each new share. If there is a `backupTarget`, the automatic backup is
+   * made in addition, and its failure is ignored.
+   */
   readonly autoBackup?: AutoBackup | undefined;
   /** Returns the destination that the user has chosen for the backup of a new share. */
   readonly backupTarget?: ((share: KeyShare) => BackupTarget) | undefined;
@@ -290,17 +310,23 @@ export interface KeygenInputs extends BackupInputs {
 }
 
 export interface PolicyInputs {
-  /** Returns the functions for committing by majority. Only daemons have this function. */
+  /**
+   * Returns the functions for an operation that a majority of the parties performs (see
+   * operations/majority.ts). Only daemons have this function.
+   */
   readonly majority?: (() => MajorityInputs) | undefined;
 }
 
 export interface MajorityInputs {
   readonly initiator: PartyName;
-  /** Whether `record` is the gate record of `party` for this request. */
+  /**
+   * Whether `record` is the gate record of `party` for this request. A gate record is a party's signature
+   * over the request id. It proves that the party has passed its gate.
+   */
   readonly isRecordOf: (party: PartyName, record: PartySignature | undefined) => boolean;
   /**
    * Passes the gate. Returns this party's gate record, and a function that applies the request without
-   * evaluating it again.
+   * checking the approval rules again.
    */
   readonly commit: (
     gate: Gate,
@@ -308,8 +334,8 @@ export interface MajorityInputs {
 }
 
 /**
- * The context for all operations, which generic code passes to `run`. Each operation sees only its own
- * inputs.
+ * The context that has the inputs of all operations. Code that handles any operation passes it to `run`. The
+ * type of each operation's `run` exposes only the inputs of that operation.
  */
 export interface RunContext
   extends KeyContext,
@@ -332,8 +358,8 @@ export interface OperationOutcome {
   /** The sharing that was made or used. */
   readonly sharing?: Sharing | undefined;
   /**
-   * The signatures, which only receivers get. Each has been verified under the key or its derived key. One
-   * message may need several.
+   * The signatures. Only the parties that the request names as receivers get them. Each signature has been
+   * verified under the public key that signed it. One message may need several signatures.
    */
   readonly signatures?: readonly Signature[] | undefined;
 }
@@ -360,13 +386,17 @@ export interface ResultFormat<
 
 type OutcomeOf<R> = R extends ResultFormat<infer TOutcome extends OperationOutcome> ? TOutcome : never;
 
-/** Callbacks that tie a new key to the caller who requested it, so that this caller gets the key. */
+/**
+ * Callbacks that let a daemon record which caller requested a new key, so that the key is assigned to that
+ * caller.
+ */
 export interface NewKeyListener {
   /** Called just before the new key is stored. If it throws, no key is created. */
   begins(keyId: Uint8Array): void;
   /**
-   * Called once the key is confirmed. Its generation may have been started by an earlier request, even by
-   * another caller's.
+   * Called once all parties have proved that they have stored their shares. The operation may only have
+   * completed a key that an earlier, interrupted request began. That request may even have come from another
+   * caller.
    */
   completed(keyId: Uint8Array): void;
 }

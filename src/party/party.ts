@@ -1,12 +1,17 @@
 /**
- * This folder holds what one party does with its keys, both in a daemon and in a one-shot command.
- * operation.ts defines what an operation is, operations/ has the operations, and signing/ the signature
- * schemes. key-ring.ts gives operations access to the stored keys, erasure.ts erases shares, session.ts opens
- * protocol sessions, and one-shot.ts runs a command without a daemon. Backups, freezes and batch operations
- * have their own subfolders.
+ * This folder holds what one party does with its keys, both in a daemon and in a one-shot command (a command
+ * that runs without a daemon).
  *
- * This file starts a party, with its TLS connections, session router, worker threads and safe primes, and
- * shuts it down afterwards. A party runs for one command, or for the lifetime of a daemon.
+ * - operation.ts defines what an operation is, and operations/ has the operations.
+ * - signing/ has the signature schemes.
+ * - key-ring.ts gives operations access to the stored keys, and erasure.ts erases shares.
+ * - session.ts opens sessions. A session is one run of a protocol among some of the parties.
+ * - one-shot.ts runs a one-shot command.
+ * - Backups, freezes and batch operations have their own subfolders.
+ *
+ * This file starts a party, and shuts it down afterwards. A running party has TLS connections, a router that
+ * delivers messages to sessions, worker threads, and a stock of safe primes for Paillier encryption. A party
+ * runs for one command, or for the lifetime of a daemon.
  */
 
 import { type LoadedIdentity, loadIdentity } from '../certificates/identity.js';
@@ -64,12 +69,15 @@ export interface Party {
   readonly compute: Compute;
   /** Aborted when the party shuts down, to stop its background work. */
   readonly background: AbortSignal;
-  /** Starts searching for the safe primes of `count` pairwise setups, if the multiplication needs any. */
+  /**
+   * Starts searching for the safe primes that `count` pairwise setups need. Does nothing unless the cluster
+   * uses Paillier encryption.
+   */
   prepareSetups(count: number): void;
   /**
-   * Waits until all `peers` are connected, and returns how many milliseconds that took. Throws `UNREACHABLE`,
-   * naming the missing peers. Returns early if a peer has aborted the command; the first session then reports
-   * the reason.
+   * Waits until all `peers` are connected, and returns how many milliseconds that took. After the time limit,
+   * throws `UNREACHABLE` with the names of the missing peers. Returns early if a peer has aborted the
+   * command. The first session that is opened afterwards then fails with that peer's reason.
    */
   connect(peers: readonly PartyName[]): Promise<number>;
   /**
@@ -82,8 +90,8 @@ export interface Party {
     limits?: OperationLimits,
   ): Promise<T>;
   /**
-   * Sends all further peer events to `handler`. Earlier events are lost, so call it before the first `await`.
-   * A caller that uses {@link connect} needs no handler.
+   * Sends all further peer events to `handler`. Earlier events are lost, so call this method before the first
+   * `await` in the body of {@link withParty}. A caller that uses {@link connect} needs no handler.
    */
   setPeerHandler(handler: PeerHandler): void;
   /** Returns the current state of the connection to `peer`. */
@@ -99,17 +107,17 @@ export interface Party {
    */
   fingerprintOf(party: PartyName): string | undefined;
   readonly identity: PartyIdentity;
-  /** The cluster file in force. */
+  /** The current content of the cluster file. {@link renew} can replace it. */
   readonly cluster: ClusterConfig;
   /**
-   * Reloads this party's certificate, and returns whether it has changed. If it has, all connections are
-   * re-established with it, while operations continue. Also puts `cluster` in force, which must contain all
-   * parties of the current cluster.
+   * Reloads this party's certificate, and returns whether the certificate has changed. If so, all connections
+   * are re-established with the new certificate, while operations continue. If `cluster` is given, it
+   * replaces the current cluster file. It must contain all parties of the current cluster file.
    *
    * Throws `CERTIFICATE` and changes nothing if the certificate cannot be used, or if the CA has changed.
    */
   renew(cluster?: ClusterConfig): Promise<boolean>;
-  /** See {@link SessionRouter.sendControlMessage}. */
+  /** Sends a message to a peer outside of any session. See {@link SessionRouter.sendControlMessage}. */
   sendControlMessage(to: PartyName, subject: string, body: Uint8Array): Promise<void>;
 }
 
@@ -126,8 +134,8 @@ const CLOSE_AFTER_FAILURE_MILLIS = 500;
 const loadMultiplication = onDemand('always', () => import('./multiplication.js'));
 
 /**
- * Starts the party, runs `body`, and shuts the party down. Throws {@link MpcError}. The protocol code is
- * loaded only while the party is already waiting for its peers, so that they can connect early.
+ * Starts the party, runs `body`, and shuts the party down. Throws {@link MpcError}. The party starts
+ * listening first and loads the protocol code afterwards, so that its peers can connect as early as possible.
  */
 export async function withParty<T>(options: PartyOptions, body: (party: Party) => Promise<T>): Promise<T> {
   const { self, emit, logger } = options;
@@ -243,9 +251,9 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
 type PartyCertificate = Omit<LoadedIdentity, 'ca' | 'cert' | 'key'>;
 
 /**
- * Starts this party's transport, and returns it with the certificate that it uses. This is separate from
- * {@link withParty}, which runs for the party's whole lifetime, so that the private key is a short-lived
- * variable. After this function returns, only OpenSSL has the key.
+ * Starts this party's transport, and returns it together with the certificate that it uses. This code is not
+ * inside {@link withParty}, because a variable there would keep the TLS private key in memory for the party's
+ * whole lifetime. After this function returns, only OpenSSL has the private key.
  */
 async function startTransport({ cluster, self, logger }: PartyOptions) {
   const { ca, cert, key, ...certificate } = loadIdentity(cluster, self);
@@ -255,8 +263,9 @@ async function startTransport({ cluster, self, logger }: PartyOptions) {
 }
 
 /**
- * Switches the transport to the certificate in the files that `cluster` names, unless it already uses that
- * one. Refuses a different CA, because all sessions are bound to the CA.
+ * Loads the certificate from the files that `cluster` names. If it differs from the `used` certificate,
+ * switches the transport to it. Refuses a different CA, because the CA's fingerprint is a parameter of every
+ * session, and all participants must agree on it.
  */
 async function renewCertificate(
   transport: TlsTransport,

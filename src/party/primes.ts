@@ -1,4 +1,7 @@
-/** Searches for safe primes in advance, on worker threads, while the party waits for its peers. */
+/**
+ * Searches for safe primes, which a pairwise setup needs for Paillier encryption. The search is slow, so it
+ * runs in advance on worker threads, while the party waits for its peers.
+ */
 import type { ClusterConfig } from '../config/cluster.js';
 import { whenAborted } from '../core/abort-signal.js';
 import { equalBytes, Secret } from '../core/bytes.js';

@@ -19,8 +19,9 @@ export interface Quorum {
 }
 
 /**
- * Reduces `wanted` (by default all parties) to a minimal quorum, and determines its receivers. `receiver` is
- * a name, or `all` for the whole quorum. It defaults to the first member of the quorum.
+ * Reduces `wanted` (by default all parties) to a minimal quorum, and determines which signers receive the
+ * signature. `receiver` is the name of a party, or `all` for the whole quorum. It defaults to the first
+ * member of the quorum.
  *
  * Throws `USAGE` if a name is not a party, if the parties do not satisfy the signing policy, or if the
  * receiver is not in the quorum.
@@ -59,8 +60,9 @@ interface WantedQuorum {
 }
 
 /**
- * A rank offset that exceeds the failure counts of all parties together, so that a preferred party is always
- * chosen first.
+ * A party's rank is normally its number of recent failures, and the lowest ranks are chosen first. A
+ * preferred party gets a negative rank instead. This value exceeds the failures of all parties together, so a
+ * group with a preferred party always ranks first.
  */
 const BEFORE_ALL = 2 ** 40;
 
@@ -74,10 +76,11 @@ export interface PeerState {
 }
 
 /**
- * Chooses the quorum for a request at a daemon: reachable parties that can sign together with `self` and the
- * receiver. Parties that have failed recently are chosen last. The receiver defaults to `self`.
+ * Chooses the quorum for a request at a daemon. The quorum consists of reachable parties, and includes `self`
+ * and the receiver. The receiver defaults to `self`. Parties that have failed recently are chosen last. If
+ * the caller names a quorum, that quorum is used instead.
  *
- * Throws `USAGE` if the wanted quorum cannot sign or does not include `self`. Throws `UNREACHABLE` if too few
+ * Throws `USAGE` if the named quorum cannot sign or does not include `self`. Throws `UNREACHABLE` if too few
  * parties are reachable.
  */
 export function chooseQuorum(
@@ -113,9 +116,9 @@ export function chooseQuorum(
 }
 
 /**
- * Returns a set of `present` parties that satisfies `node`, or undefined if there is none. At each node of
- * the signing policy, it first takes the child that contains `self`, and then the satisfied children with the
- * fewest failures.
+ * Returns a subset of the `present` parties that satisfies `node`, or undefined if there is none. A signing
+ * policy is a tree, in which each inner node needs `threshold` of its children. At each node, this function
+ * prefers the child that contains `self`, and then the children whose parties have the fewest failures.
  */
 function quorumAround(
   self: PartyName,
@@ -136,8 +139,8 @@ function quorumAround(
 }
 
 /**
- * Extends the hint of a signing error with another quorum to try. That quorum is chosen from `present`,
- * without the parties that the error blames.
+ * Adds a suggestion for another quorum to the hint of a signing error. That quorum is chosen from the
+ * `present` parties, without the error's `culprits`.
  */
 export function withOtherQuorum(
   error: MpcError,

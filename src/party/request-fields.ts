@@ -21,8 +21,8 @@ import type { RequesterContext } from './operation.js';
 
 /**
  * Returns a new nonce, which distinguishes two requests with the same content. It consists of the time
- * (milliseconds since 1970, 6 bytes) and 10 random bytes. The time lets participants refuse old requests, so
- * they need not remember forever which requests have begun.
+ * (milliseconds since 1970, 6 bytes) and 10 random bytes. The time lets participants refuse old requests.
+ * Without it, they would have to remember every request forever, in order to detect a replay.
  */
 export const newNonce = ({ clock, random }: Pick<RequesterContext, 'clock' | 'random'>): Uint8Array =>
   concatBytes(bigintToBytes(BigInt(clock.now().getTime()), 6), random(10));
@@ -79,15 +79,15 @@ export const kindField = z.string().refine(isMessageTypeName, 'is not a message 
 
 export const kindsField = z.array(kindField).min(1).max(16);
 
-/** The Bitcoin network in an API call, by any of its usual names. The default is mainnet. */
+/** The Bitcoin network in an API call. A network can have several accepted names. The default is mainnet. */
 export const networkField = z.string().max(40).optional();
 
 /** The Bitcoin network in a request. It is omitted for mainnet. */
 export const testNetworkField = z.enum(TEST_NETWORKS).exactOptional();
 
 /**
- * Converts the network of an API call to the field of a request. Throws `USAGE` for an unknown name, so that
- * it is not mistaken for mainnet.
+ * Converts the network name in an API call to the field `network` of a request. Throws `USAGE` for an unknown
+ * name, so that a mistyped name does not select mainnet.
  */
 export function parseNetwork(text: string = MAIN_NETWORK): OnNetwork {
   const network = networkNamed(text);
@@ -133,7 +133,7 @@ export class NotHolderError extends MpcError {
 export const nameTaken = (message: string): MpcError =>
   new MpcError('DISAGREEMENT', message, { hint: 'choose another name' });
 
-/** Returns the error for a one-shot command that is asked to do something that needs a daemon. */
+/** Returns the error for a command that runs without a daemon, if the requested action needs a daemon. */
 export const needsDaemon = (party: PartyName, what: string): MpcError =>
   new MpcError('USAGE', `${party} runs no daemon, and only daemons can ${what}`, {
     hint: 'start a daemon: ecdsa-mpc serve',

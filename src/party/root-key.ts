@@ -1,4 +1,7 @@
-/** The extended public key of a sharing, from which child keys are derived. */
+/**
+ * The extended public key of a sharing: the public key together with its chain code, as in BIP-32. Child keys
+ * are derived from it.
+ */
 import { MpcError } from '../core/errors.js';
 import type { ExtendedKey } from '../crypto/curve/derivation.js';
 import { printId, type Sharing } from '../protocol/key-share.js';

@@ -1,6 +1,7 @@
 /**
- * Opens the protocol sessions of this party's operations. Each session gets a descriptor with all parameters
- * on which its participants must agree (docs/security/protocol.md §1).
+ * Opens the sessions of this party's operations. A session is one run of a protocol among some of the
+ * parties. Each session gets a descriptor, which lists all parameters on which its participants must agree
+ * (docs/security/protocol.md §1).
  */
 import type { ClusterConfig } from '../config/cluster.js';
 import { anyOf } from '../core/abort-signal.js';
@@ -15,7 +16,7 @@ import type { Descriptor, SessionOptions } from '../protocol/session/session.js'
 import type { PairwiseSetup } from '../protocol/setup.js';
 
 /**
- * The curve and the signing policy of a key. Those of a stored key may differ from the current defaults in
+ * The curve and the signing policy of a key. For a stored key, they may differ from the current defaults in
  * the cluster file.
  */
 export interface CurveAndPolicy {
@@ -49,7 +50,10 @@ export interface SessionPlan {
   readonly keyId?: Uint8Array | undefined;
   /** The sharings of that key that this party holds, newest first. */
   readonly sharings?: readonly HeldSharing[] | undefined;
-  /** The pairwise setup that the session uses. The session is aborted if a failed check invalidates it. */
+  /**
+   * The pairwise setup that the session uses. If a peer is caught cheating with this setup, in any session,
+   * the setup becomes invalid and this session is aborted.
+   */
   readonly setup?: PairwiseSetup | undefined;
   /** Further parameters on which the participants must agree. */
   readonly terms?: Descriptor | undefined;
@@ -62,7 +66,7 @@ export async function openSession<T>(
   body: (run: Run) => Promise<T>,
 ): Promise<T> {
   const { cluster, authority, curve, policy, multiplication, random, compute, progress } = context;
-  // Errors list differences in this order.
+  // If the participants' descriptors differ, the error lists the differences in the order of these fields.
   const descriptor: Record<string, string | number> = {
     operation,
     curve: curve.name,
@@ -81,8 +85,8 @@ export async function openSession<T>(
   try {
     return await context.withSession(options, body);
   } catch (error) {
-    // Report a failed check even if the session first failed for another reason, because the cheating peer
-    // may have caused that other failure to hide it.
+    // If the pairwise setup became invalid because a peer cheated, report that, even if the session first
+    // failed for another reason. The peer may have caused the other failure in order to hide its cheating.
     throwIfAborted(voided);
     throw error;
   }

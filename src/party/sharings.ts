@@ -1,4 +1,8 @@
-/** Determines which of a key's stored sharings are usable, and which one is in force. */
+/**
+ * Determines which of a key's stored sharings are usable, and which one is in force (the current one). A key
+ * can have several sharings, for example after an interrupted refresh. A sharing is confirmed once all its
+ * holders have proved that they have stored their shares.
+ */
 import { invariant } from '../core/errors.js';
 import type { ListedSharing } from '../storage/keystore/keystore.js';
 
@@ -9,7 +13,7 @@ interface WithSharings<S extends ListedSharing> {
 
 /**
  * Whether a sharing is pending: it comes from a key generation, import or resharing, and this party has not
- * yet seen all holders confirm it.
+ * yet seen it confirmed.
  */
 export const isPending = ({ origin, confirmed }: ListedSharing): boolean =>
   !confirmed && origin !== 'refresh' && origin !== 'backup';
@@ -31,10 +35,11 @@ export const newestOf = <S extends ListedSharing>(key: WithSharings<S>): S => {
 };
 
 /**
- * Returns the sharing that all parties have confirmed, or the newest one if none is confirmed.
+ * Returns the sharing in force: the confirmed one, or the newest usable one if none is confirmed.
  *
- * Always take the chain code from this sharing. A key of version 0.1.0 gets its first chain code in a
- * refresh, and if that refresh is interrupted, its sharing and chain code may be discarded.
+ * Always take the chain code (from which child keys are derived) from this sharing, and not from the newest
+ * one. A key of version 0.1.0 gets its first chain code in a refresh. If that refresh is interrupted, the new
+ * sharing may later be discarded, together with its chain code.
  */
 export const inForce = <S extends ListedSharing>(key: WithSharings<S>): S =>
   key.sharings.find(({ confirmed }) => confirmed) ?? newestOf(key);

@@ -1,10 +1,12 @@
 /**
- * This folder backs up shares and restores them. This file implements the setting `backup`: each stored share
- * gets a backup in one folder, encrypted to one recovery key.
+ * This folder backs up shares and restores them. This file implements automatic backups (the setting
+ * `backup`). Each stored share gets a backup in the backup folder, encrypted to the configured recovery key.
  *
- * stored-backup.ts and backup-maker.ts create and verify a backup. manifests.ts keeps the backup manifests
- * current, and manifest-file.ts defines their format. restore.ts stores recovered shares, and losses.ts
- * tracks what a recovered party still lacks.
+ * A backup manifest is a file next to the backups that records a key's current sharing and attributes.
+ *
+ * - stored-backup.ts and backup-maker.ts create and verify a backup.
+ * - manifests.ts keeps the manifests up to date, and manifest-file.ts defines their format.
+ * - restore.ts stores recovered shares, and losses.ts tracks what a recovered party still lacks.
  */
 import { dirname, join, resolve } from 'node:path';
 import type { ClusterConfig } from '../../config/cluster.js';
@@ -27,7 +29,7 @@ import { type BackupContext, backUpStored, type WrittenBackup } from './stored-b
 export const defaultBackupFolder = (cluster: Pick<ClusterConfig, 'path'>, self: PartyName): string =>
   resolve(dirname(cluster.path), 'backups', self);
 
-/** The name of a share's backup, without its extension. */
+/** Returns the file name of a share's backup, without the extension. `shid` is the id of the sharing. */
 export const backupStem = (self: PartyName, { keyId, epoch, shid }: Sharing): string =>
   [self, printId(keyId).slice(0, 8), `epoch-${epoch}`, printId(shid).slice(0, 8)].join('-');
 
@@ -63,8 +65,8 @@ export class AutoBackup {
   }
 
   /**
-   * Throws `FILE` unless backups can be written. Only the default folder is created. A configured folder that
-   * is missing may be a disk that is not mounted.
+   * Throws `FILE` unless backups can be written. Creates the default folder if it is missing, but never
+   * creates a configured folder. That folder may be missing only because its disk is not mounted.
    */
   prepareFolder(): void {
     if (this.#isDefault) makeFolder(this.folder);
@@ -117,8 +119,8 @@ export class AutoBackup {
   }
 
   /**
-   * Creates the missing backups of a key, and updates its manifests. Returns the new files. A failed backup
-   * is added to {@link failures}, and is not thrown.
+   * Creates the missing backups of a key, and updates the key's manifests. Returns the new backups. If a
+   * backup fails, the error is added to {@link failures} and is not thrown.
    */
   async backUpKey(keyId: Uint8Array, context: BackupContext): Promise<WrittenBackup[]> {
     const { store } = context;
@@ -126,9 +128,10 @@ export class AutoBackup {
     try {
       checkNotReplaced(store, this.fingerprint);
       for (const { sharing, origin, confirmed } of store.key(keyId)?.sharings.toReversed() ?? []) {
-        // Skip a recovered share until it is confirmed: it already has a backup, and may turn out to be
-        // superseded.
+        // Skip a share that was recovered from a backup, until all holders have confirmed its sharing. The
+        // share already has a backup, and newer shares may turn out to have replaced it.
         if ((origin === 'backup' && !confirmed) || this.find(store, sharing)) continue;
+        // Skip a share that was erased while the previous backup was being written.
         if (!store.key(keyId)?.sharings.some((each) => equalBytes(each.sharing.shid, sharing.shid))) continue;
         using share = store.loadShare(keyId, sharing.shid);
         made.push(await this.backUp(share, context));
@@ -143,7 +146,8 @@ export class AutoBackup {
   }
 
   /**
-   * Looks in the folder for a readable backup of this party's share that is encrypted to this recovery key.
+   * Looks in the folder for a readable backup of this party's share. Only a backup that is encrypted to the
+   * configured recovery key counts.
    */
   find(store: Keystore, { keyId, shid }: Sharing): WrittenBackup | undefined {
     for (const { file, label, ...record } of store.key(keyId)?.backups.toReversed() ?? []) {
@@ -166,8 +170,9 @@ export class AutoBackup {
 }
 
 /**
- * Whether the error means that a backup failed. `CONFIG` means that the recovery key was replaced, either by
- * a reload in the meantime or before a recovery.
+ * Whether the error means that a backup failed. The code `CONFIG` means that the recovery key may be out of
+ * date. Either the settings were reloaded with another recovery key during the backup, or the party was
+ * recovered from backups that use another recovery key.
  */
 const isBackupFailure = (error: unknown): error is MpcError =>
   error instanceof MpcError && ['FILE', 'BACKUP', 'CONFIG'].includes(error.code);

@@ -1,11 +1,12 @@
 /**
- * The schema of the backup target in an API call. It has its own file, so that clients can load it without
- * the backup code.
+ * The schema of the field of an API call that says where a backup goes. The schema has its own file, so that
+ * clients can load it without loading the backup code.
  */
 import { z } from 'zod';
 
 /**
- * `to` is the recovery key or the trustees, as `readRecipientText` returns them. `file` is the absolute path
+ * `to` is the text that `readRecipientText` returns. It contains either one public recovery key, or the
+ * public keys of several trustees (people who can decrypt the backup together). `file` is the absolute path
  * of a new file.
  */
 export const backupField = z.strictObject({

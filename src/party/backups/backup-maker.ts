@@ -14,12 +14,13 @@ export interface CreatedBackup {
   readonly scheme: string;
   /** The binary form of the backup file. */
   readonly bytes: Uint8Array;
-  /** Whether the recovery key was generated in this run. */
+  /** Whether this process generated the recovery key itself. False if the user supplied the recovery key. */
   readonly ownKey: boolean;
 }
 
 /**
- * The recovery key to which backups are encrypted. `privatePem` is set if the key was generated for this run.
+ * The recovery key to which backups are encrypted. `recipient` is the public key. The private key
+ * `privatePem` is set only if this process generated the recovery key itself.
  */
 export interface RecoveryKey {
   readonly recipient: Recipient;
@@ -27,7 +28,7 @@ export interface RecoveryKey {
 }
 
 /**
- * Generates an RSA recovery key, unless `signal` is aborted first. The caller must dispose of the private
+ * Generates an RSA recovery key. Rejects if `signal` is aborted first. The caller must dispose of the private
  * key.
  */
 export async function makeRecoveryKey(signal: AbortSignal): Promise<RecoveryKey> {
@@ -37,12 +38,12 @@ export async function makeRecoveryKey(signal: AbortSignal): Promise<RecoveryKey>
 
 export interface BackupMakerOptions {
   /**
-   * The recovery key, which may still be being generated. If that fails, the error is thrown when the key is
-   * first needed.
+   * The recovery key, as a promise because its generation may still be running. If the generation fails, the
+   * error is thrown when the key is first needed.
    */
   readonly key: Promise<RecoveryKey>;
   readonly compute: Compute;
-  /** The label of the next backup. */
+  /** Returns the label of the next backup. The label is a name that is stored inside the backup. */
   readonly label: () => string;
   /** Aborts the creation and verification of backups. */
   readonly signal: AbortSignal;
@@ -61,7 +62,7 @@ export class BackupMaker {
     this.#signal = signal;
   }
 
-  /** Creates a backup of the party's share x_i. */
+  /** Creates a backup of the party's share `x`. */
   async create({ sharing, self, x }: KeyShare): Promise<CreatedBackup> {
     const label = this.#label();
     const { recipient, privatePem } = await this.#key;

@@ -1,6 +1,10 @@
 /**
- * Tracks the progress of a party's recovery, in the encrypted file `losses` in its state folder. `backup
- * recover` records what is missing, and the daemon asks its peers for it (daemon/keys/recovery.ts).
+ * Tracks the progress of a party's recovery from backups, in the encrypted file `losses` in the state folder.
+ *
+ * A backup contains only a share. It lacks the key's attributes (name, message types and state), the freezes,
+ * and the spend totals (the amounts that count towards daily limits). The attributes may come from a
+ * manifest, which is a signed file next to the backups. The command `backup recover` records here what is
+ * still missing. The daemon then asks its peers for the missing data (daemon/keys/recovery.ts).
  */
 import { z } from 'zod';
 import { entrySchema } from '../../approvals/spend-entries.js';
@@ -11,31 +15,34 @@ import { displayPath, jsonIn } from '../../storage/files/files.js';
 import type { PublicStore } from '../../storage/keystore/keystore.js';
 
 /**
- * The stages of a recovered key. `lacksAttributes` means that the key has no trustworthy attributes. `isHeld`
- * means that the key is on hold, so a daemon does not sign with it.
+ * The stages of a recovered key. `lacksTerms` means that the key has no trustworthy attributes. `isHeld`
+ * means that the key is on hold: a daemon does not sign with it.
  */
 const STAGES = {
   /** The key was recovered from a folder without a manifest. */
   unknown: { lacksTerms: true, isHeld: true },
   /**
-   * The key was recovered from a single backup file without a manifest. It becomes `usable` if the other
-   * holders allow its default attributes.
+   * The key was recovered from a single backup file without a manifest, so it has the default attributes. It
+   * becomes `usable` if the other holders' attributes allow everything that these defaults allow.
    */
   single: { lacksTerms: true, isHeld: true },
   usable: { lacksTerms: true, isHeld: false },
   /**
-   * The attributes were signed with a share that is not the one in force, so their revision number is not
-   * binding.
+   * The attributes come from a manifest that was signed with a share of another sharing than the current one.
+   * A thief with an old share could have signed that manifest, so its revision number is not trusted.
    */
   outdated: { lacksTerms: true, isHeld: true },
   /** The attributes come from a manifest, and may have changed since it was written. */
   unverified: { lacksTerms: false, isHeld: true },
   /**
-   * This party has approved new attributes since the recovery, but is still waiting for its peers' freezes
-   * and suspensions.
+   * This party has approved new attributes since the recovery. It is still waiting for its peers to report
+   * which keys are frozen and which approvers are suspended.
    */
   agreed: { lacksTerms: false, isHeld: true },
-  /** The key is pending deletion, but only according to a manifest or to peers. */
+  /**
+   * The recovery is over, and the key is pending deletion. This party knows of the deletion only from a
+   * manifest or from its peers.
+   */
   deleted: { lacksTerms: false, isHeld: false },
 } as const;
 export type RecoveryStage = keyof typeof STAGES;
@@ -43,8 +50,8 @@ export type RecoveryStage = keyof typeof STAGES;
 export const lacksAttributesAt = (stage: RecoveryStage): boolean => STAGES[stage].lacksTerms;
 
 /**
- * The size limit for the peers' answers: half of the maximum size of an encrypted file. A peer whose answer
- * does not fit counts as not having answered.
+ * The size limit for the spend totals that peers report: half of the maximum size of an encrypted file. If a
+ * peer's answer does not fit, that peer counts as not having answered.
  */
 const MAX_FOLDER_BYTES = 8 * 2 ** 20;
 
@@ -52,8 +59,8 @@ const folderFields = {
   /** The time at which the state folder was found empty, in milliseconds since 1970. */
   at: z.int(),
   /**
-   * Whether daily limits count as used up while too few peers have answered. False only in a file of version
-   * 1.
+   * Whether daily limits count as used up until enough peers have reported their spend totals. False only if
+   * the value comes from a file of version 1.
    */
   isHeld: z.boolean(),
   /** The peers that have answered, with their spend totals. */
@@ -65,15 +72,15 @@ export const lossesSchema = z.strictObject({
   /** The stage of each recovered key, by key id in hex. */
   keys: z.record(z.string(), z.enum(Object.keys(STAGES) as RecoveryStage[])),
   /**
-   * The peers that the operator chose to trust in the last recovery. If they all report the same, that is
-   * enough.
+   * The peers that the operator named with `--trust` in the last recovery. A report is believed if all of
+   * these peers make it, even if they are not a quorum.
    */
   trusted: z.array(z.string()),
-  /** Set for a new state folder, which may replace a lost one. */
+  /** Set if the state folder was found empty. Such a folder may be the replacement for a lost one. */
   folder: z.strictObject(folderFields).nullable(),
   /**
-   * The fingerprints of the recovery keys that the newest backups of recovered shares use. Kept until the
-   * settings are known to be current.
+   * For each recovered share, the fingerprint of the recovery key of its newest backup. The list is cleared
+   * once the settings are known to name the right recovery key (see replaced-key.ts).
    */
   recoveryKeys: z.array(z.string().regex(/^[0-9a-f]{64}$/)),
 });
@@ -106,8 +113,8 @@ const version1 = z
 /** Reads and updates the file `losses`. All methods identify a key by its id in hex. */
 export class RecoveryState {
   /**
-   * Whether `peer` reports that it has no share of the key that matches this party's. Only a daemon knows
-   * this, and sets the function.
+   * Whether `peer` reports that it has no share that fits this party's share of the key. Only a daemon
+   * receives such reports, so only a daemon replaces this default function.
    */
   lacksShare: (peer: PartyName, key: string) => boolean = () => false;
   readonly #store: PublicStore;
@@ -159,7 +166,7 @@ export class RecoveryState {
     return STAGES[this.stageOf(key) ?? 'deleted'].isHeld;
   }
 
-  /** Whether the key waits for anything from its other holders. */
+  /** Whether the recovery of the key is unfinished: the key lacks its attributes, or is on hold. */
   isRecovering(key: string): boolean {
     return this.lacksAttributes(key) || this.isHeld(key);
   }
@@ -169,7 +176,7 @@ export class RecoveryState {
     return this.lacksAttributes(key) || this.stageOf(key) === 'unverified';
   }
 
-  /** Whether `peer` has yet to report what it knows about an earlier state folder of this party. */
+  /** Whether this party has a new state folder, and is still waiting for the spend totals of `peer`. */
   awaitsAnswerFrom(peer: PartyName): boolean {
     const { folder } = this.#file;
     return folder !== null && !Object.hasOwn(folder.sums, peer);
@@ -182,8 +189,8 @@ export class RecoveryState {
   }
 
   /**
-   * Marks unverified attributes as outdated. Call it before a sharing comes into force that is not the one
-   * whose share signed these attributes.
+   * Moves the key from the stage `unverified` to `outdated`. The key's attributes come from the manifest of
+   * one sharing. Call this method before a different sharing becomes the current one.
    */
   outdate(key: string): void {
     if (this.stageOf(key) === 'unverified') this.setStage(key, 'outdated');
@@ -195,8 +202,8 @@ export class RecoveryState {
   }
 
   /**
-   * Marks the state folder as new if it has no keys. Such a folder may belong to an existing party on a new
-   * machine, which must ask its peers for what it has lost.
+   * Marks the state folder as new if it has no keys. An empty folder may belong to a party that has lost its
+   * old machine. Such a party must ask its peers for the lost data.
    */
   noteIfEmpty(now: Date): void {
     if (this.#file.folder === null && this.#store.list().length + this.#store.faults.length === 0)
@@ -204,8 +211,8 @@ export class RecoveryState {
   }
 
   /**
-   * Corrects the time at which the state folder was found empty, for the case that the clock was ahead during
-   * the recovery.
+   * Corrects the time at which the state folder was found empty. The recorded time can be in the future if
+   * the clock was ahead during the recovery.
    */
   correctTime(at: number): void {
     const { folder } = this.#file;
@@ -221,12 +228,17 @@ export class RecoveryState {
       this.#change({ recoveryKeys: [...this.recoveryKeys, recipient] });
   }
 
-  /** Records that the settings name the recovery key that the operator wants. */
+  /**
+   * Records that the settings name the recovery key that the operator wants, by clearing
+   * {@link recoveryKeys}.
+   */
   acceptRecoveryKey(): void {
     if (this.recoveryKeys.length > 0) this.#change({ recoveryKeys: [] });
   }
 
-  /** Stores the spend totals that `peer` has reported for the earlier state folder. */
+  /**
+   * Stores the spend totals that `peer` has reported. They stand in for the totals in the lost state folder.
+   */
   recordPeerSpendTotals(peer: PartyName, entries: readonly z.output<typeof entrySchema>[]): void {
     const { folder } = this.#file;
     if (folder === null) return;

@@ -1,7 +1,9 @@
 /**
- * The format of a backup manifest (docs/security/protocol.md §10). It records which sharing of a key is in
- * force, and the key's attributes. The party signs it with its share, so anyone can verify it against the
- * public share without decrypting a backup.
+ * The format of a backup manifest (docs/security/protocol.md §10). A manifest is a file next to the backups.
+ * It records the sharing of a key that is in force (the current one), and the key's attributes.
+ *
+ * The party signs the manifest with its share. Anyone can check that signature against the public counterpart
+ * of the share, without decrypting a backup.
  */
 import { z } from 'zod';
 import { bytesToBigint, concatBytes, fromHex, randomBytes, toHex } from '../../core/bytes.js';
@@ -43,11 +45,14 @@ export interface BackupManifest {
   readonly party: PartyName;
   /** The time at which the manifest was written (ISO 8601). */
   readonly written: string;
-  /** The sharing in force. If `party` is not one of its holders, the party has left the key. */
+  /**
+   * The sharing in force. If `party` is not a holder in this sharing, a resharing has removed the party: it
+   * has left the key.
+   */
   readonly sharing: Sharing;
   /**
-   * The confirmation of the sharing. {@link readManifest} sets it to null if the sharing's id (`shid`) cannot
-   * be recomputed.
+   * The confirmation of the sharing: a proof from each holder that it has stored its share.
+   * {@link readManifest} sets this field to null unless {@link isConfirmed} is true.
    */
   readonly confirmation: Confirmation | null;
   /**
@@ -55,11 +60,14 @@ export interface BackupManifest {
    * recovery.
    */
   readonly attributes: KeyAttributes | null;
-  /** The unfinished operation that gave the party its first share. */
+  /**
+   * The operation that gave the party its first share of the key, if that operation is unfinished. Otherwise
+   * null.
+   */
   readonly pending: BackupManifestFields['pending'];
   /**
-   * The ids (`shid`) of sharings from later attempts with the same epoch. All other sharings of that epoch
-   * are superseded.
+   * The ids (`shid`) of other sharings that later attempts created with the same epoch as `sharing`. Any
+   * sharing of that epoch that is neither `sharing` nor listed here is superseded.
    */
   readonly siblings: readonly string[];
 }
@@ -73,14 +81,16 @@ export const hasLeft = ({ party, sharing }: BackupManifest): boolean => !sharing
 
 /**
  * Whether the manifest proves that its sharing is genuine. That needs both a confirmation and the sharing's
- * `history`, from which its id (`shid`) is recomputed. The proofs of a confirmation are bound only to that
- * id. A record without `history` can claim any id, so published proofs would also match invented shares,
- * holders and epochs.
+ * `history` field, which sharings from version 0.1.0 lack.
+ *
+ * The proofs in a confirmation cover only the sharing's id (`shid`), which is a hash of the sharing's data.
+ * Without `history`, that hash cannot be recomputed. A forger could then invent shares, holders and an epoch,
+ * and attach the id and the published proofs of a real sharing.
  */
 export const isConfirmed = ({ sharing, confirmation }: BackupManifest): boolean =>
   confirmation !== null && sharing.history !== undefined;
 
-/** Returns the epoch that the manifest proves to be confirmed, or -1 if it is unconfirmed. */
+/** Returns the epoch of the manifest's sharing if {@link isConfirmed} is true, and -1 otherwise. */
 export const confirmedEpoch = (manifest: BackupManifest): number =>
   isConfirmed(manifest) ? manifest.sharing.epoch : -1;
 
@@ -127,8 +137,8 @@ export function readManifest(file: string): BackupManifest {
   if (confirmation !== null && !verifyConfirmation(sharing, confirmation))
     throw invalid('its confirmation is wrong');
   const manifest = { party, written, sharing, confirmation, attributes, pending, siblings };
-  // The manifest of a party that has left is unsigned, so anyone could write it. It must therefore contain
-  // nothing except what the confirmation proves.
+  // A party that has left the key has no share to sign with, so anyone could have written its manifest. That
+  // manifest must therefore contain nothing except what the confirmation proves.
   const isProved = hasLeft(manifest)
     ? isConfirmed(manifest) && attributes === null && pending === null && siblings.length === 0
     : isSigned(fields, sharing);

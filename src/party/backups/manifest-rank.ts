@@ -1,6 +1,10 @@
 /**
- * Decides which of a key's backup manifests to trust (docs/security/protocol.md §10). A valid signature alone
- * proves little, because anyone can invent a sharing with one known share, and a thief may have an old share.
+ * Decides which of a key's backup manifests to trust (docs/security/protocol.md §10). A manifest is a file
+ * that records a key's current sharing and attributes. A party signs it with its share.
+ *
+ * A valid signature alone proves little. Anyone can invent a sharing in which they know one share, and a
+ * thief may have an old share. A manifest counts for more if it is confirmed, which means that it contains a
+ * proof from each holder that the holder has stored its share.
  */
 import { equalBytes } from '../../core/bytes.js';
 import type { Sharing } from '../../protocol/key-share.js';
@@ -8,26 +12,32 @@ import { isSameSharing } from '../../protocol/stored-sharing.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { type BackupManifest, confirmedEpoch, isConfirmed } from './manifest-file.js';
 
-/** Whether `one` has a higher confirmed epoch than `other`, or the same one and newer attributes. */
+/**
+ * Whether `one` has a higher confirmed epoch than `other`. If the epochs are equal, the revision numbers of
+ * the attributes decide.
+ */
 export function isNewer(one: BackupManifest, other: BackupManifest): boolean {
   const numberIn = ({ attributes }: BackupManifest): number => attributes?.number ?? -1;
   return (confirmedEpoch(one) - confirmedEpoch(other) || numberIn(one) - numberIn(other)) > 0;
 }
 
 /**
- * Whether `sharing` lacks the chain code of the second argument, a confirmed sharing. All successors of a
- * sharing inherit its chain code. A sharing without it was therefore created by version 0.1.0, or belongs to
- * another import of the key.
+ * Whether `sharing` lacks the chain code of the second argument, which is a confirmed sharing. (The chain
+ * code is the value from which child keys are derived.)
+ *
+ * Every refresh and resharing keeps the chain code. So a sharing that lacks it cannot be a successor of the
+ * confirmed sharing. It was created by version 0.1.0, or it belongs to another import of the key.
  */
 export const lacksChainCodeOf = (sharing: Sharing, { history }: Sharing): boolean =>
   history !== undefined && !(sharing.history && equalBytes(history.chainCode, sharing.history.chainCode));
 
 /**
  * Returns the manifest of a key that can be trusted, or undefined if none can. `records` lists the sharings
- * in the key's backups. Only the newest manifest is a candidate:
+ * that appear in the key's backups. Only the newest manifest is a candidate:
  *
- * - If it is unconfirmed, it counts only if all manifests and backups have the same sharing.
- * - If it is confirmed, it counts only if every other confirmed sharing is provably earlier.
+ * - If it is unconfirmed, it is trusted only if all manifests and backups have the same sharing.
+ * - If it is confirmed, it is trusted only if the sharing of every other confirmed manifest is the same or is
+ *   provably earlier.
  */
 export function trustedManifest<M extends BackupManifest>(
   manifests: readonly M[],
@@ -46,8 +56,8 @@ export function trustedManifest<M extends BackupManifest>(
 }
 
 /**
- * Returns the reason why the stored state of the key overrules the manifest, or undefined if the manifest
- * counts.
+ * Returns the reason why the manifest must be ignored in favour of what the state folder has stored for the
+ * key. Returns undefined if the manifest may be used.
  */
 export function whyOverruled(manifest: BackupManifest, key: StoredKey | undefined): string | undefined {
   const others = key?.sharings.filter(({ sharing }) => !isSameSharing(sharing, manifest.sharing)) ?? [];
@@ -59,8 +69,8 @@ export function whyOverruled(manifest: BackupManifest, key: StoredKey | undefine
   if (own === undefined) return undefined;
   if (own.sharing.epoch >= manifest.sharing.epoch || lacksChainCodeOf(manifest.sharing, own.sharing))
     return `it does not follow the share of epoch ${own.sharing.epoch} in the state folder`;
-  // For an imported key, a higher epoch proves nothing. A key that was deleted and imported again restarts at
-  // epoch 0, and may have the same chain code.
+  // `onceWhole` means that the key was imported, and then a higher epoch does not prove that the manifest is
+  // newer. A key that was deleted and imported again restarts at epoch 0, and may have the same chain code.
   return own.sharing.history?.onceWhole
     ? 'it may belong to an earlier import of its key, so the other holders must confirm its shares'
     : undefined;

@@ -1,6 +1,8 @@
 /**
- * Keeps an up-to-date manifest in each folder that holds a backup of a share in force. If a manifest cannot
- * be written, no operation fails, but the problem is reported until a write succeeds.
+ * Keeps the backup manifests up to date. A manifest is a signed file that records a key's current sharing and
+ * attributes. Each folder that holds a backup of this party's current share gets a manifest.
+ *
+ * If a manifest cannot be written, no operation fails. The problem is reported until a write succeeds.
  */
 
 import { dirname, join } from 'node:path';
@@ -32,8 +34,8 @@ import {
 } from './manifest-file.js';
 
 /**
- * Returns a string that changes whenever the key may need a new backup or manifest. Comparing it avoids a
- * disk access for every signature.
+ * Returns a string that changes whenever the key may need a new backup or manifest. Callers compare this
+ * string with its previous value, so that they need not access the disk after every signature.
  */
 export const revisionOf = ({ terms: attributes, sharings }: ListedKey): string =>
   JSON.stringify([attributes, sharings.map(({ sharing, confirmed }) => [printId(sharing.shid), confirmed])]);
@@ -41,7 +43,10 @@ export const revisionOf = ({ terms: attributes, sharings }: ListedKey): string =
 export class BackupManifestWriter {
   /** The reason why a key's manifest is out of date, by key id in hex. */
   readonly problems = new Map<string, string>();
-  /** A folder whose file system is not responding. Accessing it would block the process. */
+  /**
+   * A backup folder whose file system is not responding, if there is one. Accessing that folder would block
+   * the process.
+   */
   hanging: string | undefined;
   readonly #store: Keystore;
   readonly #revisions = new Map<string, string>();
@@ -64,8 +69,8 @@ export class BackupManifestWriter {
     const key = this.#store.key(keyId);
     this.problems.delete(id);
     if (key === undefined) {
-      // If this party has left the key, write a manifest that says so. Otherwise a recovery could bring back
-      // its old share.
+      // If a resharing has removed this party from the key, write a manifest that says so. Otherwise a
+      // recovery could bring back the party's old share.
       for (const left of this.#store.departed([keyId]))
         this.#write(left, {
           ...this.#store.lastConfirmed(keyId)!,
@@ -88,8 +93,9 @@ export class BackupManifestWriter {
   }
 
   /**
-   * Extends `revisionOf` with whether the attributes are missing. A recovered key can get back exactly the
-   * attributes that it has stored, and its manifest, which lacked them, must then still be updated.
+   * Like the function `revisionOf`, but the string also says whether the key lacks its attributes after a
+   * recovery. While the key lacks them, its manifest has no attributes. The real attributes may turn out to
+   * equal the stored ones. `revisionOf` alone would then not change, and the manifest would not be rewritten.
    */
   #revisionOf(key: ListedKey): string {
     return `${revisionOf(key)} ${recoveryStateOf(this.#store).lacksAttributes(printId(key.keyId))}`;
@@ -120,8 +126,8 @@ export class BackupManifestWriter {
   }
 
   /**
-   * Whether `manifest` should overwrite `file`. Throws `BACKUP` if the file is newer than this party's state,
-   * which may have been restored from an old copy.
+   * Whether `manifest` should overwrite `file`. Throws `BACKUP` if the file is newer than this party's state.
+   * That can happen if the state folder was restored from an old copy.
    */
   #replaces(manifest: BackupManifest, file: string): boolean {
     const { keyId } = manifest.sharing;
@@ -136,18 +142,20 @@ export class BackupManifestWriter {
         hint: 'refresh or reshare the key',
       });
     }
-    // Overwrite a manifest that is older than this party's sharing, whatever its numbers are. A key that was
-    // deleted and imported again restarts with low numbers.
+    // Overwrite a file that was written before this party's sharing was created, even if the file has a
+    // higher epoch or revision number. Both numbers restart when a key is deleted and imported again.
     const { origin, madeAt = '' } = own ?? {};
     if (origin !== 'backup' && Date.parse(present.written) < Date.parse(madeAt)) return true;
     const changesOf = ({ attributes }: BackupManifest): number =>
       attributes === null ? -1 : numberOf(attributes, this.#store.clock);
-    // Compare revision numbers only within one sharing, because the author of another sharing's manifest
-    // could have chosen any number.
+    // Compare the revision numbers of the attributes only if both manifests have the same sharing. The author
+    // of a manifest for another sharing could have chosen any number.
     const changes = isSameSharing(present.sharing, manifest.sharing)
       ? changesOf(present) - changesOf(manifest)
       : 0;
     const ahead = confirmedEpoch(present) - confirmedEpoch(manifest) || changes;
+    // On a tie, keep the file as long as this party's own attributes are missing or unverified after a
+    // recovery.
     if (ahead <= 0) return ahead < 0 || !recoveryStateOf(this.#store).awaitsAttributes(printId(keyId));
     throw new MpcError('BACKUP', `${displayPath(file)} is newer than the state folder`, {
       hint: `stop the daemon, and run \`ecdsa-mpc backup recover ${displayPath(dirname(file))}\``,

@@ -1,14 +1,17 @@
 /**
- * Reads a recovery key or a trustees file into one self-contained text. A daemon that receives the text needs
- * no access to the user's files.
+ * Reads the public keys to which a backup is encrypted, and returns them as one self-contained text. A daemon
+ * that receives this text needs no access to the user's files.
+ *
+ * The input is either a public recovery key or a trustees file. A trustees file names the key files of
+ * several people (trustees), and says which of these people can decrypt a backup together.
  */
 import { dirname, resolve } from 'node:path';
 import { isTrusteesText, parseTrusteesFile } from '../../protocol/backup/trustees-file.js';
 import { displayPath, readText } from '../../storage/files/files.js';
 
 /**
- * Returns the PEM in `path`. For a trustees file, returns its JSON with each file name replaced by that
- * trustee's PEM. Throws `FILE` if a file cannot be read.
+ * If `path` is a recovery key, returns its PEM. If `path` is a trustees file, returns its JSON, in which each
+ * file name is replaced by the PEM in that file. Throws `FILE` if a file cannot be read.
  */
 export function readRecipientText(path: string): string {
   const text = readText(path);

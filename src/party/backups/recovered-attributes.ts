@@ -1,6 +1,7 @@
 /**
- * Limits what a recovered key signs until its attributes are restored. A backup does not contain the
- * attributes.
+ * Limits what a key signs after it was recovered from a backup. A backup does not contain the key's
+ * attributes (name, message types and state), so the key has default attributes until the real ones are
+ * restored.
  */
 import { defaultKindsOn } from '../../content/content.js';
 import { MpcError } from '../../core/errors.js';
@@ -24,12 +25,13 @@ interface MessageToSign {
 }
 
 /**
- * Throws `DISAGREEMENT` if a `bytes` message could be a Solana transaction for a recovered key that still
- * lacks its attributes.
+ * Throws `DISAGREEMENT` if a recovered key still lacks its attributes, and a message of the type `bytes`
+ * could be a Solana transaction.
  *
- * An Ed25519 key may have been limited to `solana` before it was lost. With the default message type `bytes`,
- * it could sign a payment that bypasses all decoders and rules. Every Solana transaction contains the public
- * keys of its signers, so any message that contains the signing key is refused.
+ * Before the loss, an Ed25519 key may have been limited to the message type `solana`. After the recovery it
+ * has the default type `bytes`, so it could sign a payment that bypasses all decoders and rules. Every Solana
+ * transaction contains the public keys of its signers. So a message is refused if it contains the public key
+ * that would sign it.
  */
 export function checkNoPayment(store: Keystore, sharing: Sharing, items: readonly MessageToSign[]): void {
   const key = printId(sharing.keyId);

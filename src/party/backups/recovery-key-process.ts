@@ -1,6 +1,6 @@
 /**
- * The child process that recovery-key.ts starts. It generates a key, sends it to the parent, and waits to be
- * killed.
+ * The child process that recovery-key.ts starts. It generates a recovery key, sends the key to the parent,
+ * and waits to be killed.
  */
 import { generateRecipientKey, RECIPIENT_KEY_TYPES } from '../../protocol/backup/recipient.js';
 import type { GeneratedKeyMessage } from './recovery-key.js';

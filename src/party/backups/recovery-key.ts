@@ -1,7 +1,7 @@
 /**
- * Generates a recovery key in a child process. OpenSSL sometimes needs seconds for an RSA key and cannot be
- * interrupted. On a thread, that work would delay the exit of the whole process, whereas a child process can
- * be killed.
+ * Generates a recovery key in a child process. OpenSSL sometimes needs seconds for an RSA key, and cannot be
+ * interrupted. If that work ran on a thread, this process could not exit until the work was done. A child
+ * process can simply be killed.
  */
 import { fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -45,7 +45,7 @@ export async function makeKeyPair(type: RecipientKeyType, signal: AbortSignal): 
 }
 
 function received({ publicPem, privatePem }: GeneratedKeyMessage): RecipientKeyPair {
-  // Copy the bytes, because the received ones may be in a buffer that Node.js shares with other data.
+  // Copy the bytes, because the received array may be part of a buffer that Node.js also uses for other data.
   const copy = Uint8Array.from(privatePem);
   privatePem.fill(0);
   return { publicPem, privatePem: Secret.own(copy) };

@@ -1,7 +1,9 @@
 /**
- * Prevents a recovered party from going back to a recovery key that was replaced. The party's settings may
- * come from an old copy, so a recovery records which recovery key the newest backups use. If the settings
- * name another key, no share is encrypted to it until the operator has run `backup setup`.
+ * Prevents a recovered party from encrypting new backups to an old recovery key that was replaced.
+ *
+ * After a recovery, the party's settings may come from an old copy, and so may name the old recovery key. The
+ * recovery therefore records which recovery key the newest backups use. If the settings name a different one,
+ * the party makes no backups to it until the operator has run `backup setup`.
  */
 import { equalBytes, randomBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
@@ -18,10 +20,16 @@ import { recoveryStateOf } from './losses.js';
 import { type BackupFile, recordFound } from './restore.js';
 import { dateInLabel } from './stored-backup.js';
 
-/** The use of a recovery key for one backup. `recipient` is the key's fingerprint. */
+/**
+ * Says which recovery key a backup uses, and when the backup was made. `recipient` is the fingerprint of the
+ * recovery key.
+ */
 export interface RecoveryKeyUse {
   readonly recipient: string;
-  /** The time of the backup (ISO 8601), or an empty string if its label has no date. */
+  /**
+   * The time of the backup (ISO 8601), taken from the label inside the backup. Empty if the label has no
+   * date.
+   */
   readonly madeAt: string;
 }
 
@@ -44,14 +52,14 @@ const laterBackups = (sharing: Sharing, files: readonly BackupFile[], since?: Re
     .toSorted((a, b) => useOf(b.backup).madeAt.localeCompare(useOf(a.backup).madeAt));
 
 /**
- * Caches whether each backup is valid. Verifying is slow, and each backup of a share is compared with all
- * later ones.
+ * Caches whether each backup is valid. Verifying is slow, and the same backup may be checked once for each
+ * earlier backup of its share.
  */
 const verdicts = new WeakMap<Backup, boolean>();
 
 /**
- * Returns the first of `files` that has a valid proof. A backup that is not decrypted counts only with such a
- * proof, which nobody can create without the share.
+ * Returns the first of `files` that has a valid proof. These backups are not decrypted, so only the proof
+ * shows that they are genuine. Nobody can create the proof without knowing the share.
  */
 async function firstProved(
   files: readonly BackupFile[],
@@ -73,8 +81,8 @@ async function firstProved(
 }
 
 /**
- * Returns the newest valid backup in `others` of the same share as `opened`, if it is later than `opened` and
- * uses another recovery key.
+ * Looks in `others` for the newest valid backup of the same share as the decrypted backup `opened`. Returns
+ * that backup only if it was made after `opened` and uses a different recovery key.
  */
 export async function newerBackupOf(
   opened: Backup,
@@ -88,11 +96,13 @@ export async function newerBackupOf(
 }
 
 /**
- * For each stored share of a key, checks whether a later backup uses a recovery key that the store does not
- * know, and records that recovery key. `files` must be backups of one key.
+ * Finds out whether the recovery key was replaced without the key store knowing of it. For each stored share,
+ * looks at the newest valid backup in `files`. If the store has no record of that backup's recovery key for
+ * the share, records that recovery key. All `files` must be backups of the same key.
  *
- * Later backups to the share's first recovery key are ignored, because they prove nothing: the store may come
- * from an old copy, and its daemon may have created them with old settings.
+ * Only backups that were made after the share's first recorded backup count. Backups that use the same
+ * recovery key as that first backup are ignored, even if they are the newest. The store may come from an old
+ * copy, and its daemon may have created these backups with old settings.
  */
 export async function noteLaterKeys(
   store: Keystore,
@@ -112,7 +122,8 @@ export async function noteLaterKeys(
     const newest = later.some(isNew) ? await firstProved(later, compute) : undefined;
     if (newest === undefined || !isNew(newest)) continue;
     recoveryStateOf(store).noteRecoveryKey(useOf(newest.backup).recipient);
-    // Also record the backup, so that repeating the recovery does not undo the operator's `backup setup`.
+    // Also record the backup, so that the store knows its recovery key from now on. Otherwise a repeated
+    // recovery would block backups again, even after the operator has run `backup setup`.
     recordFound(store, newest);
   }
 }
@@ -137,7 +148,7 @@ export function replacedKeyError(store: PublicStore, configured: string): MpcErr
 export function checkNotReplaced(store: PublicStore, configured: string): void {
   const error = replacedKeyError(store, configured);
   if (error !== undefined) throw error;
-  // The settings are up to date, so any later change to them is the operator's own choice, and needs no
-  // check.
+  // The settings name the right recovery key, so stop checking. Any later change of the settings is the
+  // operator's own choice.
   recoveryStateOf(store).acceptRecoveryKey();
 }

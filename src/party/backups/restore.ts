@@ -1,6 +1,7 @@
 /**
- * Stores recovered shares, and the data from their manifests, in the key store. Each step can safely be
- * repeated after a crash.
+ * Stores recovered shares in the key store, together with the data from their manifests. A manifest is a
+ * signed file next to the backups that records a key's current sharing and attributes. Each step can safely
+ * be repeated after a crash.
  */
 import { resolve } from 'node:path';
 import type { ClusterConfig } from '../../config/cluster.js';
@@ -31,7 +32,10 @@ export interface DecryptedBackup extends BackupFile {
   readonly newer: BackupFile | undefined;
 }
 
-/** Stores the share, and notes the file as its backup. Throws as {@link storeRecovered} does. */
+/**
+ * Stores the share, and records the file as a backup of that share. Throws the errors of
+ * {@link storeRecovered}.
+ */
 export function restoreShare(store: Keystore, cluster: ClusterConfig, opened: DecryptedBackup): void {
   const { backup, share, manifest, isSingle, newer } = opened;
   const { keyId } = backup.subject;
@@ -43,7 +47,10 @@ export function restoreShare(store: Keystore, cluster: ClusterConfig, opened: De
   if (newer !== undefined) recordFound(store, newer);
 }
 
-/** Records a backup of a stored share that a recovery has opened or verified. */
+/**
+ * Records in the key store that the file is a backup of a stored share. The recovery must have decrypted or
+ * verified the backup.
+ */
 export function recordFound(store: Keystore, { file, backup }: BackupFile): void {
   const { keyId, label, epoch, shid } = backup.subject;
   const madeAt = dateInLabel(label) ?? store.clock.now().toISOString();
@@ -52,8 +59,9 @@ export function recordFound(store: Keystore, { file, backup }: BackupFile): void
 }
 
 /**
- * Applies the confirmation and the attributes from a manifest to a stored key, unless the store has newer
- * ones. If the manifest does not count, returns the reason.
+ * Applies a manifest to a stored key, unless the store has newer data. The manifest provides the key's
+ * attributes and the confirmation of the sharing (the proofs that all holders have stored their shares). If
+ * the stored key contradicts the manifest, changes nothing and returns the reason.
  */
 export function restoreManifest(keys: KeyRing, manifest: BackupManifest): string | undefined {
   const { store } = keys;
@@ -63,7 +71,8 @@ export function restoreManifest(keys: KeyRing, manifest: BackupManifest): string
   const overruled = whyOverruled(manifest, key);
   if (key === undefined || overruled !== undefined) return overruled;
   const isStored = key.sharings.some((info) => isSameSharing(info.sharing, sharing));
-  // Confirm first, because that marks any attributes from the manifest of an earlier sharing as outdated.
+  // Confirm the sharing before looking at the attributes. The stored attributes may come from the manifest of
+  // an earlier sharing. Confirming marks such attributes as outdated, so that the code below replaces them.
   if (isStored && isConfirmed(manifest)) keys.confirm(sharing, confirmation!);
   const lacksAttributes = recoveryStateOf(store).lacksAttributes(printId(keyId));
   if (attributes === null) return undefined;

@@ -1,4 +1,7 @@
-/** Backs up stored keys to files, and stores recovered shares. */
+/**
+ * Backs up stored shares to files, and stores shares that were recovered from backups. A sharing is called
+ * confirmed once all its holders have proved that they have stored their shares.
+ */
 
 import type { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';
@@ -31,8 +34,8 @@ export interface BackupTarget {
 }
 
 /**
- * Validates a backup target. Throws unless `to` is a valid recovery key or list of trustees, and `file` can
- * be created.
+ * Validates a backup target. Throws unless `file` can be created and `to` is valid. `to` contains either one
+ * public recovery key, or the public keys of several trustees (people who can decrypt the backup together).
  */
 export function newTarget({ to, file }: z.output<typeof backupField>): BackupTarget {
   checkNewFile(file);
@@ -80,10 +83,7 @@ export async function backUpStored(
   return { label, file, bytes };
 }
 
-/**
- * Returns the sharing to back up: the newest one that all parties are known to hold. Throws `USAGE` if there
- * is none.
- */
+/** Returns the sharing to back up, which is the newest confirmed one. Throws `USAGE` if there is none. */
 export function confirmedOf(key: StoredKey): Sharing {
   const confirmed = key.sharings.find((info) => info.confirmed);
   if (confirmed !== undefined) return confirmed.sharing;
@@ -94,9 +94,11 @@ export function confirmedOf(key: StoredKey): Sharing {
 }
 
 /**
- * Stores the share `x`, which was decrypted from the backup that `subject` describes. If `needsAttributes` is
- * set, a daemon never signs with the key under its default attributes. `lastKey` is the fingerprint of the
- * recovery key of the share's newest backup (see replaced-key.ts).
+ * Stores the share `x`, which was decrypted from the backup that `subject` describes.
+ *
+ * A backup does not contain the key's attributes, so a key that is not yet stored gets default attributes. If
+ * `needsAttributes` is set, a daemon does not sign with the key until the real attributes are known.
+ * `lastKey` is the fingerprint of the recovery key that the share's newest backup uses (see replaced-key.ts).
  *
  * Throws `BACKUP` if the backup belongs to another party, or if its share is already stored or superseded.
  * Throws `CONFIG` if the key's parties are not all in the cluster.
@@ -125,8 +127,9 @@ export function storeRecovered(
   losses.trust([]);
   if (lastKey !== undefined) losses.noteRecoveryKey(lastKey);
   losses.setStage(id, hasAttributes ? 'unverified' : withoutAttributes);
-  // Attributes from an unconfirmed manifest count only while its sharing is the only one, so adding a second
-  // sharing outdates them.
+  // The stored attributes may come from the backup manifest of an unconfirmed sharing. Anyone could forge
+  // such a manifest, so it is trusted only while the key has no other sharing. A second sharing is about to
+  // be added, so mark the attributes as outdated.
   if (stage === 'unverified' && !keystore.key(keyId)?.sharings.some(({ confirmed }) => confirmed))
     losses.outdate(id);
   keystore.addSharing(share, origin, undefined, recoveredAttributes(curve.name));
@@ -161,8 +164,9 @@ function sharingOf(subject: BackupSubject, cluster: ClusterConfig): Sharing {
 }
 
 /**
- * Whether the `confirmed` sharing supersedes another one. A sharing without `history` can claim any epoch, so
- * any confirmed sharing with `history` supersedes it.
+ * Whether the `confirmed` sharing supersedes the second argument. A sharing in the format of version 0.1.0
+ * has no `history`, so its epoch cannot be checked and may be forged. Any confirmed sharing that has a
+ * `history` therefore supersedes it.
  */
 export const replaces = (confirmed: Sharing, { epoch, history }: Sharing): boolean =>
   confirmed.epoch >= epoch || (confirmed.history !== undefined && history === undefined);

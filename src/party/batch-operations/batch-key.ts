@@ -1,17 +1,19 @@
-/** The event that reports on one key of a batch operation. */
+/** The event that reports on one key of a batch operation (`refresh --all` or `reshare --all`). */
 import type { ErrorCode, PartyName } from '../../core/errors.js';
 
 /**
  * The state of one key. `left` means that the key was not processed because of an error. A `waiting` event is
- * always followed by another event for that key. When a party is being removed, a `skipped` key can later be
- * reported as `left`.
+ * always followed by another event for that key.
+ *
+ * If the batch operation removes a party, a `skipped` key can later be reported as `left`. That happens if
+ * the party may have got a share of the key while the batch operation was running.
  */
 export interface BatchKeyEvent {
   readonly event: 'lot-key';
   readonly party: PartyName;
   /**
-   * The key id. It is missing for a damaged key, and has only the first 16 digits for a key that only peers
-   * hold.
+   * The key id in hex. It is missing for a damaged key. If only peers hold the key, this is just the first 16
+   * digits of the id.
    */
   readonly keyId?: string | undefined;
   readonly name?: string | undefined;

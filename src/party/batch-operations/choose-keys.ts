@@ -29,18 +29,18 @@ export interface ChosenKeys {
   /** The ids of the keys that the command excludes. */
   readonly omitted: readonly string[];
   /**
-   * Tracks the progress, so that an interrupted run can be resumed. Set only if the command changes no
-   * holders and names no keys.
+   * Tracks the progress, so that an interrupted run can be resumed. Undefined if the command changes the
+   * holders, or if it lists the keys to process.
    */
   readonly unfinished: UnfinishedBatchOperation | undefined;
 }
 
 /**
  * Selects the keys that the command applies to, and reports skipped and damaged keys to `tally`. Throws
- * `USAGE` or `CONFIG` if the command cannot apply to any key.
+ * `USAGE` or `CONFIG` if the command as a whole is invalid.
  *
- * A key that is pending deletion is skipped, unless `needsRemoval` says that a party must be removed from it.
- * That removal is still needed, because the deletion can be cancelled.
+ * A key that is pending deletion is skipped, unless `needsRemoval` says that a party must be removed from
+ * that key. The deletion can still be cancelled, and the party would otherwise remain a holder.
  */
 export function chooseKeys(
   params: BatchOperationParams,
@@ -100,8 +100,9 @@ export const changesHolders = (params: BatchOperationParams): boolean =>
   params.policy !== undefined || leaversOf(params).length + (params.add?.length ?? 0) > 0;
 
 /**
- * Returns the parties that the command names as lost and that have had a share of this key. `removed` adds
- * parties whose shares only a peer may know about.
+ * Returns the parties that the command names as lost and that may have had a share of this key. The parties
+ * in `removed` also count as having had a share, because a peer may know of a share that this party does not
+ * know of.
  */
 export function lostOf(
   params: BatchOperationParams,
@@ -115,7 +116,7 @@ export function lostOf(
 
 /**
  * Returns the reason why the key needs no resharing, or undefined if it needs one. `hasShare` says whether a
- * party reports a share of the sharing in force. Throws the errors of `policyAfter`.
+ * party reports that it has a share of the current sharing. Throws the errors of `policyAfter`.
  */
 export function whyUnchanged(
   params: BatchOperationParams,
@@ -127,8 +128,9 @@ export function whyUnchanged(
   if (formatPolicy(policyAfter(policy, params, cluster)) !== formatPolicy(policy)) return undefined;
   const lost = lostOf(params, key);
   if (lost.length === 0) return 'held as wanted already';
-  // Trust the reports only if all known sharings are confirmed. After an interrupted attempt, a party may
-  // have a share that is not in force.
+  // Rely on `hasShare` only if every known sharing is confirmed, which means that all its holders have proved
+  // that they have their shares. After an interrupted resharing, a party may report a share that is not from
+  // the current sharing.
   const isSettled = knownOf(key).every(({ confirmed }) => confirmed);
   return !params.again && isSettled && lost.every(hasShare)
     ? `${lost.join(', ')} already reports a share; --again includes such keys`

@@ -1,6 +1,8 @@
 /**
- * Runs `refresh --all` without daemons, where every party runs the command. Each pair of parties first
- * compares its keys. Then all parties process their keys in the order of the key ids, so that they cannot
+ * Runs `refresh --all` without daemons. The operator of every party runs the command.
+ *
+ * First, each party sends each peer an offer: the list of the keys that it wants to refresh with that peer.
+ * Then all parties process their keys in the order of the key ids. With different orders, the parties could
  * deadlock by waiting for each other.
  */
 import { z } from 'zod';
@@ -28,15 +30,15 @@ interface PlannedRefresh {
   readonly request: ReturnType<typeof refresh.requestOf>;
   readonly participants: Participants;
   /**
-   * The reason why this party needs no refresh of the key, if it needs none. It still takes part if another
-   * holder needs one.
+   * Set if this party has already refreshed the key in an earlier, unfinished run. The text is the reason for
+   * skipping the key. The party still takes part if another holder needs the refresh.
    */
   readonly whyDone: string | undefined;
 }
 
 /**
- * The keys that a party has in common with a peer, by id. For each key: whether the party needs a refresh,
- * and the key's index among all keys that the party will process.
+ * An offer: the keys that the sender has in common with the receiver, by key id. `isNeeded` says whether the
+ * sender needs a refresh of the key. `place` is the key's index in the sender's list of all keys to process.
  */
 type KeyOffer = ReadonlyMap<string, { readonly isNeeded: boolean; readonly place: number }>;
 
@@ -87,8 +89,8 @@ export async function refreshAllOnce(
       const agreed = planned.filter((each) => isAgreed(each, offers, tally));
       const reached = new Map<PartyName, number>();
       for (const { key, request, participants } of agreed) {
-        // Scale the timeout, because a peer may first have to refresh other keys that this party does not
-        // hold.
+        // Before a peer reaches this key, it may have to refresh other keys that this party does not hold. So
+        // allow one timeout for each key that the peer has to process, up to and including this one.
         const turns = participants.parties.map((peer) => {
           const offer = offers.get(peer);
           const place = offer instanceof MpcError ? 0 : (offer?.get(key.keyId)?.place ?? 0);
@@ -133,7 +135,7 @@ export async function refreshAllOnce(
 }
 
 /**
- * Exchanges offers with all peers. Returns each peer's offer, or the error that prevented the exchange.
+ * Exchanges offers with all peers. For each peer, returns its offer or the error that prevented the exchange.
  * Throws `UNREACHABLE` if no peer connects.
  */
 async function compareKeys(
@@ -189,8 +191,8 @@ async function exchange(
 }
 
 /**
- * Whether all holders offer the key, and at least one needs a refresh. Reports the result to `tally` in
- * either case.
+ * Whether all holders offer the key, and at least one holder needs a refresh. Also reports the key to `tally`
+ * as waiting, skipped or failed.
  */
 function isAgreed(
   { key, participants, whyDone }: PlannedRefresh,

@@ -1,4 +1,7 @@
-/** Reports the result for each key of a batch operation, and computes the overall result. */
+/**
+ * Reports the result for each key of a batch operation (`refresh --all` or `reshare --all`), and computes the
+ * overall result.
+ */
 import { countOf } from '../../content/message-type.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { printId } from '../../protocol/key-share.js';
@@ -17,7 +20,10 @@ export const batchKeyOf = ({ keyId, terms: attributes }: Pick<ListedKey, 'keyId'
   name: attributes.name ?? undefined,
 });
 
-/** The maximum number of keys that the final error names. Every key is also reported in its own event. */
+/**
+ * The maximum number of failed keys that are listed in the final error message. Every key is also reported in
+ * its own event.
+ */
 const MAX_NAMED = 20;
 
 export class KeyTally {

@@ -1,7 +1,7 @@
 /**
- * Stores the epoch that each key had when a refresh of all keys began, until all keys are done. A key by
- * itself does not show whether its shares are new enough, so the next run uses this file to skip the keys
- * that are done. If the file is lost or damaged, keys are merely refreshed again.
+ * Lets an interrupted `refresh --all` resume. A file in the state folder stores the epoch that each key had
+ * when the run began. The next run skips the keys whose epoch has risen since then. The file is deleted when
+ * all keys are done. If the file is lost or damaged, some keys are merely refreshed again.
  */
 
 import { z } from 'zod';
@@ -17,7 +17,7 @@ const MAX_BYTES = 16 * 1024 * 1024;
 
 /**
  * After this time the file is ignored, and a run starts afresh. Otherwise one key that always fails would
- * prevent all the others from being refreshed again.
+ * keep the file alive forever, and every later run would skip all the other keys.
  */
 const VALID_MILLIS = 24 * 3_600_000;
 

@@ -1,7 +1,8 @@
 /**
- * Passes the freezes of approvers on to new holders in a resharing (docs/security/protocol.md §9). In a
- * separate session before the resharing, the holders send the active and the lifted freezes to the parties
- * that have no share yet. A new holder therefore always has the freezes before it has a share.
+ * Passes the approvers' freezes of a key on to the new holders in a resharing (docs/security/protocol.md §9).
+ * The holders send both the active and the lifted freezes to the parties that have no share yet. This happens
+ * in a separate protocol session before the resharing, so a new holder always has the freezes before it has a
+ * share.
  */
 import { z } from 'zod';
 import { approverFreezeSchema, freezeNameSchema, textOfName } from '../../approvals/freeze.js';
@@ -25,11 +26,11 @@ type CarriedFreezes = z.output<typeof carried>;
 export const round = directRound({ step: 'reshare', name: 'freezes', direct: carried, maxBytes: 256 * 1024 });
 
 interface FreezeHandover {
-  /** The sharing in force. */
+  /** The current sharing, which the resharing replaces. */
   readonly sharing: Sharing;
   /**
-   * `holders` lists the parties that bring their shares. `newcomers` lists those that bring no share and get
-   * one.
+   * `holders` lists the parties that contribute their current shares to the resharing. `newcomers` lists the
+   * parties that contribute no share but get a new one.
    */
   readonly holders: readonly PartyName[];
   readonly newcomers: readonly PartyName[];
@@ -63,8 +64,8 @@ export async function carryFreezes(context: KeyContext, handover: FreezeHandover
 }
 
 /**
- * Stores the freezes that the holders sent. One holder's report is enough to accept a freeze. A lifting is
- * accepted only if the holders that report it form a quorum.
+ * Stores the freezes that the holders sent. A freeze is accepted as active if a single holder reports it. A
+ * freeze is accepted as lifted only if the holders that report it as lifted form a quorum.
  */
 function inherit(
   { keys, clock }: KeyContext,

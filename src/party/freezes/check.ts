@@ -7,8 +7,8 @@ import type { PublicStore } from '../../storage/keystore/keystore.js';
 import { freezesOf } from './freezes.js';
 
 /**
- * Throws an error with `code` if the key is frozen at this party. Peers receive the message of a
- * `DISAGREEMENT` error, but not its hint.
+ * Throws an error with `code` if the key is frozen at this party. If the code is `DISAGREEMENT`, the error's
+ * message is also sent to the peers, but its `hint` is not.
  */
 export function checkUnfrozen(
   store: PublicStore,
@@ -28,13 +28,16 @@ export function checkUnfrozen(
   throw new MpcError(code, `the key ${name} is frozen at ${store.party} by ${who}`, { hint });
 }
 
-/** The number of failures that is added for a peer at which the key is frozen, so that it ranks last. */
+/**
+ * A quorum is chosen from the peers with the fewest recent failures. This penalty is added to the failure
+ * count of a peer at which the key is frozen, so that the peer is chosen last.
+ */
 const FROZEN_PENALTY = 2 ** 32;
 
 /**
- * Wraps `failuresOf` so that peers at which the key is frozen rank last. Such a peer is still asked if no
- * other quorum is left. It may have just lifted its freeze, and if it has not, its refusal says who froze the
- * key.
+ * Wraps `failuresOf`, so that a peer at which the key is frozen is chosen last for a quorum. Such a peer is
+ * still asked if no other quorum is left, because it may have just lifted its freeze. If the key is still
+ * frozen there, the peer's refusal tells the user who froze it.
  */
 export const frozenLast =
   (store: PublicStore, keyId: Uint8Array, failuresOf: (peer: PartyName) => number = () => 0) =>
@@ -45,17 +48,18 @@ export const frozenLast =
 interface FrozenKeyResharing {
   readonly sharing: Sharing;
   readonly policy: Policy;
-  /** The parties that bring their shares. */
+  /** The parties that contribute their current shares to the resharing. */
   readonly holders: readonly PartyName[];
 }
 
 /**
- * Throws `DISAGREEMENT` if a resharing would bypass a freeze by this party's operator. The frozen share may
- * take part in a resharing only if
+ * Throws `DISAGREEMENT` if a resharing would bypass a freeze by this party's operator. Such a freeze stops
+ * only this party, so new holders might be able to sign in spite of it. The frozen share may take part in a
+ * resharing only in these cases:
  *
- * - every new quorum needs this party,
- * - the holders and the signing policy stay the same, or
- * - the other holders could reshare without this party anyway.
+ * - Every new quorum needs this party.
+ * - The holders and the signing policy stay the same.
+ * - The other holders could reshare without this party anyway.
  */
 export function checkResharing(store: PublicStore, { sharing, policy, holders }: FrozenKeyResharing): void {
   const freezes = freezesOf(store);
@@ -65,7 +69,8 @@ export function checkResharing(store: PublicStore, { sharing, policy, holders }:
   if (!isSatisfied(policy, new Set(others))) return;
   const isSame = formatPolicy(policy) === formatPolicy(sharing.policy);
   if (isSame && others.every((name) => holders.includes(name))) return;
-  // Count only peers that have sent all their statements, because any other peer may have frozen the key too.
+  // Find the holders whose operators have not frozen the key. Leave out any peer that has not yet reported
+  // all its freezes (see `reconciled`), because that peer may have frozen the key too.
   const free = holders.filter((name) => freezes.reconciled.has(name) && !freezes.isByPeer(name, key));
   if (isSatisfied(sharing.policy, new Set(free))) return;
   throw new MpcError(

@@ -1,7 +1,7 @@
 /**
- * Freezes keys and lifts freezes, and records each change in the audit log. A freeze takes effect before it
- * is recorded, but a lifting is recorded before it takes effect. A disk failure or a crash therefore leaves a
- * key frozen rather than unfrozen.
+ * Freezes keys and lifts freezes, and records each change in the audit log. A new freeze takes effect first
+ * and is recorded afterwards. Lifting a freeze uses the opposite order. A disk failure or a crash between the
+ * two steps therefore leaves the key frozen rather than unfrozen.
  */
 import {
   type ApproverFreeze,
@@ -30,9 +30,11 @@ export class Freezer {
   }
 
   /**
-   * Freezes the key for this party's operator. If that freeze already exists, only writes the file again.
-   * `parties` is set if the freeze is restored after the state folder was lost, and lists the peers that
-   * reported it.
+   * Freezes the key on behalf of this party's operator. If the operator has already frozen the key, only
+   * saves the freezes to the disk again.
+   *
+   * A party that has lost its state folder gets its operator's freezes back from its peers. In that case
+   * `parties` lists the peers that reported the freeze.
    */
   freeze(key: string, now: Date, parties?: readonly PartyName[]): void {
     const freezes = freezesOf(this.#store);
@@ -63,8 +65,8 @@ export class Freezer {
   }
 
   /**
-   * Applies an approver's freeze that the caller has accepted. If this party could not verify the freeze,
-   * `parties` lists the holders that reported it.
+   * Applies a freeze by an approver. The caller must already have checked the freeze. If this party could not
+   * verify the approver's signature, `parties` lists the holders on whose word it accepts the freeze.
    */
   take(freeze: ApproverFreeze, now: Date, parties?: readonly PartyName[]): void {
     freezesOf(this.#store).add({ freeze, since: now.toISOString() });
@@ -72,8 +74,9 @@ export class Freezer {
   }
 
   /**
-   * Lifts an approver's freeze, after the caller has checked that the request to lift it was approved. If
-   * this party did not take part in that request, `parties` lists the parties that reported it.
+   * Lifts a freeze by an approver. The caller must have checked that the request to lift the freeze was
+   * approved. If this party did not take part in that request, `parties` lists the parties that reported the
+   * request.
    */
   lift(lifting: FreezeLifting, parties?: readonly PartyName[]): void {
     const freezes = freezesOf(this.#store);
@@ -86,8 +89,9 @@ export class Freezer {
   }
 
   /**
-   * Stores the freezes of a key of which this party is about to get a share. Each active freeze comes with
-   * the holders that reported it.
+   * Stores the freezes that the holders of a key have reported, before this party gets a share of that key in
+   * a resharing. `standing` lists the active freezes, each with the holders that reported it. `lifted` lists
+   * the freezes that were lifted.
    */
   inherit(
     key: string,
@@ -96,7 +100,8 @@ export class Freezer {
     now: Date,
   ): void {
     const freezes = freezesOf(this.#store);
-    // Ignore reported liftings of freezes that are active here, because lifting those needs a proof.
+    // If a freeze is active at this party, ignore a report that it was lifted. Lifting an active freeze needs
+    // proof that the approvers agreed, and these reports contain no such proof.
     const unknown = lifted.filter((name) => !freezes.isActive(name) && !freezes.isLifted(name));
     if (unknown.length > 0 && freezes.liftedCount + unknown.length > MAX_INHERITED_LIFTED)
       throw new MpcError(
@@ -114,8 +119,8 @@ export class Freezer {
   }
 
   /**
-   * Writes a freeze that is already active in memory to the disk. Records and reports it even if the write
-   * fails.
+   * Saves the freezes to the disk, after a new freeze has taken effect in memory. Writes the audit records
+   * and emits the events even if saving fails.
    */
   #persistFreeze(key: string, records: readonly AuditEventOf<'freeze'>[]): void {
     try {

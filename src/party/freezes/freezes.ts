@@ -1,8 +1,14 @@
 /**
- * This folder implements key freezes at one party (docs/operate/incidents.md). This file holds the state: the
- * encrypted file `freezes` in the state folder, and the freezes that peers have reported. Daemons and
- * commands without a daemon read the same file. freezer.ts changes the state and records each change,
- * check.ts enforces freezes, and carry.ts passes them on in a resharing.
+ * This folder implements key freezes at one party (docs/operate/incidents.md). freezer.ts changes the freezes
+ * and records each change, check.ts enforces them, and carry.ts passes them on in a resharing.
+ *
+ * This file holds the state: the encrypted file `freezes` in the state folder, and the freezes that peers
+ * have reported. Daemons and commands without a daemon read the same file.
+ *
+ * An operator's freeze stops only the operator's own party. An approver's freeze applies at all parties, and
+ * only an approved request can lift it. The proof of such a lifting consists of the approvers' approvals and
+ * the gate records. A gate record is a party's signature that says that the party has committed to the
+ * request.
  */
 import { z } from 'zod';
 import {
@@ -28,20 +34,21 @@ import { CONTENT_MAX_BYTES } from '../../storage/keystore/sealed.js';
 export const FREEZE_LIMITS = { onKey: 4, ofPerson: 256, inAll: 2_048 } as const;
 
 /**
- * A resharing may bring the number of stored lifted freezes up to this. The rest of the file is reserved for
- * new freezes.
+ * A party that gets a key in a resharing also stores the key's lifted freezes. It refuses if it would then
+ * have more than this many lifted freezes in total. The remaining space in the file is reserved for new
+ * freezes.
  */
 export const MAX_INHERITED_LIFTED = 20_000;
 
 /**
- * The proofs of the latest liftings are kept for parties that were offline. This is the limit on the total
- * number of approvals in these proofs.
+ * The proofs of the latest liftings are kept, so that they can be sent to parties that were offline.
+ * Together, these proofs may contain at most this many approvals.
  */
 export const MAX_KEPT_APPROVALS = 512;
 
 /**
- * The maximum number of approvers' freezes of one key that a message reports. One freeze is enough to freeze
- * the key.
+ * A message between parties reports at most this many freezes by approvers for one key. Leaving out the rest
+ * is safe, because one freeze is enough to stop the key.
  */
 export const MAX_REPORTED_FREEZES = 32;
 
@@ -71,11 +78,17 @@ type FreezesStore = Pick<PublicStore, 'folder' | 'readOwn' | 'writeOwn'>;
  * even if {@link write} fails.
  */
 export class Freezes {
-  /** The peers that have sent all their statements. Always empty without a daemon. */
+  /**
+   * The peers that have sent their complete list of freezes and other decisions by approvers and operators.
+   * Always empty without a daemon.
+   */
   readonly reconciled = new Set<PartyName>();
-  /** The freezes by the operators of peers, each as the peer's name and the key id. */
+  /** The freezes by the operators of peers. Each entry is the peer's name, a space, and the key id. */
   readonly #byPeers = new Set<string>();
-  /** The names of the approvers' freezes that a peer has sent and not lifted, by peer and then by key. */
+  /**
+   * The approvers' freezes that each peer has reported as active, by peer and then by key. Each freeze is
+   * identified by `textOfName`.
+   */
   readonly #heldBy = new Map<PartyName, Map<string, Set<string>>>();
   readonly #store: FreezesStore;
   /** The time at which this party's operator froze a key, by key. */
@@ -96,7 +109,7 @@ export class Freezes {
     this.#proofs = proofs;
   }
 
-  /** Whether the key is frozen here, so that this party releases no partial signature with it. */
+  /** Whether the key is frozen at this party. If so, this party sends no partial signature for the key. */
   isFrozen(key: string): boolean {
     return this.#operator.has(key) || this.#active.has(key);
   }
@@ -120,8 +133,8 @@ export class Freezes {
 
   /** Whether `peer` has reported that the key is frozen there. */
   isFrozenAt(peer: PartyName, key: string): boolean {
-    // Ignore freezes that have been lifted here. A peer that is offline applies the lifting as soon as it is
-    // back.
+    // Ignore a reported freeze that this party knows to be lifted. The peer may have missed the lifting while
+    // it was offline, but it applies the lifting as soon as it is back.
     const held = [...(this.#heldBy.get(peer)?.get(key) ?? [])];
     return this.isByPeer(peer, key) || held.some((name) => !this.#lifted.has(name));
   }
@@ -240,8 +253,8 @@ export class Freezes {
 export const freezesOf = memoized((store: FreezesStore) => new Freezes(store));
 
 /**
- * Returns the latest `liftings` that together have at most {@link MAX_KEPT_APPROVALS} approvals, and at most
- * as many gate records.
+ * Returns as many of the latest `liftings` as fit within {@link MAX_KEPT_APPROVALS}. Each lifting counts with
+ * its number of approvals or its number of gate records, whichever is larger.
  */
 export function latestOf(liftings: readonly FreezeLifting[]): readonly FreezeLifting[] {
   let approvals = 0;

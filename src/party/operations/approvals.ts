@@ -1,7 +1,10 @@
 /**
  * The operation that replaces the approval policy (docs/approvals/approvers.md). Each participant evaluates
- * the change under the rules in force. The approvals and the gate records later prove the change to parties
- * that did not take part or were disconnected.
+ * the change under the rules of the current approval policy.
+ *
+ * Each participant also signs a gate record, which says that it has committed to the change (see
+ * majority.ts). The approvals and the gate records later prove the change to parties that did not take part
+ * or were disconnected.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -31,8 +34,8 @@ const request = z.strictObject({
   operation: z.literal('approvals'),
   ...commonRequestFields,
   /**
-   * The participants. They must be more than half of all parties, so that two conflicting changes of the same
-   * policy cannot both succeed.
+   * The participants. They must be more than half of all parties. Any two such groups have a party in common,
+   * so two conflicting changes of the same policy cannot both succeed.
    */
   parties: partiesField,
   text: textField,
@@ -64,7 +67,8 @@ export const approvals: CallableOperation<
   participants({ parties, text }, party) {
     checkMajority(parties, party);
     policyOf(party).checkNext(text);
-    // This operation uses no key, so any curve and signing policy that all participants agree on will do.
+    // Every protocol session needs a curve and a signing policy. This operation uses no key, so any values
+    // will do, as long as all participants use the same ones.
     return { parties, curve: curveByName('P-256'), policy: allOf(parties), hasSetup: false };
   },
 

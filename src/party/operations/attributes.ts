@@ -1,6 +1,7 @@
 /**
  * The operation that changes the attributes of a key: its name, the message types that it signs, and whether
- * it is enabled.
+ * it is enabled. Each change has a higher revision number than the previous one, so that an old request
+ * cannot undo a newer change.
  */
 
 import { z } from 'zod';
@@ -33,8 +34,8 @@ import { attributesText } from './keygen.js';
 import { keyResult } from './results.js';
 
 /**
- * The states that this operation can set. Deletion is a separate operation, so that an approval of other
- * changes does not cover it.
+ * The states that this operation can set. Deletion is a separate operation, so that permission to change
+ * attributes does not include permission to delete a key.
  */
 export const stateField = z.enum(['enabled', 'disabled', 'archived']);
 
@@ -65,9 +66,10 @@ const request = z.strictObject({
 type AttributesRequest = z.output<typeof request>;
 
 /**
- * The round in which each party proposes a revision number. Without daemons each party computes its own
- * proposal, and these can differ after an interrupted change or a recovery. The round is a broadcast, so that
- * a peer cannot make the others store different numbers.
+ * The protocol round in which each party proposes a revision number. Without daemons, each party computes its
+ * own proposal, and the proposals can differ after an interrupted change or a recovery. The round is a
+ * broadcast, which ensures that all parties receive the same proposal from each sender. Otherwise a peer
+ * could make the others store different numbers.
  */
 export const numberRound = broadcastRound({
   step: 'terms',
@@ -83,7 +85,8 @@ export const storedRound = confirmRound('terms', 'stored');
  * Returns the highest revision number that any participant proposes. Throws if a proposal is above `limit`.
  */
 export async function agreeOnNumber(run: Run, proposed: number, limit: number): Promise<number> {
-  // Check this party's own proposal too, because with daemons it comes from the initiator.
+  // Check `proposed` too, and not only the peers' proposals. In a daemon, `proposed` comes from the
+  // initiator's request.
   if (proposed > limit)
     throw new MpcError(
       'DISAGREEMENT',
@@ -115,9 +118,9 @@ export const attributes: CallableOperation<z.output<typeof params>, AttributesRe
 
   requestOf({ key, name, kinds, state }, { cluster, store, clock, random, client, note, fingerprintOf }) {
     const stored = chooseKey(store, key);
-    // With daemons, all parties adopt the values that the initiator fills in for omitted attributes, so the
-    // initiator must know them. Without daemons, each party fills in its own values, and the parties compare
-    // them.
+    // Omitted attributes keep their stored values. With daemons (`fingerprintOf` is set), the initiator fills
+    // in these values and all parties adopt them, so the initiator must know the real values. Without
+    // daemons, each party fills in its own values, and the parties compare them.
     if (fingerprintOf !== undefined && (name === undefined || kinds === undefined))
       checkAttributesKnown(store, stored);
     const { sharing } = newestOf(stored);
@@ -163,8 +166,9 @@ export const attributes: CallableOperation<z.output<typeof params>, AttributesRe
 };
 
 /**
- * Throws `USAGE` for a recovered key that is still waiting for its attributes. Otherwise its default
- * attributes would replace the real ones at all holders.
+ * Throws `USAGE` if the key was recovered from a backup and is still waiting for its real attributes.
+ * Otherwise the placeholder values that this party has stored would replace the real attributes at all
+ * holders.
  */
 function checkAttributesKnown(store: KeyHolder['store'], { keyId }: StoredKey): void {
   const stage = recoveryStateOf(store).stageOf(printId(keyId));
@@ -179,9 +183,13 @@ function checkAttributesKnown(store: KeyHolder['store'], { keyId }: StoredKey): 
 }
 
 /**
- * Returns the parties that take part in setting the attributes. Normally these are all holders. A recovered
- * quorum whose members trust each other acts alone if it lacks the attributes, or if no other party has a
- * share.
+ * Returns the parties that take part in setting the attributes. Normally these are all holders.
+ *
+ * After a recovery from backups, this party and the peers that its operator trusts may act without the other
+ * holders. They must form a quorum, and one of these conditions must hold:
+ *
+ * - This party lacks the attributes of the key.
+ * - All other holders report that they have no share.
  */
 function settersOf(store: KeyHolder['store'], { keyId, parties, policy }: Sharing): readonly PartyName[] {
   const losses = recoveryStateOf(store);
@@ -208,10 +216,11 @@ export function keptState(key: StoredKey): AttributesRequest['state'] {
 
 /**
  * Returns the participants of an attribute change: all holders of the key. Throws `DISAGREEMENT` if the
- * change is not newer than this party's attributes.
+ * revision number of the change is not higher than that of this party's attributes.
  *
- * If an earlier attempt was interrupted, this party may already have applied the change (`isMade`). It then
- * takes part again, so that the others can finish.
+ * There is one exception. After an interrupted attempt, this party may already have applied the change. The
+ * numbers are then equal, and `isMade` returns true. The party takes part again, so that the others can
+ * finish.
  */
 export function holdersOf(
   { key, number }: Pick<AttributeChange, 'key' | 'number'>,
@@ -249,7 +258,8 @@ export async function changeAttributes(
         ? newestOf(stored).sharing.parties
         : settersOf(keys.store, newestOf(stored).sharing),
     keyId: key,
-    // Offer all sharings, because after an interrupted refresh some participants may not hold the newest one.
+    // List all sharings, so that the participants can find one that they all hold. After an interrupted
+    // refresh, some participants may not hold the newest one.
     sharings,
     rounds: [numberRound, storedRound],
     terms: { terms: text },

@@ -1,7 +1,9 @@
 /**
- * Defines the entry that a batch operation has for each key, and describes the entries for approvers. An
- * entry contains no public key and no chain code, because some parties of a batch operation do not hold that
- * key.
+ * A batch operation refreshes or reshares many keys, and has one entry for each key. This file defines the
+ * entries, and describes them for approvers.
+ *
+ * All parties of the batch operation see every entry, even for keys that they do not hold. An entry therefore
+ * contains neither the public key nor the chain code (from which child keys are derived).
  */
 import { z } from 'zod';
 import { countOf, type DisplayField } from '../../content/message-type.js';
@@ -22,7 +24,8 @@ export const MAX_BATCH_OPERATION_BYTES = 1_000_000;
 
 const entrySchema = z.strictObject({
   /**
-   * The id of the request for this key. As a hash, it commits to the whole request, including the sharing.
+   * The id of the refresh or resharing request for this key. The id is a hash, so it fixes the whole content
+   * of that request, including the sharing.
    */
   id: bytesField(32),
   key: keyIdField,
@@ -39,7 +42,8 @@ export type BatchEntry = z.output<typeof entrySchema>;
 export const entryBytes = (entry: BatchEntry): Uint8Array => encodeAs(entrySchema, entry);
 
 /**
- * Each entry is encoded separately as a byte string, because the number of values in one message is limited.
+ * The schema of an entry in a request. Each entry is encoded separately as a byte string. The decoder limits
+ * the number of values in a message, and a byte string counts as only one value.
  */
 export const entryField = decodedField((bytes) => decodeAs(entrySchema, bytes, 32_768), entryBytes);
 
@@ -47,8 +51,8 @@ export const isSameEntry = (one: BatchEntry, other: BatchEntry): boolean =>
   equalBytes(entryBytes(one), entryBytes(other));
 
 /**
- * Returns a list with the stored key, or an empty list if the key is missing or damaged. Damage is reported
- * to `damaged` and not thrown, so that one key cannot stop the others.
+ * Returns a list with the stored key, or an empty list if the key is missing or damaged. The error for a
+ * damaged key is passed to `damaged` and is not thrown, so that the other keys can still be processed.
  */
 export function unlessDamaged(
   store: Keystore,
@@ -109,8 +113,8 @@ const keyRow = ({ key, name, epoch }: BatchEntry): DisplayField => ({
 });
 
 /**
- * Describes the entries for approvers. The summary puts all changes before the key names, because listings
- * truncate it.
+ * Describes the entries for approvers. Lists of requests truncate a long summary, so the summary states the
+ * changes first and the key names last.
  */
 export function describeEntries(
   entries: readonly BatchEntry[],

@@ -1,7 +1,7 @@
 /**
  * A batch operation lets the parties approve the refresh or resharing of many keys at once
- * (docs/security/protocol.md §12). It lists an ordinary request for each key, and has no session of its own.
- * daemon/batch-operations runs it.
+ * (docs/security/protocol.md §12). It lists an ordinary request for each key. The batch operation itself runs
+ * no protocol: the code in daemon/batch-operations runs the listed requests one by one.
  */
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
@@ -82,7 +82,8 @@ const shared = {
     const unknownParties = parties.filter((name) => !partiesOf(cluster).includes(name));
     if (unknownParties.length > 0)
       throw refused(`${unknownParties.join(', ')} are not in ${store.party}'s cluster file`);
-    // This operation uses no key, so any curve and signing policy that all participants agree on will do.
+    // The return type needs a curve and a signing policy. This operation uses no key, so any values will do,
+    // as long as all participants use the same ones.
     return { parties, curve: curveByName('P-256'), policy: allOf(parties), hasSetup: false };
   },
 

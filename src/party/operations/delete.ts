@@ -1,6 +1,6 @@
 /**
  * The operation that deletes a key. The key stops signing at once, and each party erases its own share after
- * a waiting period. Until then, enabling the key through an attribute change cancels the deletion.
+ * a waiting period. During that period, `keys enable` cancels the deletion.
  */
 
 import { z } from 'zod';
@@ -21,8 +21,8 @@ const DAY_MILLIS = 24 * 3_600_000;
 const DEFAULT_DAYS = 30;
 
 /**
- * The waiting period in days, which each party measures with its own clock. A shorter period would leave no
- * time to notice a mistake.
+ * The waiting period in days. Each party measures it with its own clock. Less than 7 days would leave too
+ * little time to notice a mistake.
  */
 const daysField = z.int().min(7, 'must be 7 or more').max(365, 'must be 365 or fewer');
 

@@ -1,4 +1,7 @@
-/** Changes of holders that apply to keys with any signing policy: replacing, adding or removing a party. */
+/**
+ * Computes a key's new signing policy from a list of changes: replacing, adding or removing a party. The same
+ * list can be applied to keys that have different signing policies.
+ */
 import { z } from 'zod';
 import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -14,13 +17,15 @@ import { anyPartiesField, partyField } from '../request-fields.js';
 
 /** The fields of an API call that specify the new holders of a key. */
 export const holderFields = {
-  /** The new signing policy, written as in the cluster file. The default is the signing policy in force. */
+  /**
+   * The new signing policy, written as in the cluster file. The default is the key's current signing policy.
+   */
   policy: z.unknown().optional(),
   /** The parties whose shares are permanently lost. They may get new ones. */
   lost: anyPartiesField.optional(),
   /**
-   * Pairs of a holder and the party that replaces it. The same name twice means that the party has a new
-   * machine.
+   * Pairs of a holder and the party that replaces it. A pair with the same name twice means that the party
+   * has lost its share, and gets a new one on a new machine.
    */
   replace: z
     .array(z.tuple([partyField, partyField]))
@@ -54,7 +59,7 @@ export function removedBy(changes: HolderChanges, cluster: ClusterConfig): Party
   return removed;
 }
 
-/** Throws `USAGE` or `CONFIG` if the changes are invalid for every key. */
+/** Throws `USAGE` or `CONFIG` if the changes are invalid in themselves, whichever key they are applied to. */
 export function checkChanges(changes: HolderChanges, cluster: ClusterConfig): void {
   const { policy, replace = [], add = [], remove = [] } = changes;
   const named = [...replace.flatMap((pair) => [...new Set(pair)]), ...add, ...remove];
@@ -80,8 +85,9 @@ export function checkChanges(changes: HolderChanges, cluster: ClusterConfig): vo
 }
 
 /**
- * Returns the signing policy of a key after the changes. Every threshold stays the same, and an `and` still
- * needs all its members. Throws `USAGE` or `CONFIG` if the changes give no valid policy.
+ * Returns the signing policy of a key after the changes. Adding or removing a party does not change any
+ * threshold. An `and` group stays an `and` group, so it needs all its members after the change. Throws
+ * `USAGE` or `CONFIG` if the result is not a valid policy.
  */
 export function policyAfter(before: Policy, changes: HolderChanges, cluster: ClusterConfig): Policy {
   const { policy, replace = [], add = [], remove = [] } = changes;
@@ -110,7 +116,10 @@ export function policyAfter(before: Policy, changes: HolderChanges, cluster: Clu
   return parsePolicy(jsonOf(before)[0], partiesOf(cluster), true);
 }
 
-/** Returns the changes without the removals and replacements of parties that are not in `holders`. */
+/**
+ * Returns the changes that apply to a key with these `holders`. The removal or replacement of any other party
+ * is dropped.
+ */
 export const changesAmong = (changes: HolderChanges, holders: readonly PartyName[]): HolderChanges => ({
   policy: changes.policy,
   replace: changes.replace?.filter(([old]) => holders.includes(old)),
@@ -119,8 +128,9 @@ export const changesAmong = (changes: HolderChanges, holders: readonly PartyName
 });
 
 /**
- * Throws `USAGE` if the changes remove or replace a party that does not hold the key. A party that is only a
- * `possible` holder can be removed, but cannot be replaced, because it is not in the signing policy.
+ * Throws `USAGE` if the changes remove or replace a party that does not hold the key. `possible` lists the
+ * holders, and also the parties that may have got a share in an interrupted resharing. Such a party can be
+ * removed. It cannot be replaced, because it is not in the signing policy.
  */
 export function checkHeld(
   { replace = [], remove = [] }: HolderChanges,

@@ -1,7 +1,10 @@
 /**
- * The operation that imports an existing private key, and shares it among all parties of a signing policy
- * (docs/security/protocol.md §5). It needs daemons: only the initiator has the private key, and the other
- * parties learn the public key from the request.
+ * The operation that imports an existing private key, and splits it into shares for all parties of a signing
+ * policy (docs/security/protocol.md §5). The operation needs daemons, because the other parties must learn
+ * the public key from the initiator's request. Only the initiator has the private key.
+ *
+ * A sharing is confirmed once all parties have proved that they have stored their shares. Until then it is
+ * pending.
  */
 
 import { z } from 'zod';
@@ -54,8 +57,8 @@ const params = z.strictObject({
   privateKey: privateKeyField,
   curve: z.enum(CURVE_NAMES),
   /**
-   * Must be true for Ed25519, to confirm that `privateKey` is the big-endian scalar. Other tools use the seed
-   * as the private key.
+   * Must be true for Ed25519, to confirm that `privateKey` is the secret scalar in big-endian form. Other
+   * tools mean something else by an Ed25519 private key: the seed from which that scalar is computed.
    */
   isScalar: z.boolean().optional(),
   /** `name`, `policy`, `kinds` and `network` have the same meaning as for `keygen`. */
@@ -63,7 +66,10 @@ const params = z.strictObject({
   policy: z.unknown().optional(),
   kinds: kindsField.optional(),
   network: networkField,
-  /** The chain code, 32 bytes in hex, if keys have been derived from this key. Default: a new chain code. */
+  /**
+   * The BIP-32 chain code, 32 bytes in hex. Give it if child keys have already been derived from this key.
+   * Default: a new chain code.
+   */
   chainCode: z
     .string()
     .regex(/^[0-9a-f]{64}$/, 'does not have 64 hex digits')
@@ -150,8 +156,9 @@ export const importKey: CallableOperation<
       throw refused(`${importer} imports the key, and would get no share of it`);
     const stored = store.key(keyId);
     const held = stored && inForce(stored);
-    // Refuse a key that is already held, unless it may come from an interrupted import. Such an import is
-    // completed or repeated.
+    // Refuse a key that this party already holds, unless the stored key may come from an interrupted import.
+    // That is possible if the key is pending, or if it was imported with the same parameters. The operation
+    // then completes or repeats that import.
     if (
       held &&
       !isPending(held) &&
@@ -205,8 +212,8 @@ export const importKey: CallableOperation<
             isWanted: isAsked,
           })) ?? (await shareImportedKey(context, asked, attributes)),
       );
-      // In this step all parties report that they have seen all confirmations. The original key must not be
-      // destroyed before that.
+      // In `setUpKey`, all parties also report that they have seen the sharing confirmed. Report success only
+      // after that, because the user may then destroy the original private key.
       await setUpKey(context, sharing);
       emit({ event: 'key', party: keys.self, ...describeSharing(sharing), imported: true });
       return { sharing };
@@ -220,8 +227,9 @@ const TWINS: Readonly<Partial<Record<CurveName, CurveName>>> = {
 };
 
 /**
- * Throws `USAGE` if an Ed25519 key comes with a chain code. Also throws if this party already uses the
- * private key, or its negation, with the other signature scheme on secp256k1 (ECDSA or Schnorr).
+ * Throws `USAGE` if an Ed25519 key comes with a chain code. Also throws if the same private key would make
+ * both ECDSA signatures (`secp256k1`) and Schnorr signatures (`BIP-340`). That is the case if this party
+ * already holds the private key, or its negation, for the other of these two schemes.
  */
 function checkScheme({ curve: name, publicKey, chainCode }: ImportRequest, store: KeyHolder['store']): void {
   if (name === 'Ed25519' && chainCode !== null)
@@ -294,7 +302,7 @@ function explain(asked: ImportRequest): readonly DisplayField[] {
   ];
 }
 
-/** Runs the session in which the importer shares the private key among all parties. */
+/** Runs the protocol session in which the importer splits the private key into shares for all parties. */
 async function shareImportedKey(
   context: KeyContext & ImportInputs,
   asked: ImportRequest,
@@ -306,8 +314,8 @@ async function shareImportedKey(
   const { curve, publicKey, keyId } = keyOf(asked);
   const params = { curve, policy, importer, publicKey, chainCode, network };
   const stored = store.key(keyId);
-  // Never share a complete key again. Otherwise a peer that denies having its share could give the key
-  // another chain code or other attributes.
+  // Never import a key again once it is confirmed. Otherwise a peer could claim that it has no share, and so
+  // force a second import with another chain code or other attributes.
   if (stored !== undefined && !isPending(inForce(stored))) throw alreadyHeld(self, keyId);
   const epoch = Math.max(0, ...(stored?.sharings ?? []).map(({ sharing }) => sharing.epoch));
   const plan = {

@@ -1,6 +1,9 @@
 /**
  * The operation that generates a key among all parties of a signing policy, or completes a key whose
  * generation was interrupted (docs/security/protocol.md §5).
+ *
+ * A new key is confirmed once all parties have proved that they have stored their shares. Until then it is
+ * pending. To complete a pending key, the parties exchange these proofs again.
  */
 
 import { z } from 'zod';
@@ -167,8 +170,8 @@ export async function setUpKey(context: KeyContext, sharing: Sharing): Promise<v
 export interface CompletionCriteria {
   readonly operation: 'keygen' | 'import';
   /**
-   * The id of the key, if it is known in advance. That key is confirmed again even if this party has already
-   * seen it confirmed.
+   * The id of the key, if it is known in advance, as in an import. This party then takes part in confirming
+   * that key even if it has already seen the key confirmed.
    */
   readonly keyId?: Uint8Array;
   /** The key's Bitcoin test network. Omitted for mainnet. */
@@ -177,21 +180,26 @@ export interface CompletionCriteria {
 }
 
 /**
- * Confirms a key with these attributes that all parties have already stored. Returns undefined if there is no
- * such key.
+ * Looks for a pending key that has these attributes and that all parties have already stored. Confirms that
+ * key, and returns its sharing. Returns undefined if there is no such key.
  */
 export async function completePendingKey(
   { keys, session, name, gate }: KeyContext,
   attributes: KeyAttributes,
   { operation, keyId, network, ...wanted }: CompletionCriteria,
 ): Promise<Sharing | undefined> {
-  // Whatever a peer names, never confirm a sharing here that comes from a refresh or has other parties.
+  // Peers can propose any sharing for confirmation. Accept only a sharing that this kind of operation created
+  // with the same parameters. In particular, never confirm a sharing that comes from a refresh or has other
+  // parties.
   const isWanted = ({ sharing, origin }: SharingInfo) =>
     origin === operation &&
     sharing.history?.network === network &&
     wanted.isWanted(sharing) &&
     fits(session, sharing);
-  /** Returns the wanted sharings, of any key, that satisfy the predicate `is`. */
+  /**
+   * Searches the stored keys that have the requested attributes. Returns their sharings that satisfy both
+   * `is` and `isWanted`.
+   */
   const made = (is: (info: ListedSharing) => boolean): SharingInfo[] =>
     keys.store
       .list(keyId && [keyId])

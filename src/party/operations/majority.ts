@@ -1,4 +1,11 @@
-/** Helpers for operations that any majority of all parties can perform. */
+/**
+ * Helpers for the operations that any majority of the cluster's parties can perform: changing the approval
+ * policy, and lifting a freeze.
+ *
+ * Each participant first passes its gate, which is the last check before it commits to the request (see
+ * gate.ts). It then signs the request id. This signature is called its gate record. The gate records of all
+ * participants prove to any other party that the request was performed.
+ */
 
 import { z } from 'zod';
 import { gateRecordsSchema } from '../../approvals/gate-records.js';
@@ -49,9 +56,11 @@ const appliedRound = directRound({ step, name: 'applied', direct: z.literal(true
 export const BEFORE_GATE_RECORD = 'before this party signs its gate record';
 
 /**
- * Collects the gate records of all participants, and applies the request. The initiator passes its gate last.
- * If it accepts a rejection or cancellation before that, no party has a complete set of gate records with
- * which to prove the request.
+ * Collects the gate records of all participants, and applies the request.
+ *
+ * The initiator passes its gate last, so it can accept a rejection or a cancellation until then. In that case
+ * the initiator's gate record never exists. No party then has the complete set of gate records that would
+ * prove the request.
  */
 export async function commitByMajority(
   { session, name, gate, majority }: KeyContext & PolicyInputs,
@@ -88,8 +97,8 @@ export async function commitByMajority(
       }
     });
   } catch (error) {
-    // Once the request is applied here, a failure does not matter. Parties that were disconnected get the
-    // proof later from any party that has it.
+    // Once this party has applied the request, a failure of the session does not matter. A party that was
+    // disconnected gets the gate records later, from any party that has them.
     if (!isApplied) throw error;
   }
 }

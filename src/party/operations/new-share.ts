@@ -1,15 +1,17 @@
 /**
- * Backs up a new share. This happens before the party proves that it holds the share, and so before the
- * sharing can come into force.
+ * Backs up a new share. The backup is made before this party proves to its peers that it holds the share. The
+ * new sharing cannot become the current one without that proof.
  */
 import type { KeyShare } from '../../protocol/key-share.js';
 import { backUpStored, type WrittenBackup } from '../backups/stored-backup.js';
 import type { BackupInputs, KeyContext } from '../operation.js';
 
 /**
- * Creates the backup that the user requested, and the automatic backup. A failure of the requested backup
- * always aborts the operation. Without a requested backup, a failure of the automatic one aborts it only if
- * `isRequired` is set.
+ * Creates the backup that the user requested (`backupTarget`), and the automatic backup (`autoBackup`).
+ * Either can be absent.
+ *
+ * A failure of the requested backup is always thrown. A failure of the automatic backup is thrown only if no
+ * backup was requested and `isRequired` is set.
  */
 export async function backUpNewShare(
   { keys, session, emit, clock, autoBackup, backupTarget, beforeBackup }: KeyContext & BackupInputs,
@@ -20,8 +22,8 @@ export async function backUpNewShare(
   if (backupTarget === undefined)
     return await (isRequired ? autoBackup?.backUp(share, context) : autoBackup?.tryBackUp(share, context));
   const made = await backUpStored(share, backupTarget(share), context);
-  // Also keep the configured backup folder up to date. Emit no events for it, because the events describe the
-  // backup that the user requested.
+  // Also make the automatic backup. Emit no events for it, because the user should see only the events of the
+  // requested backup.
   await autoBackup?.tryBackUp(share, { ...context, emit() {} });
   return made;
 }

@@ -42,8 +42,8 @@ const request = z.strictObject({
   ...commonRequestFields,
   key: keyIdField,
   /**
-   * The epoch of the newest sharing at the initiator. The request is done as soon as all parties hold a newer
-   * one.
+   * The epoch of the initiator's newest sharing. The request is done as soon as all parties hold a sharing
+   * with a higher epoch.
    */
   epoch: z.int().min(0),
 });
@@ -57,7 +57,10 @@ const result = resultOf(
   {
     ...sharingFields,
     backup: madeBackupField.optional(),
-    /** The files of the recorded backups that the refresh has superseded. Clients do not get this field. */
+    /**
+     * The backup files of the old shares, which the refresh has superseded. API clients do not get this
+     * field.
+     */
     voided: z.array(z.string()).optional(),
   },
   ({ sharing, backup, voided }: RefreshOutcome) => ({
@@ -97,8 +100,8 @@ export const refresh: CallableOperation<
     const { sharing } = newestOf(stored);
     checkParties(cluster, sharing);
     const { parties, curve, policy } = sharing;
-    // Refuse if an interrupted resharing may have given shares to other parties. A refresh would erase the
-    // record of that attempt, and nobody would then make those parties erase their shares.
+    // Refuse if an interrupted resharing may have given shares to parties that are not holders. A refresh
+    // would erase the record of that resharing, and nobody would then make those parties erase their shares.
     const outsiders = outsidersOf(stored, parties).join(', ');
     if (outsiders !== '')
       throw refused(`${outsiders} may have a share from an interrupted resharing: run reshare first`);
@@ -131,7 +134,7 @@ async function refreshKey(
   emit(agreedEvent(keys.self, sharing));
 
   // An earlier attempt may have been interrupted after all parties had stored the new shares. In that case
-  // the agreement above has just confirmed those shares, and no new ones are needed.
+  // `keys.agree` above has just made those shares the current ones, and no further shares are needed.
   const isMade = sharing.epoch > before;
   if (isMade) await context.gate();
   const { refreshed, backup } = isMade ? { refreshed: sharing } : await renewShares(context, sharing);
@@ -143,8 +146,9 @@ async function refreshKey(
 }
 
 /**
- * The limit on shares from interrupted refreshes. Each interrupted attempt leaves a share that must be kept,
- * so a peer could otherwise fill the disk.
+ * The maximum number of shares from interrupted refreshes that a party keeps for one key. Each such share
+ * must be kept, because its sharing may still become the current one. Without a limit, a peer could fill the
+ * disk by interrupting refreshes.
  */
 export const MAX_INTERRUPTED_REFRESHES = 200;
 
@@ -165,7 +169,8 @@ async function renewShares(
   using old = keys.store.loadShare(keyId, shid);
   let backup: WrittenBackup | undefined;
   const store = async ({ share, setup }: SharingState): Promise<void> => {
-    // Back up the share before storing it, because any later use of the key may put a stored share in force.
+    // Back up the share before storing it. Once the share is stored, any later use of the key may make it the
+    // current share, even if this refresh fails.
     backup = await backUpNewShare(context, share, { isRequired: true });
     await context.gate();
     using stored = toStore(session, setup);
@@ -184,8 +189,9 @@ async function renewShares(
     rounds: refreshRounds(sharing, multiplication),
   };
   using state = await openSession(session, plan, (run) => {
-    // Check the backup folder before any party passes its gate, so that a missing folder causes a definite
-    // failure and not an unknown outcome.
+    // Check the backup folder at the start, before any party commits to the refresh with `context.gate()`. A
+    // missing folder then causes a definite failure. After that point, a failure would leave the outcome
+    // unknown.
     if (context.backupTarget === undefined) context.autoBackup?.checkFolder(keys.store, keyId);
     return refreshSession(run, old, multiplication, store);
   });

@@ -1,7 +1,15 @@
 /**
  * The operation that reshares a key: it moves the key to other parties, to another signing policy, or to a
- * new machine that replaces a lost one. The public key stays the same (docs/security/protocol.md §9). It
- * needs daemons, because parties that do not yet hold the key learn about it from the request.
+ * new machine that replaces a lost one. The public key stays the same (docs/security/protocol.md §9). The
+ * operation needs daemons, because parties that do not yet hold the key learn about it from the request.
+ *
+ * Terms in this file:
+ *
+ * - A sharing is confirmed once all its holders have proved that they have stored their shares. It is then in
+ *   force, and replaces the earlier sharings.
+ * - A party notes a new sharing by storing its public data, without a share (`successors`).
+ * - A party brings its share if it contributes its current share to the resharing.
+ * - A newcomer is a party that brings no share but gets a new one.
  */
 
 import { z } from 'zod';
@@ -64,8 +72,8 @@ const request = z.strictObject({
   /** The sharing in force. */
   sharing: recordField,
   /**
-   * The key attributes for the parties that bring no share and get one. The current holders keep their own.
-   * The schema excludes a pending deletion, so an initiator cannot use this field to make a party erase its
+   * The key attributes for the newcomers. The current holders keep their own attributes. The schema does not
+   * allow the state `pending-deletion`. Otherwise an initiator could use this field to make a party erase its
    * share.
    */
   terms: attributesSchema.extend({ state: stateField, deletedAt: z.null() }),
@@ -76,8 +84,8 @@ const request = z.strictObject({
   /** All participants. */
   parties: partiesField,
   /**
-   * The parties that bring no share and get one, in the order of the signing policy. Each comes with the
-   * SHA-256 of its certificate.
+   * The newcomers, in the order of the signing policy. `fingerprint` is the SHA-256 of the party's
+   * certificate.
    */
   newcomers: z.array(z.strictObject({ party: z.string(), fingerprint: z.string().regex(/^[0-9a-f]{64}$/) })),
 });
@@ -133,7 +141,7 @@ export const reshare: CallableOperation<
         hint: 'see why: ecdsa-mpc status',
       });
     // Allow a party to be removed even from a key that is pending deletion. Cancelling the deletion needs all
-    // parties, so the user must be able to remove one that blocks it.
+    // holders, so the user must be able to remove a holder that blocks the cancellation.
     const isRemoval = added.length === 0 && possible.some((name) => !leaves(policy).includes(name));
     const state = isRemoval && stored.terms.state === 'pending-deletion' ? 'disabled' : keptState(stored);
     // Also include the parties of earlier interrupted resharings, because they may have shares.
@@ -220,7 +228,7 @@ export const reshare: CallableOperation<
 };
 
 /**
- * Whether the attributes for new holders allow nothing that this holder's own attributes forbid. They need
+ * Whether the attributes for the newcomers allow no more than this holder's `own` attributes. The two need
  * not be equal, because holders can have different attributes after an interrupted change.
  */
 const isWithin = ({ name, kinds, state }: KeyAttributes, own: KeyAttributes): boolean =>
@@ -252,8 +260,8 @@ function explain(asked: ReshareRequest, stored: StoredKey | undefined): readonly
 }
 
 /**
- * Describes for approvers who holds a key before and after a resharing. `tried` lists the parties of
- * interrupted attempts.
+ * Describes for approvers who holds a key before and after a resharing. `tried` lists the parties that may
+ * have got a share in an earlier, interrupted resharing.
  */
 export function holderRows(
   before: Policy,
@@ -291,7 +299,8 @@ const fieldsOf = (rows: readonly (readonly [string, readonly string[]])[]): read
 
 /** Returns all sharings of a key that this party has stored or noted. */
 export const knownOf = ({ sharings, successors }: StoredKey): readonly KnownSharing[] => [
-  // Until a recovered key has a confirmation, treat its recovered sharings as confirmed.
+  // A sharing that was recovered from a backup counts as confirmed, as long as the key has no sharing that is
+  // really confirmed.
   ...sharings.map(({ sharing, confirmed, origin }) => ({
     sharing,
     confirmed: confirmed || (origin === 'backup' && !inForce({ sharings }).confirmed),
@@ -300,8 +309,8 @@ export const knownOf = ({ sharings, successors }: StoredKey): readonly KnownShar
 ];
 
 /**
- * The parties of all stored and noted sharings of a key. A confirmation can put any of these sharings in
- * force.
+ * Returns the parties of all stored and noted sharings of a key. Any of these sharings may still be confirmed
+ * and come into force.
  */
 export const possibleHolders = ({ sharings, successors }: ListedKey): readonly PartyName[] => [
   ...new Set(
@@ -323,8 +332,8 @@ export function outsidersOf(key: StoredKey | undefined, parties: readonly PartyN
 }
 
 /**
- * Returns the sharings of a key that this party reports to the other participants. If the party has left the
- * key, it reports the sharing that replaced its own.
+ * Returns the sharings of a key that this party reports to the other participants. If an earlier resharing
+ * removed this party from the key, the list includes the sharing that this resharing created.
  */
 export function sharingsToReport(
   store: Pick<Keystore, 'key' | 'lastConfirmed'>,
@@ -337,9 +346,14 @@ export function sharingsToReport(
 }
 
 /**
- * Returns this party's own record of the sharing `reported`, which a peer has reported, if the party may
- * erase its earlier shares for it without a further approval. That is the case if the party holds a share of
- * that sharing, or has approved and noted it as a resharing to other holders.
+ * A peer has reported the sharing `reported`. Returns this party's own copy of that sharing's public data, or
+ * undefined if the party may not act on the report.
+ *
+ * Acting on the report means erasing the earlier shares without a further approval. The party may do so in
+ * two cases:
+ *
+ * - It holds a share of the reported sharing.
+ * - It is not a holder in the reported sharing, but has approved that resharing and noted the sharing.
  */
 export const ownRecordOf = (
   { sharings, successors }: StoredKey,
@@ -382,8 +396,8 @@ async function reshareKey(context: KeyContext & BackupInputs, asked: ReshareRequ
       },
       store: async (share) => {
         const number = Math.min(attributes.number, highestNumber(clock.now()));
-        // A party that rejoins the key takes the attributes from the request, because it has missed all
-        // changes since it left.
+        // This party still has the key stored but brings no share, so it is rejoining the key. It takes the
+        // attributes from the request, because it has missed all changes since it left.
         if (stored !== undefined && held === undefined)
           keys.changeAttributes(keyId, { ...attributes, number });
         store.addSharing(share, 'reshare', undefined, { ...attributes, number });
@@ -411,7 +425,7 @@ async function reshareKey(context: KeyContext & BackupInputs, asked: ReshareRequ
 }
 
 /**
- * Creates the pairwise setup for the new sharing. If a peer leaves first, that is not an error, because the
+ * Creates the pairwise setup for the new sharing. It is not an error if a peer disconnects first, because the
  * next use of the key creates the setup.
  */
 async function makeSetup(context: KeyContext, sharing: Sharing): Promise<void> {

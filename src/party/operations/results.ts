@@ -1,13 +1,14 @@
 /**
- * Building blocks for the results of operations: the JSON fields that callers get for the outcome of a run.
+ * Building blocks for the results of operations. An operation returns an internal outcome. Its result is the
+ * JSON that the caller gets for that outcome.
  */
 import { z } from 'zod';
 import type { KeyOutcome, OperationOutcome, ResultFormat } from '../operation.js';
 import { describeSharing } from '../sharing-facts.js';
 
 /**
- * The fields of a result. Every field of the shape must be present. An optional one may be undefined, and is
- * then omitted from the JSON.
+ * The fields of a result. Every field of `Shape` must be present as a property. An optional field may have
+ * the value undefined, and is then omitted from the JSON.
  */
 type ResultFields<Shape extends z.ZodRawShape> = { [K in keyof Shape]: z.output<Shape[K]> };
 

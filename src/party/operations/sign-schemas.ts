@@ -9,7 +9,10 @@ import { resultHead, sharingFields } from './results.js';
 
 /** A message to sign, as it appears in an API call. */
 export const itemParams = z.strictObject({
-  /** The message type. The default is the key's type if it signs only one, and otherwise `bytes`. */
+  /**
+   * The message type. If the key allows only one message type, that type is the default. Otherwise the
+   * default is `bytes`.
+   */
   kind: kindField.optional(),
   message: base64Field,
   /** The path of a derived key, such as `0/5`. */
@@ -30,8 +33,9 @@ export const signedFields = {
   /** The parties that got the signatures. Undefined at a party outside the quorum. */
   receivers: z.array(z.string()).optional(),
   /**
-   * One signature for each digest. At a party that is not a receiver this is undefined and not empty, because
-   * released versions of the SDK refuse an empty list.
+   * One signature for each hash that was signed. A message can have several such hashes. At a party that is
+   * not in `receivers`, this field is undefined rather than an empty list, because released versions of the
+   * SDK refuse an empty list.
    */
   signatures: z.array(signatureField).optional(),
 };

@@ -1,6 +1,7 @@
 /**
  * The operation that signs messages with a stored key (docs/security/protocol.md §8). Every signer decodes
- * each message and computes its digest itself.
+ * each message itself, and computes the hash to sign. An item is one message with its message type and
+ * derivation path. The receivers are the signers that get the finished signatures.
  */
 
 import { z } from 'zod';
@@ -69,8 +70,9 @@ const request = z.strictObject({
   quorum: partiesField,
   receivers: partiesField,
   /**
-   * Set if any quorum may sign. Names the receiver, which every quorum must contain, or is `all`. `quorum`
-   * and `receivers` are then only a proposal.
+   * Set if the request lets any quorum sign. The value is either `all` or the name of the receiver. A named
+   * receiver must be in every quorum that is tried. If this field is set, `quorum` and `receivers` are only a
+   * proposal.
    */
   receiver: partyField.exactOptional(),
   items: z.array(itemField).min(1).max(MAX_ITEMS),
@@ -121,7 +123,8 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
       key: keyId,
       quorum: [...quorum],
       receivers: [...receivers],
-      // Leave the quorum open only in a daemon. A one-shot command has no initiator that could choose one.
+      // Setting `receiver` lets any quorum sign. Do that only in a daemon (`isUp` is set), and only if the
+      // caller named no quorum. Without daemons there is no initiator that could choose a quorum later.
       ...(isUp !== undefined && wanted === undefined && { receiver: receiver ?? store.party }),
       ...(predecessors && { predecessors }),
       items: items.map((item) => requestItemOf(item, kindOf(item, kinds, sharing.curve.name))),
@@ -207,8 +210,9 @@ export function kindOf(
 }
 
 /**
- * Converts an item of an API call to an item of a request. The calls of all endpoints pass through here, so
- * peers, approvers and logs only ever see a message as its plain bytes.
+ * Converts an item of an API call to an item of a request. A message in an input format such as hex is
+ * converted to raw bytes. Every API passes its calls through this function, so peers, approvers and logs only
+ * ever see the raw bytes.
  */
 const requestItemOf = (
   { message, path }: z.output<typeof itemParams>,

@@ -2,9 +2,13 @@
  * This folder holds the operations on keys, such as keygen.ts, sign.ts, refresh.ts and reshare.ts. This file
  * lists them, and party/operation.ts defines their common interface.
  *
- * A new operation needs a file here, a line in this table, and a row in config/operations.ts for settings and
- * approval rules. The compiler reports what is missing in any of the three. Clients cannot request an
- * operation until service/clients/permissions.ts lists it.
+ * A new operation needs three things, and the compiler reports what is missing in any of them:
+ *
+ * - a file next to this one,
+ * - a line in `TABLE` below,
+ * - a row in config/operations.ts, which tells the settings and the approval rules about the operation.
+ *
+ * Clients cannot request the operation until service/clients/permissions.ts also lists it.
  */
 
 import { z } from 'zod';

@@ -1,7 +1,10 @@
 /**
- * The operation that lifts an approver's freeze of a key (docs/operate/incidents.md). Approvers decide on it
- * under the rules for `approvals`, in every approval mode. Their approvals and the gate records later prove
- * the lifting to parties that did not take part or were disconnected.
+ * The operation that lifts an approver's freeze of a key (docs/operate/incidents.md). Approvers always decide
+ * on it, whatever the party's approval mode is. The rules are the same as for a change of the approval policy
+ * (the operation `approvals`).
+ *
+ * Each participant signs a gate record, which says that it has committed to the request (see majority.ts).
+ * The approvals and the gate records later prove to absent parties that the freeze was lifted.
  */
 
 import { z } from 'zod';
@@ -88,8 +91,8 @@ export const unfreeze: CallableOperation<
 
   participants({ parties }, party) {
     checkMajority(parties, party);
-    // This operation uses no share, and some participants may have none, so any curve and signing policy will
-    // do.
+    // Every protocol session needs a curve and a signing policy. This operation uses no share, and some
+    // participants may not hold the key, so it uses fixed values.
     return { parties, curve: curveByName('P-256'), policy: allOf(parties), hasSetup: false };
   },
 
@@ -132,8 +135,8 @@ export const unfreeze: CallableOperation<
 };
 
 /**
- * Returns the key's freeze whose id begins with `digits`. Unless exactly one id matches, throws `USAGE` with
- * a list of the freezes.
+ * Returns the active freeze by an approver whose id begins with `digits`. Throws `USAGE` if no id matches, or
+ * if several different ids match.
  */
 function chooseFreeze(store: Keystore, stored: StoredKey, digits = ''): FreezeName {
   const name = nameOf(stored);
@@ -145,8 +148,8 @@ function chooseFreeze(store: Keystore, stored: StoredKey, digits = ''): FreezeNa
       hint: 'see who has frozen the key, and ask at a party where the freeze is active: ecdsa-mpc keys',
     });
   const [first, ...more] = all.filter(({ id }) => id.startsWith(digits.toLowerCase()));
-  // Freezes by two approvers have the same id only if one approver copied it from the other. Such freezes are
-  // lifted one at a time.
+  // Two freezes have the same id only if one approver copied the id from another approver's freeze. No `--id`
+  // could tell them apart, so return the first. Such freezes are lifted one at a time.
   if (first !== undefined && more.every(({ id }) => id === first.id)) return first;
   const what =
     first === undefined ? 'no freeze with that id is active' : 'several freezes by approvers are active';

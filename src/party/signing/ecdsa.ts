@@ -1,6 +1,6 @@
 /**
- * Signs with ECDSA, using presignatures that are either ready or created on demand (docs/security/protocol.md
- * §8).
+ * Signs with ECDSA (docs/security/protocol.md §8). The presignatures were either created in advance, or are
+ * created as part of the signing.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { invariant, MpcError } from '../../core/errors.js';
@@ -71,8 +71,8 @@ async function signAtOnce(context: KeyContext & SignInputs, asked: SigningParame
 }
 
 /**
- * Signs with existing presignatures. This takes one session, and reads no secret from the key store. Throws
- * `USAGE` if their sharing has been erased.
+ * Signs with existing presignatures. This needs only one protocol session, and reads no secret from the key
+ * store. Throws `USAGE` if the presignatures belong to a sharing that has since been erased.
  */
 async function signPrepared(
   context: KeyContext & SignInputs,
@@ -90,8 +90,8 @@ async function signPrepared(
 }
 
 /**
- * Signs with `presignatures`, one for each digest. They are consumed whether or not the session succeeds.
- * Receivers get the signatures, in the order of the messages.
+ * Signs with `presignatures`, one for each hash to sign. The presignatures are consumed whether or not the
+ * session succeeds. The parties in `asked.receivers` get the signatures, in the order of the messages.
  */
 export async function signWith(
   {
@@ -119,8 +119,8 @@ export async function signWith(
       digest,
       ...keyAt(sharing, path),
     }));
-    // Reserve the presignatures before the session's hello message names them, so that no other request can
-    // use them.
+    // The first message of the session tells the peers which presignatures are used. Reserve the
+    // presignatures before that, so that no other request can use them.
     using reserved = reserveItems(items);
     const facts = {
       keyId,

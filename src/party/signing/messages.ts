@@ -22,15 +22,18 @@ export interface RequestItem {
 }
 
 /**
- * The maximum number of inner calls in one request. This bounds the work, because every rule is evaluated for
- * every call.
+ * The maximum number of inner calls in one request. An inner call is a contract call that is wrapped in
+ * another one, as in an Ethereum multicall. The limit bounds the work, because every approval rule is
+ * evaluated for every call.
  */
 const MAX_CALLS = 1000;
 
 /**
- * Decodes all messages for the key of `sharing`. Throws `CONTENT` if a message cannot be decoded completely,
- * or if anyone could sign its digest without the key. Throws `USAGE` if a derived key does not exist, or if
- * the messages have too many inner calls or need too many signatures.
+ * Decodes all messages for the key of `sharing`.
+ *
+ * Throws `CONTENT` if a message cannot be decoded completely. Also throws `CONTENT` if a hash to sign is 0,
+ * because anyone can sign that hash without the key. Throws `USAGE` if a derived key does not exist, if the
+ * messages have too many inner calls, or if they need too many signatures.
  */
 export async function decodeItems(
   items: readonly RequestItem[],
@@ -40,8 +43,8 @@ export async function decodeItems(
   const decodings: DecodedItem[] = [];
   let calls = 0;
   for (const item of items) {
-    // Some messages take a second to decode, so yield to the event loop between them, to let other requests
-    // proceed.
+    // Some messages take a second to decode. Yield to the event loop between messages, so that other requests
+    // can proceed.
     if (decodings.length > 0) await new Promise((resolve) => setImmediate(resolve));
     decodings.push(await decodeItem(item, sharing, cluster).catch((error) => countRefusal(error, item.kind)));
     calls += decodings.at(-1)!.calls?.length ?? 0;
@@ -85,6 +88,8 @@ export async function decodeItem(
     name: 'signed by',
     value: `derived key ${path.join('/')}, ${toHex(curve.name === 'Ed25519' ? derived.toUncompressed() : derived.toBytes())}`,
   };
+  // A mark locates an amount or address inside a field, and refers to that field by index. Shift these
+  // indexes, because `signedBy` becomes the first field.
   const marks = decoded.marks?.map((mark) =>
     mark.field === undefined ? mark : { ...mark, field: mark.field + 1 },
   );

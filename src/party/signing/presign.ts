@@ -1,6 +1,6 @@
 /**
- * Creates presignatures (docs/security/protocol.md §8), either for an immediate signature or for a daemon's
- * pool.
+ * Creates presignatures (docs/security/protocol.md §8). They are either used at once, or kept by a daemon for
+ * later requests.
  */
 
 import { reduceQuorum } from '../../crypto/access/policy.js';
@@ -17,8 +17,8 @@ import { listOf, openSession, type SessionContext } from '../session.js';
 import { isPending, newestOf } from '../sharings.js';
 
 /**
- * Returns the participants of a signing or presigning. Throws `DISAGREEMENT` or `CONFIG` unless `quorum` is a
- * minimal quorum of the key's signing policy, and the key is usable at this party.
+ * Returns the participants for signing or for creating presignatures. Throws `DISAGREEMENT` or `CONFIG` if
+ * the key is not usable at this party, or if `quorum` is not a minimal quorum of the key's signing policy.
  */
 export function signersOf(
   { keyId, quorum }: PresignatureTarget,

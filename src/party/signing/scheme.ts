@@ -40,9 +40,15 @@ export interface SignatureScheme {
    * known.
    */
   readonly hasPresignatures: boolean;
-  /** Signs with new partial signatures. Receivers get the signatures, in the order of the messages. */
+  /**
+   * Signs the messages, and creates new partial signatures to do so. The parties in `asked.receivers` get the
+   * signatures, in the order of the messages.
+   */
   sign(context: KeyContext & SignInputs, asked: SigningParameters): Promise<SignOutcome>;
-  /** Returns the session that resends the `stored` partial signatures of these messages. */
+  /**
+   * Returns the protocol session that finishes an interrupted signing. That session sends the `stored`
+   * partial signatures of these messages again.
+   */
   resendSession(sharing: Sharing, messages: readonly DecodedItem[], stored: StoredSigning): ResendSession;
 }
 
@@ -72,8 +78,8 @@ export const signingDescriptor = ({
 });
 
 /**
- * Returns the parameters on which the participants must agree before the digests are computed. These include
- * a hash of the messages.
+ * Returns the parameters on which the participants must agree when they choose a sharing for a signing. At
+ * that point the messages may not be decoded yet, so the parameters include a hash of the raw messages.
  */
 export const descriptorOf = (asked: SigningParameters): Descriptor => ({
   ...signingDescriptor(asked),

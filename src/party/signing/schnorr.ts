@@ -75,10 +75,13 @@ export const schnorr: SignatureScheme = {
 };
 
 /**
- * Returns the sharings to offer in the session's hello message, newest first. Only a signing with exclusive
- * use of the key first runs the session that agrees on a sharing (docs/security/protocol.md §9, Settling). A
- * concurrent signing would gain nothing from that session: it must not confirm a sharing, and FROST needs no
- * pairwise setup.
+ * Returns the sharings that this party offers to sign with, newest first. The signing session then uses the
+ * newest sharing that all signers offer.
+ *
+ * If this signing has exclusive use of the key, the signers first agree on one sharing in an extra session
+ * (docs/security/protocol.md §9, Settling). That session can also complete an interrupted refresh, and create
+ * a pairwise setup. If other operations may be using the key (`shared`), the extra session is skipped,
+ * because it would gain nothing. Completing a refresh is not allowed then, and FROST needs no pairwise setup.
  */
 async function sharingsOffered(context: KeyContext, asked: SigningParameters): Promise<readonly Sharing[]> {
   const { keys, shared } = context;
@@ -92,8 +95,8 @@ function itemsOf(sharing: Sharing, messages: readonly DecodedItem[]): SchnorrIte
   const { signsWhole } = suiteOf(sharing.curve);
   return messages.flatMap(({ message, digests }) =>
     digests.map(({ digest, path, part = message }) => {
-      // Signers and logs identify the message by its digest, so check that the digest matches the bytes that
-      // are signed.
+      // Ed25519 signs the message itself and not its digest (`signsWhole`). But the signers and the logs
+      // identify the message by its digest, so check that the digest matches the bytes that are signed.
       invariant(
         !signsWhole || equalBytes(digest, messageDigest(part)),
         'a digest is not that of its message',

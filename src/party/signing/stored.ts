@@ -1,6 +1,7 @@
 /**
- * The session that finishes a signing with stored partial signatures (docs/security/protocol.md §8, Stored
- * partial signatures).
+ * Finishes a signing that was interrupted, for example by a restart. For a durable request, each signer
+ * stores its partial signatures before it sends them. The protocol session in this file sends them again
+ * (docs/security/protocol.md §8, Stored partial signatures).
  */
 import { toHex } from '../../core/bytes.js';
 import type { KeyContext, SignInputs, StoredSigning } from '../operation.js';
