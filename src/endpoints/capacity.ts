@@ -1,6 +1,6 @@
 /**
- * Measures, for the metrics, each limited resource that stops a daemon's work when it is full.
- * `docs/operate/monitoring.md` lists the resources.
+ * Measures how full the daemon's limited resources are, for the metrics. If one of these resources is full,
+ * it stops some of the daemon's work. `docs/operate/monitoring.md` lists the resources.
  */
 import { totalmem } from 'node:os';
 import { APPROVALS_FILE, MAX_POLICY_BYTES, MAX_RULES } from '../approvals/policy.js';
@@ -39,6 +39,7 @@ export async function capacityOf({
     ...daemon.initiator.usage(),
     clients: { used: clients.all.length, limit: MAX_CLIENTS },
     client_keys: largest(
+      // `made` lists the keys that a client has created, and `begun` those that it has not finished creating.
       clients.all.map(({ made, begun }) => made.length + begun.length),
       MAX_CREATED_KEYS,
     ),

@@ -36,7 +36,7 @@ export interface EndpointContext {
   readonly logger: TransportLogger;
   /** Reads the party's certificate and key. */
   readonly identity: () => TlsIdentity;
-  /** The sessions of the console. */
+  /** The sessions of the approvers who are signed in to the console. */
   readonly sessions: ConsoleSessions;
   /** Undefined unless the settings have a `monitor` field. */
   readonly metrics: Metrics | undefined;
@@ -48,11 +48,13 @@ export interface Endpoint {
   /** Switches to the party's new certificate. */
   renew?(): void;
   /**
-   * Reads the endpoint's own files again, and returns a function that applies them. That function cannot
-   * fail. Throws `FILE` if a file cannot be used.
+   * Reads the endpoint's own files again, such as a token or a certificate. Throws `FILE` if a file cannot be
+   * used. Otherwise returns a function that puts the new content into use. That function cannot fail.
    */
   reread?(): () => void;
-  /** Returns the expiry times of the endpoint's own certificates that are in use. */
+  /**
+   * Returns the expiry times of the certificates that this endpoint uses, apart from the party's certificate.
+   */
   expiries?(): Expiries;
   close(): Promise<void>;
 }
@@ -206,9 +208,9 @@ const tokenOf = ({ token }: MonitorAddress): TokenHash | undefined =>
   token === undefined ? undefined : readToken(token);
 
 /**
- * Builds the `/healthz` response. A daemon is healthy if it can serve requests. Disconnected peers are listed
- * but do not make it unhealthy, because the peers that are needed depend on the signing policy and the
- * request.
+ * Builds the `/healthz` response. A daemon is healthy if it can serve requests. The response lists
+ * disconnected peers in `missing`, but they do not make the daemon unhealthy. Whether a peer is needed
+ * depends on the signing policy and on the request.
  */
 function health(
   { party, version, links, certificateExpires }: Status,

@@ -1,6 +1,6 @@
 /**
- * Collects, for the metrics, the expiry times of all certificates other than the parties' own. Times are in
- * milliseconds since 1970.
+ * Collects the expiry times of certificates for the metrics. The certificates with which the parties identify
+ * themselves are not included. Times are in milliseconds since 1970.
  */
 import { X509Certificate } from 'node:crypto';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
@@ -18,8 +18,8 @@ export type Expiries = Record<string, number>;
 
 const RESPONSES = 'http.client.response.finish';
 /**
- * A server's certificate is ignored after this long without a response from the server, because it may have
- * been renewed since.
+ * If a server has not responded for this long, the recorded expiry time of its certificate is ignored. The
+ * server may have renewed the certificate in the meantime.
  */
 const SEEN_MILLIS = 86_400_000;
 
@@ -54,8 +54,8 @@ export function offeredExpiries({ sshAgent, pkcs11 }: Pick<Settings, 'sshAgent' 
 }
 
 /**
- * Records when the certificate chains expire that HTTPS servers, such as webhook receivers and Ethereum
- * nodes, present to this process.
+ * Watches the HTTPS requests that this process makes, for example to webhook receivers and Ethereum nodes.
+ * For each server, it records when the server's certificate chain expires.
  */
 export class ServerCertificates implements Disposable {
   readonly #hosts = new Map<unknown, { readonly end: number; readonly seenAt: number }>();
@@ -70,20 +70,20 @@ export class ServerCertificates implements Disposable {
     const [socket, host] = [request.socket, request.getHeader('host')];
     if (!(socket instanceof TLSSocket)) return;
     const chain = new Set<{ readonly valid_to: string }>();
-    // Walk up the chain. It is empty for a resumed TLS session. A root certificate is its own issuer, so stop
-    // at the first repeated certificate.
+    // Walk up the certificate chain, once per socket. The chain is empty for a resumed TLS session. A root
+    // certificate is its own issuer, so stop at the first repeated certificate.
     let next = this.#sockets.has(socket) ? undefined : socket.getPeerCertificate(true);
     for (; next?.valid_to && !chain.has(next); next = next.issuerCertificate) chain.add(next);
     this.#sockets.add(socket);
-    // Ignore expired certificates. The connection succeeded, so it cannot depend on them.
+    // Ignore certificates that have already expired. The connection succeeded, so TLS did not need them.
     const ends = [...chain].map(({ valid_to }) => Date.parse(valid_to)).filter((end) => end > Date.now());
     const end = ends.length > 0 ? Math.min(...ends) : this.#hosts.get(host)?.end;
     if (end !== undefined) this.#hosts.set(host, { end, seenAt: performance.now() });
   };
 
   /**
-   * Returns the expiry times by metric label. The labels contain no host names, because a node's URL may be
-   * secret.
+   * Returns the expiry times by metric label. The labels contain no host names, because the URL of an
+   * Ethereum node may be secret.
    */
   expiries({ api }: Pick<Settings, 'api'>, clients: readonly Client[], chat?: ChatWebhook): Expiries {
     const endAt = (url: string): number => {

@@ -131,8 +131,8 @@ export class Metrics implements Disposable {
           if (Number.isFinite(end) && !name.startsWith('ssh:')) set(end / 1000, { name });
       },
     );
-    // SSH certificates have a separate metric. They are often valid for only hours, so they need their own
-    // alert.
+    // SSH certificates have a separate metric. They are often valid for only hours, so they need a different
+    // alert from X.509 certificates.
     gauge(
       'ssh_certificate_expiry_timestamp_seconds',
       'When a certificate of the ssh-agent expires',
@@ -244,6 +244,7 @@ export class Metrics implements Disposable {
   /** Updates the counter that corresponds to `event`, if there is one. */
   count(event: PartyEvent): void {
     if (event.event === 'request') this.#requests.inc({ operation: event.operation, asker: event.from });
+    // A `decision` event without `peer` is this party's own decision.
     else if (event.event === 'decision' && event.peer === undefined)
       this.#decisions.inc({ decision: event.decision });
     else if (event.event === 'request-ended')
@@ -274,8 +275,8 @@ export class Metrics implements Disposable {
 }
 
 /**
- * The input of the gauges: the daemon's status, plus data that the status omits, such as the full list of
- * possibly thousands of keys.
+ * The input of the gauges: the daemon's status, plus data that the status omits. An example is the full list
+ * of keys, which can have thousands of entries.
  */
 export interface MetricsSnapshot extends Status {
   readonly allKeys: readonly (KeyState & { readonly ageSeconds: number })[];

@@ -9,13 +9,14 @@ import { MpcError } from '../core/errors.js';
 export const MAX_UNREACHABLE_MILLIS = 5 * 60_000;
 
 /**
- * The pauses after the first, second and later consecutive failures. The last value applies to all further
- * failures.
+ * The pauses after the first failure in a row, after the second, and so on. The last value applies to all
+ * further failures.
  */
 const PAUSES_MILLIS = [250, 500, 1000, 2000];
 /**
- * The minimum time between two polls. It prevents a busy loop while the daemon is stopping, because the
- * daemon then responds immediately that the request is still open.
+ * The minimum time between two polls. A daemon that is stopping does not hold a poll open, but responds
+ * immediately that the request is still open. Without this minimum, the client would then poll in a busy
+ * loop.
  */
 const MIN_POLL_INTERVAL_MILLIS = 100;
 
@@ -27,14 +28,17 @@ export interface PollOptions {
   readonly isLost: (error: MpcError) => boolean;
   /** The hint for the error that is thrown if the daemon stays unreachable. */
   readonly hint: string;
-  /** Called at the first failure of each series of consecutive failures. */
+  /**
+   * Called when the daemon becomes unreachable: at the first failure, and not again until a poll has
+   * succeeded.
+   */
   readonly away?: (() => void) | undefined;
 }
 
 /**
- * Calls `ask` repeatedly until it returns the final result of the request `id`. Errors that `isLost` accepts
- * are retried, and other errors of `ask` are rethrown. Throws `UNREACHABLE` if the daemon is unreachable for
- * too long, and the abort reason if the signal is aborted.
+ * Calls `ask` repeatedly until it returns the final result of the request `id`. If `ask` throws an error for
+ * which `isLost` is true, polling continues. Any other error is rethrown. Throws `UNREACHABLE` if the daemon
+ * is unreachable for too long, and the abort reason if the signal is aborted.
  */
 export async function pollUntilEnded<T>(
   id: string,

@@ -46,27 +46,30 @@ import { startWebhooks } from './webhooks/start-webhooks.js';
 import type { Webhooks } from './webhooks/webhooks.js';
 
 /**
- * The extra time that a daemon may take to shut down, beyond the time that its settings allow for running
- * operations.
+ * At shutdown, running operations get the time in the setting `stopTimeout` to finish. This constant is the
+ * extra time that the daemon may then take to close everything.
  */
 const CLOSING_MILLIS = 5_000;
 
-/** How long operations may take to end once they have been aborted, milliseconds. */
+/** How long operations may take to end once they have been aborted. */
 const ABORTED_MILLIS = 2_000;
 
-/** The files that a daemon can read again while it runs. */
+/** The content of the configuration files, which a daemon can read again while it runs. */
 export interface ServeFiles {
   readonly cluster: ClusterConfig;
   readonly settings: Settings;
 }
 
 export interface ServeOptions extends Omit<PartyOptions, 'connectTimeoutMillis'>, ServeFiles {
-  /** The party's open store. The caller closes it. */
+  /** The party's key store, already open. The caller closes it. */
   readonly store: Keystore;
   readonly version: string;
   /** Reads the cluster configuration and the settings again. */
   readonly read: () => ServeFiles;
-  /** Called when the daemon is ready, with its reload and stop controls. */
+  /**
+   * Called when the daemon is ready. The argument lets the process reload the daemon, and says how long a
+   * shutdown may take.
+   */
   readonly becomeService: (service: ServiceControl) => void;
 }
 
@@ -113,8 +116,8 @@ export async function serve(options: ServeOptions): Promise<void> {
   });
   for (const ended of recordsForInterruptedRequests(self, audit.unfinished())) audit.append(ended);
   audit.sync();
-  // This controller aborts all remaining work. That happens when a graceful stop takes too long, or when a
-  // record cannot be written.
+  // This controller aborts all remaining work. That happens when a graceful stop takes too long, or when the
+  // daemon cannot write a record to disk, such as an audit record.
   const end = new AbortController();
   await withParty({ ...options, connectTimeoutMillis: 0, signal: end.signal }, async (party) => {
     const server = new DaemonServer(options, { audit, journal, party, end, clock }, metrics?.Metrics);
@@ -223,8 +226,8 @@ class DaemonServer implements ServiceControl {
   }
 
   /**
-   * Queues a reload. Reloads run one at a time, so that the newest files win. A failure is reported as an
-   * event, so callers may ignore the returned promise.
+   * Queues a reload. Reloads run one at a time, so that a slow reload cannot overwrite a later one with older
+   * files. A failure is also reported as an event, so callers may ignore the returned promise.
    */
   #reloadInTurn(): Promise<void> {
     const done = this.#reloaded.then(() => this.#reload());
@@ -243,8 +246,8 @@ class DaemonServer implements ServiceControl {
     const { daemon, context, renewal } = this.#host;
     this.#schedule?.[Symbol.dispose]();
     await daemon.settled(AbortSignal.timeout(ABORTED_MILLIS)).catch(() => {});
-    // Wait for the disk before closing the endpoints, because the last responses are sent only after their
-    // records are durable.
+    // Wait for pending disk writes before closing the endpoints. The daemon sends a response only after the
+    // request's records are on disk, so closing earlier would cut off the last responses.
     await context.synced().catch(() => {});
     await setImmediate();
     renewal[Symbol.dispose]();
@@ -268,8 +271,8 @@ class DaemonServer implements ServiceControl {
       approvals: waiting,
       clients: this.#clients,
       status: async () => {
-        // Check for a new certificate first. An operator who has just installed one runs `status` to see
-        // whether it is in use.
+        // First check whether the party has a new TLS certificate. An operator who has just installed one
+        // runs `status` to see whether it is in use.
         await renewal.check();
         return this.#status();
       },

@@ -1,7 +1,8 @@
 /**
- * An ssh-agent (draft-ietf-sshm-ssh-agent) for the keys with the message type `ssh` or `ssh-certificate`.
- * `ssh`, `git` and `ssh-keygen` find it through `SSH_AUTH_SOCK`. Each signature is an ordinary signing
- * request. Anyone who can open the socket can request signatures, but cannot change anything.
+ * An ssh-agent (draft-ietf-sshm-ssh-agent). It offers the keys that may sign the message type `ssh` or
+ * `ssh-certificate`. `ssh`, `git` and `ssh-keygen` find the agent through `SSH_AUTH_SOCK`. Each signature is
+ * an ordinary signing request. Anyone who can open the socket can request signatures, but cannot change
+ * anything.
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
@@ -45,13 +46,16 @@ const QUERY = 'query';
  */
 const KNOWN_FLAGS = 0b110n;
 
-/** The maximum size of a message, the same as in OpenSSH. */
+/** The maximum size of a message in the agent protocol, the same as in OpenSSH. */
 const MAX_BYTES = 256 * 1024;
-/** The maximum total size of the data that waits to be signed. A login takes a few hundred bytes. */
+/**
+ * The maximum total size of the data that waits to be signed. For comparison, the data of an SSH login is a
+ * few hundred bytes.
+ */
 const MAX_SIGNING_BYTES = 16 * 1024 * 1024;
 /**
- * The maximum number of keys that are listed. A key takes up to 152 bytes, and clients accept responses of at
- * most {@link MAX_BYTES}.
+ * The maximum number of keys that the agent lists. A key takes up to 152 bytes, and clients accept responses
+ * of at most {@link MAX_BYTES}.
  */
 const MAX_IDENTITIES = 1024;
 
@@ -83,8 +87,8 @@ export class SshAgent {
   }
 
   /**
-   * Listens on the socket. Throws `FILE` if another process is listening there, or if other users outside the
-   * configured group could access the socket.
+   * Listens on the socket. Throws `FILE` if another process is listening there. Also throws it if other users
+   * could access the socket, apart from the members of the configured group.
    */
   static async listen(
     settings: SshAgentSettings,
@@ -186,8 +190,8 @@ export class SshAgent {
   }
 
   /**
-   * Returns a failure response and logs the reason. Clients cannot show the reason, so the log is the only
-   * place for it.
+   * Returns a failure response and logs the reason. The protocol's failure response cannot carry a reason, so
+   * the log is the only place for it.
    */
   #refuse(reason: string): Uint8Array {
     this.#notice(`ssh-agent: ${reason}`);
@@ -199,8 +203,8 @@ export class SshAgent {
   }
 
   /**
-   * Returns the keys to offer. Keys that only sign certificates come last, because some clients try the keys
-   * in order and give up at the first refusal.
+   * Returns the keys to offer. Keys that may only sign certificates come last, because they cannot sign a
+   * login. Some clients try the keys in order and give up at the first refusal.
    */
   #keys(): readonly StoredKey[] {
     const rank = ({ terms: attributes }: ListedKey): number => Number(!attributes.kinds.includes('ssh'));
@@ -212,7 +216,10 @@ export class SshAgent {
       .map(({ keyId }) => this.#store.key(keyId)!);
   }
 
-  /** Returns the stored key for a public key or certificate blob, if that key can sign for SSH. */
+  /**
+   * Returns the stored key for `identity`, if that key can sign for SSH. `identity` is a public key or a
+   * certificate in SSH's binary encoding (a blob).
+   */
   #keyOf(identity: Uint8Array): StoredKey | undefined {
     const blob = issuedCertificate(identity)?.holder.blob ?? identity;
     // The curve point is at the end of the blob.
@@ -239,8 +246,8 @@ export class SshAgent {
 const ED25519_BLOB_BYTES = 51;
 
 /**
- * Whether the agent offers a key. The curve needs no check, because only P-256 and Ed25519 keys can have
- * these message types.
+ * Whether the agent offers a key. The curve needs no check, because only P-256 and Ed25519 keys can have the
+ * message type `ssh` or `ssh-certificate`.
  */
 const signsSsh = ({ terms: attributes }: ListedKey): boolean =>
   attributes.state === 'enabled' &&
@@ -252,8 +259,8 @@ const identityOf = (blob: Uint8Array, key: StoredKey): Uint8Array =>
   concatBytes(string(blob), string(nameOf(key)));
 
 /**
- * Whether `end`, the bytes after the data of a sign request, contains only known flags. A request that omits
- * the flags field counts as having no flags.
+ * Whether a sign request has only known flags. `end` is the rest of the request after the data to sign. A
+ * request that omits the flags field counts as having no flags.
  */
 const areKnownFlags = (end: Uint8Array): boolean =>
   end.length === 0 || (end.length === 4 && (bytesToBigint(end) & ~KNOWN_FLAGS) === 0n);

@@ -1,9 +1,12 @@
 /**
- * Executes the commands that arrive on the control socket, and adds the single-message fields of
- * `party/one-message.ts`.
+ * Executes the commands that arrive on the control socket, the Unix socket through which the operator
+ * controls the daemon.
  *
- * API clients do not use this module. Their permissions are checked against `items`, and the request lists
- * that they get do not contain whole messages.
+ * A signing request has a list of messages, `items`. Some callers expect a single message instead. For them,
+ * this module accepts and adds fields such as `message` (see `party/one-message.ts`).
+ *
+ * Calls from API clients do not pass through this module, for two reasons. The permission checks for clients
+ * read only `items`. And when a client lists requests, it does not get the whole messages.
  */
 
 import { quoted } from '../../core/untrusted.js';
@@ -58,8 +61,8 @@ async function operate<N extends OperationName>(
   const asked = await service.ask(name, params, { ...user, authorise: (whole) => whole });
   const { id } = asked;
   if (params.detach === true) return await service.detached(id);
-  // A retry with the same idempotency key gets no other event that contains the request id, so send the id
-  // here.
+  // Send the request id in a `lasting` event, which names a durable request. If this call is a retry with the
+  // same idempotency key, no other event tells the caller the id.
   if (params.idempotencyKey !== undefined) user.emit({ event: 'lasting', party: service.context.self, id });
   return await asked.outcome;
 }
@@ -67,8 +70,8 @@ async function operate<N extends OperationName>(
 async function run(service: Service, name: CommandName, params: CallParams, user: User): Promise<object> {
   if (name === 'reject') return { ...(await service.run(name, params, user)), id: params.id };
   if (name !== 'requests' && name !== 'request') return await service.run(name, params, user);
-  // Collect the open requests first. The command waits for the disk before it returns, and a request in its
-  // result may end during that wait.
+  // Collect the open requests before running the command. The command builds its result and then waits for
+  // the disk. A request in that result may end during the wait, and could not be looked up afterwards.
   const open = openRequests(service, params.id);
   if (name === 'requests') {
     const result = await service.run(name, params, user);
@@ -107,9 +110,9 @@ function openRequests({ daemon, context }: Service, id: unknown): ReadonlyMap<st
 }
 
 /**
- * Adds the messages to the descriptions of signing requests. The total size is limited to that of the largest
- * possible request, so that peers cannot make the list arbitrarily large. A request whose messages do not fit
- * is marked `shortened`.
+ * Adds the messages to the descriptions of signing requests. All added messages together are limited to
+ * `MAX_REQUEST_BYTES`. Otherwise peers could make the list arbitrarily large by sending many requests. If a
+ * request's messages do not fit, its description gets `shortened: true` instead.
  */
 function withMessages(
   open: ReadonlyMap<string, ReceivedRequest>,

@@ -1,6 +1,6 @@
 /**
- * The client side of the control socket, for processes that run as the daemon's user. `server.ts` describes
- * the protocol.
+ * The client side of the control socket, the Unix socket on which a daemon accepts commands. The client must
+ * run as the same system user as the daemon. `server.ts` describes the protocol.
  */
 import { connect, type Socket } from 'node:net';
 import { z } from 'zod';
@@ -54,8 +54,8 @@ export async function runCommand<N extends CommandName>(
 }
 
 /**
- * Sends a request and returns the last event that matches the schema `result`. Throws the same errors as
- * {@link runCommand}.
+ * Sends `request` to the daemon, which responds with a series of events. Returns the last event that matches
+ * the schema `result`. Throws the same errors as {@link runCommand}.
  */
 export async function ask<T>(
   { socket: path, emit = () => {}, signal }: ControlClientOptions,

@@ -26,8 +26,9 @@ export function waitForEnd(options: WaitForEndOptions, id: string): Promise<Requ
     const found = await runCommand(options, 'request-state', { id, wait: WAIT_MILLIS });
     return found.ended === undefined ? undefined : found;
   };
-  // If the request has failed, its error is part of the command's result and is not thrown. So a thrown
-  // `UNREACHABLE` always means that the daemon cannot be reached.
+  // `isLost` selects the errors after which polling continues. `UNREACHABLE` here always means that the
+  // daemon cannot be reached. It cannot be the request's own error, because `request-state` returns that
+  // error in its result and does not throw it.
   return pollUntilEnded(id, ask, {
     signal,
     hint,

@@ -1,7 +1,10 @@
 /**
- * Finds the control socket of a running daemon from its state folder alone. The settings cannot be used for
- * this, because they may have been edited or removed since the daemon started. So a daemon whose socket is
- * not at the default path records the path in the state folder.
+ * Finds the control socket of a running daemon, given only the state folder. The control socket is the Unix
+ * socket on which the daemon accepts commands.
+ *
+ * The settings name the socket's path, but they may have been edited or removed since the daemon started. So
+ * if the socket is not at the default path, the daemon writes the path to `LOCATION_FILE` in the state
+ * folder.
  */
 import { join, resolve } from 'node:path';
 import { exists, folderIdentity, putInPlace, SECRET } from '../../storage/files/files.js';
@@ -13,8 +16,9 @@ const LOCATION_FILE = 'control.path';
 const defaultSocket = (folder: string): string => resolve(folder, 'control.sock');
 
 /**
- * Returns the content of the location file. It includes the folder's identity and the socket's change time,
- * so that it does not match in a copy of the folder, or for a later socket at the same path.
+ * Returns the content that `LOCATION_FILE` should have: the socket's path, the folder's device and inode
+ * numbers, and the socket's change time. A reader computes this content again and compares it with the file.
+ * The comparison fails if the folder is a copy, or if another socket has since been created at the same path.
  */
 const recordOf = (folder: string, socket: string): string =>
   `${socket}\n${folderIdentity(folder)} ${socketOf(socket)?.ctimeNs}\n`;

@@ -1,4 +1,7 @@
-/** Client functions that request key operations, such as signing, over the control socket. */
+/**
+ * Client functions that request operations on keys, such as signing. They use the control socket, the Unix
+ * socket on which a daemon accepts commands.
+ */
 import { z } from 'zod';
 import { MESSAGE_TYPE_NAMES } from '../../content/message-type-names.js';
 import { MpcError } from '../../core/errors.js';
@@ -11,7 +14,10 @@ import { ask, type ControlClientOptions } from './client.js';
 
 /** Optional fields that any operation accepts in addition to its own parameters. */
 export interface OperationCallOptions {
-  /** Time limits in milliseconds. The daemon withdraws the request when either limit is exceeded. */
+  /**
+   * Time limits in milliseconds. `timeout` is for the whole operation, and `connectTimeout` for all
+   * participants to be connected. The daemon withdraws the request when either limit is exceeded.
+   */
   readonly timeout?: number | undefined;
   readonly connectTimeout?: number | undefined;
   readonly note?: string | undefined;
@@ -19,8 +25,8 @@ export interface OperationCallOptions {
 }
 
 /**
- * Returns the schemas of an operation's parameters and result. Signing is frequent, so its schemas are
- * returned without importing the operation table, which loads all protocol modules.
+ * Returns the schemas of an operation's parameters and result. The schemas come from the table of all
+ * operations, whose import loads every protocol module. Signing is frequent, so it skips that import.
  */
 export async function schemasOf(name: OperationName): Promise<Record<'params' | 'result', z.ZodType>> {
   if (name === 'sign') return { params: signParams, result: signResult };

@@ -6,13 +6,14 @@
  * `operations.ts` and `durable.ts` are the client side. `socket.ts` and `location.ts` create, check and find
  * the socket file.
  *
- * A client sends its command as one line of JSON. The daemon responds with lines of JSON: progress events,
- * the result, and `{"event":"end"}`. If the command fails, the response ends with an `error` event instead.
- * If a response ends in neither way, the daemon has exited. Clients must ignore empty lines.
+ * A client sends its command, the "request", as one line of JSON. The daemon responds with lines of JSON:
+ * progress events, the result, and `{"event":"end"}`. If the command fails, the response ends with an `error`
+ * event instead. If a response has neither `end` nor `error`, the daemon has exited. Clients must ignore
+ * empty lines.
  *
- * A client that half-closes the connection after the command, as `socat` does, still gets its response. The
- * daemon can only detect by writing that such a client has disconnected, so it sends the client an empty line
- * periodically.
+ * A client may half-close the connection after the command, which means that it closes only its sending side.
+ * `socat` does this. Such a client still gets its response. If it later disconnects completely, the daemon
+ * notices that only when a write fails. So the daemon periodically sends such a client an empty line.
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
@@ -31,24 +32,24 @@ export interface ControlLimits {
   /** How long a client may take to send its request. */
   readonly requestMillis: number;
   /**
-   * The maximum number of clients served at once. The same number of additional clients can connect, and get
-   * a "too many clients" error.
+   * The maximum number of clients served at once. Beyond this limit, the server still accepts the same number
+   * of connections again, so that it can send them a "too many clients" error.
    */
   readonly connections: number;
   /**
-   * The maximum number of clients whose requests may wait for approval. They are counted separately from
-   * `connections`, so that they can never lock out the operator.
+   * The maximum number of clients whose requests may have to wait for approval. These clients do not count
+   * against `connections`. Otherwise they could fill that limit and lock out the operator.
    */
   readonly waiting: number;
-  /** The maximum total size of the requests that may wait for approval. */
+  /** The maximum total size of the requests that may have to wait for approval. */
   readonly waitingBytes: number;
   /** A client is disconnected if more than this many bytes of its response are waiting to be read. */
   readonly unreadBytes: number;
   /** How often the daemon checks whether a client that has half-closed its connection is still there. */
   readonly probeMillis: number;
   /**
-   * How long a client may take to read the rest of its response. Also how long requests may take to end when
-   * the daemon stops.
+   * How long a client may take to read the rest of its response, once the daemon has written the last line.
+   * When the daemon stops, it also waits this long for running requests to end.
    */
   readonly lingerMillis: number;
 }
@@ -103,7 +104,8 @@ export interface ControlOptions {
   /** Whether a request may have to wait for approval. Default: false for all requests. */
   readonly mayWait?: MayWaitPredicate | undefined;
   /**
-   * Whether a request is served even when the limit on clients is reached. Default: false for all requests.
+   * Whether a request is so urgent that it is served even when the limit on clients is reached. An example is
+   * a freeze. Default: false for all requests.
    */
   readonly isEmergency?: (request: unknown) => boolean;
   readonly notice?: ProblemReporter;
@@ -222,6 +224,7 @@ class ControlConnectionHandler {
       if (!this.#context.isEmergency?.(request?.value)) this.#reserve(mayWait ? 'waiting' : 'connections', 1);
       if (mayWait) this.#reserve('waitingBytes', request?.bytes ?? 0);
       this.#watch();
+      // Take one of the `REQUESTS_PER_TURN` slots, and free it in the next turn of the event loop.
       const place = await this.#context.turn.enter(signal);
       setImmediate(() => place[Symbol.dispose]());
       if (request !== undefined)
@@ -233,8 +236,8 @@ class ControlConnectionHandler {
   }
 
   /**
-   * Reserves `size` units of the given limit until the connection closes. Throws `UNREACHABLE` if that would
-   * exceed the limit.
+   * Reserves `size` units of the limit that `place` names, until the connection closes. Throws `UNREACHABLE`
+   * if that would exceed the limit.
    */
   #reserve(place: keyof ControlServerContext['served'], size: number): void {
     const { served, limits } = this.#context;

@@ -1,9 +1,10 @@
 /**
  * Creates and checks the Unix sockets of a daemon, and detects whether a daemon is listening on one.
  *
- * Anyone who can connect to the control socket can send commands to the daemon. So the socket is in a folder
- * that only the daemon's user can enter, and other users have no permissions on it from the moment it is
- * created. Other sockets, such as that of the ssh-agent, can be shared with a group.
+ * The main socket is the control socket. Anyone who can connect to it can send commands to the daemon. So
+ * this socket is in a folder that only the daemon's user can enter. In addition, the socket file gives other
+ * users no permissions, from the moment it is created. Other sockets, such as the ssh-agent's, can be shared
+ * with a Unix group.
  */
 import { connect, type Server } from 'node:net';
 import { dirname } from 'node:path';
@@ -65,8 +66,8 @@ export function socketOf(path: string, group?: string): SocketFile | undefined {
 }
 
 /**
- * Classifies a failure to connect to a socket. `left behind` means that the daemon has exited, and `busy`
- * that it has too many clients. Throws `FILE` for any other failure.
+ * Classifies a failure to connect to a socket. `left behind` means that the daemon has exited. `busy` means
+ * that the daemon has too many clients. Throws `FILE` for any other failure.
  */
 export function classifyConnectError(path: string, { code }: NodeJS.ErrnoException): 'left behind' | 'busy' {
   switch (code) {
@@ -89,9 +90,13 @@ export function classifyConnectError(path: string, { code }: NodeJS.ErrnoExcepti
 
 /**
  * Makes `server` listen at `path`, after removing any stale socket of an earlier daemon. The caller must hold
- * the lock on the party's state folder, so that two daemons cannot start at once. Throws `FILE` if a daemon
- * is already listening there, if the path exists and is not a socket, or if other users outside `group` could
- * access the socket.
+ * the lock on the party's state folder, so that two daemons cannot start at once.
+ *
+ * Throws `FILE` in these cases:
+ *
+ * - A daemon is already listening at `path`.
+ * - `path` exists and is not a socket.
+ * - Other users could access the socket, apart from the members of `group`.
  */
 export async function listenExclusively(server: Server, path: string, group?: string): Promise<void> {
   checkSocketPath(path, group);

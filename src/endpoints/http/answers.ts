@@ -1,4 +1,7 @@
-/** Builds the REST API's responses about requests, and maps each error to an HTTP status. */
+/**
+ * Builds the REST API's responses about requests, and maps each error to an HTTP status. "Request" here means
+ * a request for an operation, such as signing, which can outlive the HTTP call.
+ */
 
 import { asMpcError, type ErrorCode, INTERNAL_ERROR_MESSAGE } from '../../core/errors.js';
 import { isEnd } from '../../daemon/requests/states.js';
@@ -21,8 +24,8 @@ export async function answer(call: ApiCall, request: ClientRequest, millis?: num
     return call.json(transaction === undefined ? result : { ...result, transaction });
   } catch (error) {
     const { state } = request;
-    // Add the request's id and state to the error response only if this error is the request's final result.
-    // Other errors say nothing about the request.
+    // If this error is the request's final result, set `ended`. That adds the request's id and state to the
+    // error response. Any other error says nothing about how the request ends.
     if (state !== undefined && isEnd(state) && state !== 'done' && asMpcError(error).requestId === undefined)
       call.set('ended', { request: request.id, state });
     throw error;
@@ -65,8 +68,8 @@ export function describeHttpError(
   const error = asMpcError(cause);
   const { code, message, hint, culprits, requestId: request } = error;
   if (code === 'BUG') return { status: 500, body: { code, message: INTERNAL_ERROR_MESSAGE, ...ended } };
-  // A cancelled request gets 409. The usual status for `INTERRUPTED`, 503, would tell the client to retry a
-  // request that it has cancelled.
+  // A cancelled request gets status 409. The usual status for `INTERRUPTED` is 503, which would tell the
+  // client to retry the request that it has just cancelled.
   const isWithdrawn = ended?.state === 'cancelled' && code === 'INTERRUPTED';
   const status = error instanceof AuthenticationError ? 401 : isWithdrawn ? 409 : (STATUSES[code] ?? 500);
   return { status, body: { code, message, hint, culprits, request, ...ended } };

@@ -1,7 +1,11 @@
 /**
- * Authenticates the client of an HTTP request. A client either sends its secret as a bearer token, or signs
- * the request with the secret using AWS Signature Version 4, as all AWS clients do. A signature covers the
- * body and the time and does not reveal the secret, so it is the only method that is accepted without TLS.
+ * Authenticates the client of an HTTP request. A client has two methods:
+ *
+ * - It sends its secret as a bearer token.
+ * - It signs the request with its secret, using AWS Signature Version 4. All AWS clients do this.
+ *
+ * Without TLS, only a signature is accepted. A signature does not reveal the secret, and it protects the body
+ * and the time of the request.
  */
 import { createHash, createHmac } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
@@ -46,9 +50,10 @@ export interface RequestSignature {
 export const isBearer = (headers: IncomingHttpHeaders): boolean => bearerToken(headers) !== undefined;
 
 /**
- * Returns the client that the request's headers name. A bearer token is verified here. A signature is not,
- * because it covers the body, so the caller must also call {@link checkSignature}. `isSecure` says whether
- * the request came over TLS. Throws {@link AuthenticationError}.
+ * Returns the client that the request's headers name. This function verifies a bearer token. It cannot verify
+ * a signature, because that needs the body. So for a signed request, the caller must also call
+ * {@link checkSignature}. `isSecure` says whether a secret may be sent, which normally requires TLS. Throws
+ * {@link AuthenticationError}.
  */
 export function clientOf(headers: IncomingHttpHeaders, clients: Clients, isSecure: boolean): Client {
   const { authorization = '' } = headers;
@@ -72,8 +77,9 @@ export function clientOf(headers: IncomingHttpHeaders, clients: Clients, isSecur
 
 /**
  * Authenticates a client in the ways that Ethereum tools support. The secret is either a bearer token, or the
- * password of HTTP Basic authentication (RFC 7617) with any user name. It may be prefixed with the access key
- * id and a dot. Throws {@link AuthenticationError}.
+ * password of HTTP Basic authentication (RFC 7617) with any user name. If the password is empty, the user
+ * name is taken as the secret. The client may send `SECRET` or `ACCESS_KEY_ID.SECRET`. Throws
+ * {@link AuthenticationError}.
  */
 export function clientBySecret(headers: IncomingHttpHeaders, clients: Clients, isSecure: boolean): Client {
   const basic = /^basic +(.*)$/i.exec(headers.authorization ?? '')?.[1];
@@ -138,8 +144,8 @@ export async function checkSignature(
   const dated = signed.has('x-amz-date') ? 'x-amz-date' : 'date';
   const dateHeader = withoutRepetition(String(headers[dated]));
   const signingDate = timeOf(dateHeader);
-  // The signature must cover `x-amz-target`, which names the KMS command. Otherwise, without TLS, an attacker
-  // on the network could turn a signed command into a different one.
+  // If the request has `x-amz-target`, the signature must cover it. This header names the AWS KMS command.
+  // Otherwise, without TLS, an attacker on the network could turn a signed command into a different one.
   const needed = ['host', dated, ...Object.keys(headers).filter((name) => name === 'x-amz-target')];
   if (signature === '' || signingDate === undefined || !needed.every((name) => signed.has(name)))
     throw new AuthenticationError(
@@ -147,8 +153,8 @@ export async function checkSignature(
       'the signature does not have the form of AWS Signature Version 4 with host, x-amz-date or date, and x-amz-target',
       'use a client of AWS',
     );
-  // If the idempotency key were not signed, an attacker could replay a captured request with a different key,
-  // and it would count as a new request.
+  // The signature must cover the idempotency key. Otherwise an attacker could replay a captured request with
+  // a different idempotency key, and the daemon would treat it as a new request.
   if (IDEMPOTENCY_HEADER in headers && !signed.has(IDEMPOTENCY_HEADER))
     throw new AuthenticationError(
       'IncompleteSignatureException',
@@ -196,8 +202,8 @@ export async function checkSignature(
 }
 
 /**
- * Removes the repetition from a header value that was sent twice. curl 7 sends a date header from its user
- * twice, but signs only one copy.
+ * Turns the header value `X, X` into `X`. Node.js produces such a value when a header arrives twice. If the
+ * user of curl 7 supplies a date header, curl sends it twice but signs only one copy.
  */
 function withoutRepetition(value: string): string {
   const half = value.slice(0, value.length / 2 - 1);
@@ -222,8 +228,8 @@ const escaped = (text: string): string =>
 
 /** Returns the path and query in the canonical form of Signature Version 4. */
 function canonicalUrl(url: string): readonly [path: string, query: string] {
-  // Prepend a host instead of using a base URL, so that a target that begins with `//` is also parsed as a
-  // path.
+  // Put a host in front of the path, instead of passing a base URL. With a base URL, a path that begins with
+  // `//` would be parsed as a host name.
   const { pathname, searchParams } = new URL(url.startsWith('/') ? `http://localhost${url}` : url);
   // Join each name and value with a space for sorting. A space sorts before every character of an escaped
   // name, so the pairs are ordered by name first.

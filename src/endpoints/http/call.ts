@@ -1,6 +1,6 @@
 /**
- * Defines the state that Hono keeps for one HTTP call from an application, and parses the call's body, query
- * and headers.
+ * Defines the state that the web framework Hono keeps for one HTTP call from an application. Also parses the
+ * call's body, query and headers.
  */
 
 import { isUtf8 } from 'node:buffer';
@@ -23,8 +23,8 @@ import { parse } from '../../service/parse.js';
 import type { RequestSignature } from './authenticate.js';
 
 /**
- * The maximum number of JSON structure characters in a body. This limits fields, array entries and nesting
- * levels. A body with many more could keep the daemon busy for seconds.
+ * How many of the characters in `MARKS` a JSON body may contain. This limits the number of fields, array
+ * entries and nesting levels. A body with many more could keep the daemon busy for seconds.
  */
 const MAX_MARKS = 2_000;
 
@@ -35,8 +35,12 @@ const MAX_MARKS = 2_000;
 export interface ApiEnv {
   Bindings: HttpBindings;
   /**
-   * `session` executes commands for the authenticated client. `signed` is the request's AWS signature, if it
-   * has one. `ended` is set if the error in the response is the final result of a request.
+   * The variables include:
+   *
+   * - `session`, which executes commands for the authenticated client.
+   * - `signed`, the call's AWS signature, if it has one.
+   * - `ended`, which is set if the call reports that a request, such as a signing request, has ended with an
+   *   error.
    */
   Variables: {
     session: ClientSession;
@@ -46,7 +50,7 @@ export interface ApiEnv {
   };
 }
 
-/** The id and final state of a request that ended with the error in the response. */
+/** The id and final state of a request that has ended with an error. The error response includes both. */
 export interface EndedRequest {
   readonly request: string;
   readonly state: EndState;
@@ -59,14 +63,15 @@ export const fail = (status: 400 | 404 | 405 | 413, message: string): never => {
 };
 
 /**
- * The bytes `[`, `{`, `:` and `,`. One of them precedes each entry, nesting level and field of a JSON text.
- * Messages do not add to the count, because base64 has none of these characters.
+ * The bytes `[`, `{`, `:` and `,`. In JSON, one of them precedes each array entry, nesting level and field.
+ * Messages to sign do not add to the count, because they are in base64, which has none of these characters.
  */
 const MARKS = new Set([0x5b, 0x7b, 0x3a, 0x2c]);
 
 /**
- * Reads a request body of at most `max` bytes, and counts its size against the quota slot `quotaSlot`. Throws
- * an `HTTPException` if the body is too long or incomplete, and `UNREACHABLE` if the quota is exceeded.
+ * Reads a request body of at most `max` bytes. The bytes are charged to `quotaSlot`, which is the call's
+ * reservation in the memory quota that all clients share. Throws an `HTTPException` if the body is too long
+ * or incomplete, and `UNREACHABLE` if the quota is exceeded.
  */
 export async function bodyOf(
   incoming: IncomingMessage,
@@ -98,8 +103,8 @@ export function paramsIn(call: ApiCall): CallParams {
   const value = isUtf8(body) ? jsonOf(decoder.decode(body), 'the body', 'USAGE') : undefined;
   if (value === undefined)
     throw new MpcError('USAGE', 'the body is not JSON', { hint: 'see docs/develop/rest-api.md' });
-  // Ignore `do`, because the URL path names the command. The field is present if the body was written for the
-  // control socket.
+  // Ignore the field `do`. It names the command on the daemon's control socket, so a body that was written
+  // for that socket contains it. Here the URL path names the command.
   const { do: _, ...params } = parse(paramsSchema, value);
   return params;
 }
@@ -123,8 +128,9 @@ export function queryOf(call: ApiCall, names: readonly string[]): (string | unde
 }
 
 /**
- * Returns the value of one query parameter, for a route that ignores unknown parameters such as cache
- * busters. Still rejects a likely misspelling of `name`, and two different values for it.
+ * Returns the value of the query parameter `name`. This is for routes that ignore unknown parameters, such as
+ * those that clients add to bypass caches. It still rejects a parameter that looks like a misspelling of
+ * `name`. It also rejects two different values for `name`.
  */
 export function queryValue(call: ApiCall, name: string): string | undefined {
   const { [name]: values = [], ...others } = call.req.queries();
@@ -139,16 +145,18 @@ export function queryValue(call: ApiCall, name: string): string | undefined {
  */
 export function waitOf(call: ApiCall): number {
   const text = queryValue(call, 'wait')?.trim() ?? '';
-  // Treat values such as `undefined` or a negative time as zero. Existing applications may poll with such
-  // values, and could mistake an error response for the final result of their request.
+  // Treat a value such as `undefined` or a negative time as zero, instead of rejecting it. Existing
+  // applications may poll with such values. If they got an error response, they could wrongly conclude that
+  // their request has failed.
   if (text.startsWith('-') || !/[1-9]/.test(text)) return 0;
   if (/^\d*\.?\d+ ?(?:s|secs?|seconds?)?$/i.test(text)) return Math.round(1000 * Number.parseFloat(text));
   return parsePeriod(text) ?? fail(400, `wait cannot be ${quoted(text, 40)}: write 30, 30s, 500ms or 1m`);
 }
 
 /**
- * Rejects command options in the query string, which commands ignore. If such an option were silently
- * ignored, the client would wrongly believe that its retry is safe, or that a derived key is used.
+ * Rejects a query string that contains a command option, such as `idempotencyKey` or the derivation `path`.
+ * Commands read their options only from the body. If the option were silently ignored, the client would
+ * wrongly believe that its retry is safe, or that a derived key is used.
  */
 export function checkNoOptionInQuery(call: ApiCall): void {
   for (const name of Object.keys(call.req.query())) {
@@ -160,7 +168,7 @@ export function checkNoOptionInQuery(call: ApiCall): void {
 
 /**
  * Adds the value of the `Idempotency-Key` header to the call's parameters. The value may be in double quotes,
- * as the IETF draft specifies.
+ * as the IETF draft for this header specifies.
  */
 export function withIdempotencyKey(params: CallParams, header: string | undefined): CallParams {
   if (header === undefined) return params;

@@ -1,6 +1,6 @@
 /**
  * The JSON-RPC endpoint for Ethereum tools, at `POST /v1/ethereum/CHAIN`. While a call waits for approval,
- * its HTTP request stays open.
+ * its HTTP request stays open. A "node" is the Ethereum node that the settings configure for a chain.
  */
 
 import { setImmediate } from 'node:timers/promises';
@@ -22,14 +22,15 @@ import { type JsonRpcContext, resultOf } from './ethereum/methods.js';
 import { HttpNode } from './ethereum/node.js';
 
 /**
- * How long a call from Foundry is held open before it gets a "retry" error. Foundry disconnects after 45
- * seconds, and cast does not retry after a disconnect. But cast and forge both retry up to eight times after
- * a "retry" error, and pause for as long as the error specifies.
+ * How long a call from the Foundry tools `cast` and `forge` may wait for approval before it gets a "retry"
+ * error. The error must arrive before Foundry disconnects, which it does after 45 seconds. `cast` does not
+ * retry after a disconnect. But after a "retry" error, both tools pause for as long as the error specifies
+ * and then retry, up to eight times.
  */
 export const FOUNDRY_MILLIS = 40_000;
 const MAX_PAUSE_SECONDS = 300;
 
-/** The memory quota for node responses, shared by all clients. */
+/** The memory quota for the responses that Ethereum nodes send to forwarded calls. All clients share it. */
 const NODE_RESPONSE_QUOTA: QuotaLimits = { count: Number.POSITIVE_INFINITY, bytes: 128 * 1024 * 1024 };
 
 export interface EthereumOptions {
@@ -72,8 +73,8 @@ export class EthereumEndpoint {
   }
 
   /**
-   * Executes the JSON-RPC calls and returns the response body, which is empty if all calls are notifications.
-   * Throws `USAGE` for an invalid URL or header.
+   * Executes the JSON-RPC calls and returns the response body. The body is empty if no call has an id. Throws
+   * `USAGE` for an invalid URL or header.
    */
   async answer(posted: EthereumHttpRequest): Promise<string> {
     const { context } = this.#options;
@@ -85,8 +86,8 @@ export class EthereumEndpoint {
 
     const place = this.#answers.take(session.client.accessKeyId, 0);
     using present = anyOf(context.service.context.signal);
-    // Release the quota slot only when the response closes, because the response stays in memory until the
-    // client has read it.
+    // Free the reserved memory quota only when the HTTP response closes. The response stays in memory until
+    // the client has read it.
     whenClosed(posted, () => {
       present.abort(new MpcError('INTERRUPTED', 'the client has hung up'));
       place[Symbol.dispose]();
@@ -116,8 +117,9 @@ export class EthereumEndpoint {
       (each) => each ?? [],
     );
     socket.setTimeout(timeout);
-    // A busy daemon can read a call whose client has already disconnected, and notices this only when it
-    // polls the socket again. So let the event loop run before treating the response as delivered.
+    // The callbacks in `whenTold` record that the client has received a result. They must run only if the
+    // client is still connected. A busy daemon can read a call whose client has already disconnected, and
+    // notices the disconnect only when it polls the socket again. So let the event loop run first.
     if (whenTold.length > 0) for (const _ of [1, 2]) await setImmediate();
     if (!present.signal.aborted && socket.writable) for (const act of whenTold) act();
     return isBatch && answers.length > 0 ? `[${answers.join(',')}]` : (answers[0] ?? '');
@@ -144,8 +146,9 @@ export class EthereumEndpoint {
   }
 
   /**
-   * Returns how many seconds the tool should pause before it retries. The pause grows with the age of the
-   * request, so that the tool's few retries cover a long wait.
+   * Returns how many seconds the Ethereum tool should pause before it retries. The pause grows with the age
+   * of the request. The tool retries only a few times, and these retries should cover a long wait for
+   * approval.
    */
   #pauseFor(request: string): number {
     const { daemon, context } = this.#options.context.service;

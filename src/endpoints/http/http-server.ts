@@ -18,14 +18,14 @@ export interface TlsIdentity {
 
 export interface HttpOptions<E extends Env> {
   readonly address: { readonly host: string; readonly port: number; readonly address: string };
-  /** Without an identity, the server speaks plain HTTP. */
+  /** The server's TLS certificate and key. Without them, the server speaks plain HTTP. */
   readonly identity?: TlsIdentity | undefined;
   readonly app: Hono<E, BlankSchema>;
   /** The name of the settings field that contains the address, for error messages. */
   readonly setting: string;
   /**
-   * Tracks unauthenticated connections. The server adds each new connection, and `app` must report when it
-   * has authenticated one.
+   * Limits the number and the lifetime of unauthenticated connections. The server adds each new connection to
+   * it. When `app` has authenticated a connection, `app` must call `identified` to take the connection out.
    */
   readonly unauthenticated?: UnauthenticatedConnections | undefined;
   /** How long an idle connection stays open for another request. Default: five seconds. */
@@ -69,8 +69,8 @@ export class HttpServer {
         : createHttpsServer({ ...limits, ...identity, minVersion: 'TLSv1.3' }, listener);
     const http = new HttpServer(server, unauthenticated);
     server.maxConnections = MAX_CONNECTIONS;
-    // Disconnect clients that do not read their response. The timeout must exceed one minute, because a call
-    // may wait that long for its response.
+    // Disconnect clients that do not read their response. The timeout must exceed one minute, because the
+    // daemon may hold a call open for that long before it responds.
     server.timeout = 90_000;
     try {
       await new Promise<void>((resolve, reject) => {

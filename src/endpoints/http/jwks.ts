@@ -20,8 +20,9 @@ export function jwksOf(answer: object): Jwks {
 }
 
 /**
- * Returns the key set that can be fetched without authentication. Returns undefined unless `name` is in
- * `published` and is the name of a complete key.
+ * Returns the key set that can be fetched without authentication. `published` is the setting
+ * `api.publicJwks`, which lists the names of such keys. Returns undefined if `name` is not in that list, if
+ * no key has this name, or if not all holders have confirmed the key yet.
  */
 export function publishedJwks(
   store: PublicStore,

@@ -27,7 +27,10 @@ const HANDLERS: Readonly<Record<string, KmsHandler>> = {
   Verify,
 };
 
-/** The default attempt. It has no request signature that needs replay protection, and it is not a retry. */
+/**
+ * The default for the parameter `attempt`, which describes one HTTP request. It stands for a request that is
+ * not a retry and needs no replay protection.
+ */
 const SINGLE: KmsAttempt = {
   invocation: undefined,
   isGone: () => false,

@@ -1,10 +1,11 @@
 /**
  * The monitoring endpoint, for tools such as Prometheus. It serves only `GET /healthz` and `GET /metrics`.
  *
- * If a token is configured, the endpoint uses TLS and every request must include the token (RFC 6750).
- * Otherwise it listens on a loopback address, where every user of the machine can read it. In that case it
- * checks the Host header. Without this check, a web page whose domain resolves to 127.0.0.1 (DNS rebinding)
- * could read the endpoint through a browser on this machine.
+ * If a bearer token is configured, the endpoint uses TLS and every request must include the token (RFC 6750).
+ *
+ * Without a token, the endpoint listens on a loopback address, where every user of the machine can read it.
+ * It then also checks the Host header. Otherwise a web page could make its own domain resolve to 127.0.0.1
+ * (DNS rebinding), and read the endpoint through a browser on this machine.
  */
 import type { HttpBindings } from '@hono/node-server';
 import { Hono } from 'hono';
@@ -14,13 +15,16 @@ import { HttpServer, type TlsIdentity } from './http-server.js';
 import { hasToken, type TokenHash } from './token.js';
 
 /**
- * The maximum number of connections without an authorised request in progress. Beyond it, new connections
- * evict older ones: see `network/unauthenticated.ts`.
+ * The maximum number of connections that have no authorised request in progress. When the limit is reached, a
+ * new connection causes an older one to be closed: see `network/unauthenticated.ts`.
  */
 const MAX_UNAUTHENTICATED = 64;
 const UNAUTHENTICATED_MILLIS = 30_000;
 
-/** Accepts any port, because a client that connects through a tunnel uses a different port. */
+/**
+ * The Host headers that are accepted without a token. Any port is allowed, because a client that connects
+ * through a tunnel names the tunnel's port.
+ */
 const LOOPBACK_HOST = /^(localhost|127\.0\.0\.1|\[::1\])(:\d{1,5})?$/i;
 
 export interface MonitorPage {
@@ -31,10 +35,10 @@ export interface MonitorPage {
 
 export interface MonitorOptions {
   readonly address: MonitorAddress;
-  /** The TLS identity. It is set only if a token is configured. */
+  /** The TLS certificate and key. They are set only if a token is configured. */
   readonly identity?: TlsIdentity | undefined;
   /**
-   * Returns the hash of the token that requests currently must include, or undefined if no token is
+   * Returns the hash of the current token, which requests must include. Returns undefined if no token is
    * configured.
    */
   readonly token: () => TokenHash | undefined;

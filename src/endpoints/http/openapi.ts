@@ -14,8 +14,8 @@ import { MAX_BATCH } from './ethereum/calls.js';
 import { FORWARDED_METHODS, OWN_METHODS } from './ethereum/methods.js';
 
 /**
- * The summaries of the key operations at `POST /v1/NAME`. These wait for approval, so they may respond with
- * 202. Each name is also the OpenAPI operation id.
+ * The operations on keys at `POST /v1/NAME`, each with its OpenAPI summary. These operations wait for
+ * approval, so they may respond with 202. Each name is also the OpenAPI `operationId`.
  */
 const OPERATIONS = {
   sign: 'Sign up to 64 messages with one key',
@@ -24,8 +24,8 @@ const OPERATIONS = {
 } as const;
 
 /**
- * The other commands at `POST /v1/NAME`. Never change an operation id, because generated clients use the ids
- * as method names.
+ * The other commands at `POST /v1/NAME`. Never change an `operationId`, because generated clients use these
+ * ids as method names.
  */
 const POSTED = {
   backup: ['createBackup', "Back up this party's share to the configured backup folder"],
@@ -40,13 +40,19 @@ const POSTED = {
   reject: ['rejectRequest', 'Reject a request on behalf of this party'],
 } as const satisfies Partial<Record<CommandName, readonly [operationId: string, summary: string]>>;
 
-/** The schemas of the commands for which an API client has fewer options than the operator. */
+/**
+ * The parameter schemas of those commands that offer an API client fewer options than they offer the
+ * operator.
+ */
 const PARAMS: Readonly<Record<string, z.ZodType>> = {
   backup: clientBackupParams,
   refresh: z.strictObject({ key: keyField, backup: clientBackupField }),
 };
 
-/** The schema of the body of `POST /v1/messages`. */
+/**
+ * The schema of the body of `POST /v1/messages`. With that route, a client registers a message before it asks
+ * for a signature of the message's digest.
+ */
 export const announcement = itemParams.extend({ key: z.string().max(80).optional() });
 
 const jwks = z.strictObject({

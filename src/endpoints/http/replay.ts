@@ -1,13 +1,16 @@
 /**
- * Replay protection: a signed HTTP request that changes or signs something is executed only once. This is
- * needed because a request signature is valid for several minutes, and without TLS an attacker on the network
- * could send the request again.
+ * Replay protection: a signed HTTP request that changes or signs something is executed only once. "Signature"
+ * in this file means the AWS signature with which a client authenticates an HTTP request. Such a signature is
+ * valid for several minutes. Without TLS, an attacker on the network could send the request again during that
+ * time.
  *
- * Used signatures are kept in memory, grouped by client and by the second of their timestamp. The journal
- * stores only these seconds, so each client causes one write per second of timestamps. If a second is in the
- * journal but not in memory, its signatures were forgotten, either at a restart or because the memory limit
- * was reached. All signatures with that timestamp are then rejected. An honest client recovers by signing its
- * request again with a later timestamp.
+ * Used signatures are kept in memory. There is one group for each client and timestamp, and timestamps are
+ * whole seconds. The journal, which is the daemon's store on disk, records only that a group exists. So a
+ * client causes one disk write per timestamp, not one per request.
+ *
+ * A group can be in the journal but not in memory, either after a restart or because the memory limit was
+ * reached. The daemon then cannot tell which signatures were used, and rejects all signatures of that client
+ * with that timestamp. An honest client recovers by signing its request again with a later timestamp.
  */
 import { z } from 'zod';
 import type { PublicContext } from '../../daemon/context.js';
@@ -20,16 +23,16 @@ import { AuthenticationError, MAX_SKEW_MILLIS, type RequestSignature } from './a
 const MAX_REMEMBERED = 100_000;
 
 /**
- * How long after a timestamp the journal keeps it. This is twice as long as a signature is valid, in case the
- * daemon's clock is set back.
+ * How long the journal keeps a group, counted from the group's timestamp. This is twice as long as a
+ * signature is valid, in case the daemon's clock is set back.
  */
 const KNOWN_MILLIS = 2 * MAX_SKEW_MILLIS;
 
 /** The used signatures of one client that have the same timestamp, in whole seconds. */
 interface SignaturesOfSecond {
   /**
-   * Maps each signature to the id of the request that it created, or to undefined if it created none. While
-   * the request is being created, the value is a promise.
+   * Maps each signature to the id of the signing request that its HTTP request has created, or to undefined
+   * if it created none. While the signing request is being created, the value is a promise.
    */
   readonly uses: Map<string, Promise<void> | string | undefined>;
   /** Resolves when the journal entry for this second is on disk. */
@@ -49,8 +52,8 @@ interface IdentifiedRequest {
 }
 
 /**
- * The replay guard, bound to one HTTP request. For a request with a bearer token it checks nothing, because
- * the sender knows the secret anyway.
+ * The replay guard for one HTTP request. If the request has a bearer token, the guard checks nothing. Anyone
+ * who can replay such a request knows the client's secret anyway.
  */
 export interface RequestReplayGuard {
   /** See {@link ReplayGuard.use}. */
@@ -65,8 +68,8 @@ export class ReplayGuard {
   readonly #context: ReplayGuardContext;
   readonly #most: number;
   /**
-   * When this daemon started. It uses the monotonic clock, because the wall clock may have been wrong at that
-   * time.
+   * When this daemon started, according to the monotonic clock. The wall clock is not used, because it may
+   * have been wrong at the start.
    */
   readonly #began: number;
   readonly #seconds: JournalTable<null>;
@@ -96,8 +99,9 @@ export class ReplayGuard {
   use(client: string, signed: RequestSignature): void {
     const { clock } = this.#context;
     const since = clock.now().getTime() - (clock.millis() - this.#began);
-    // Reject signatures from before this daemon started, because the previous daemon may have been a version
-    // without a journal. Round the start time down, because timestamps have whole seconds.
+    // Reject signatures from before this daemon started. The previous daemon may have been a version without
+    // a journal, so it may have accepted them without leaving a record. Round the start time down, because
+    // timestamps have whole seconds.
     if (signed.time.getTime() < Math.floor(since / 1000) * 1000) throw replayError();
     const [second, name] = [this.#secondOf(client, signed), nameOf(signed)];
     if (second.uses.has(name)) throw replayError();
@@ -105,10 +109,11 @@ export class ReplayGuard {
   }
 
   /**
-   * Returns the request that belongs to the signature. On first use, `ask` creates the request. If the
-   * signature is repeated, `find` looks the request up, because some clients give identical calls within one
-   * second the same signature. Rejects with {@link AuthenticationError} if the first request can no longer be
-   * found.
+   * Returns the signing request that belongs to the signature. When the signature is first used, `ask`
+   * creates that request. When it is used again, `find` looks up the same request.
+   *
+   * A second use is not an error, because some clients give identical calls within one second the same
+   * signature. But if `find` finds nothing, the promise rejects with {@link AuthenticationError}.
    */
   async once<R extends IdentifiedRequest>(
     client: string,
@@ -129,8 +134,8 @@ export class ReplayGuard {
   }
 
   /**
-   * Creates the request and records its id. A call that is rejected before any party is asked gets no id, so
-   * it is evaluated again if it is repeated.
+   * Creates the signing request and records its id under the signature. If `ask` fails, no party has been
+   * asked and no id is recorded. A repetition of the HTTP request then calls `ask` again.
    */
   #ask<R extends IdentifiedRequest>(
     client: string,
@@ -181,8 +186,8 @@ export class ReplayGuard {
   }
 
   /**
-   * Records the use of a signature. If the memory limit is exceeded, forgets the oldest second of the client
-   * that has the most signatures.
+   * Records the use of a signature. If the memory limit is exceeded, takes the client with the most
+   * signatures and forgets its oldest group.
    */
   #add(client: string, { uses }: SignaturesOfSecond, name: string, id: Promise<void> | undefined): void {
     const isNew = !uses.has(name);
@@ -201,8 +206,8 @@ export class ReplayGuard {
 }
 
 /**
- * Returns the map key for a signature. It is a new string, because a substring of the header would keep the
- * whole header in memory.
+ * Returns the map key for a signature. The key is a newly built string. `signature` itself is a substring of
+ * the HTTP header, and V8 would keep the whole header in memory for as long as the substring is stored.
  */
 const nameOf = ({ signature }: RequestSignature): string => Buffer.from(signature, 'hex').toString('base64');
 

@@ -46,20 +46,21 @@ import { ReplayGuard } from './replay.js';
 /** The maximum body size. It is enough for a 1 MiB message in base64, plus the other fields. */
 const MAX_BODY_BYTES = 1_500_000;
 /**
- * The maximum body size of a signed request. It is lower, because the whole body must be read before the
- * sender can be authenticated. For comparison, AWS KMS accepts messages of 4 KiB.
+ * The maximum body size of a request that authenticates with an AWS signature. It is lower than
+ * `MAX_BODY_BYTES`, because the whole body must be read before the sender can be authenticated. For
+ * comparison, AWS KMS accepts messages of 4 KiB.
  */
 const MAX_SIGNED_BYTES = 128 * 1024;
 
 /**
  * How long an idle connection stays open for another request. This must exceed the idle timeout of load
- * balancers. Otherwise a load balancer could send a request just as the daemon closes the connection. Their
- * timeouts are 60 seconds at AWS, 240 at Azure and 600 at Google.
+ * balancers. Otherwise a load balancer could send a request just as the daemon closes the connection. The
+ * load balancers' timeouts are 60 seconds at AWS, 240 at Azure and 600 at Google.
  */
 const KEEP_ALIVE_MILLIS = 620_000;
 /**
- * When an idle connection is actually dropped. This is later than {@link KEEP_ALIVE_MILLIS}, which is
- * announced to clients, so that a request sent at the last moment has time to arrive.
+ * How long a connection may be idle before the daemon actually drops it. Clients are told the shorter time
+ * {@link KEEP_ALIVE_MILLIS}. The extra seconds let a request arrive that was sent at the last moment.
  */
 const IDLE_MILLIS = KEEP_ALIVE_MILLIS + 10_000;
 
@@ -77,9 +78,11 @@ const REPEATABLE: readonly string[] = [
 
 export interface ApiLimits {
   /**
-   * The maximum number of connections that are new, or whose last request was not authenticated. Beyond it,
-   * new connections evict older ones: see `network/unauthenticated.ts`. Idle connections of authenticated
-   * clients have a separate pool of the same size, so unauthenticated connections cannot evict them.
+   * The maximum number of connections that are new, or whose last request was not authenticated. When the
+   * limit is reached, a new connection causes an older one to be closed: see `network/unauthenticated.ts`.
+   *
+   * Idle connections of authenticated clients are counted in a separate pool of the same size. So a flood of
+   * unauthenticated connections cannot cause them to be closed.
    */
   readonly unauthenticated: number;
   /** How long a new connection may stay open before its first request is answered or authenticated. */
@@ -118,7 +121,7 @@ export interface AccessLogEntry {
 
 export interface ApiOptions {
   readonly address: ApiAddress;
-  /** The TLS identity. Undefined if the settings turn TLS off. */
+  /** The TLS certificate and key. Undefined if the settings turn TLS off. */
   readonly identity?: TlsIdentity | undefined;
   readonly context: ClientsContext;
   /** The version of ecdsa-mpc. */
@@ -126,7 +129,7 @@ export interface ApiOptions {
   readonly log: (access: AccessLogEntry) => void;
   /** Called with an internal error (a bug). */
   readonly failed: (error: Error) => void;
-  /** Called when a JSON-RPC transaction cannot be delivered to its node. */
+  /** Called when a JSON-RPC transaction cannot be delivered to its Ethereum node. */
   readonly warn?: (error: MpcError) => void;
   readonly limits?: Partial<ApiLimits>;
 }
@@ -173,6 +176,8 @@ function appOf(
     const start = clock.millis();
     const { socket } = call.env.incoming;
     call.env.outgoing.once('close', () => {
+      // After the response, move the connection to the pool `idle` if the request was authenticated, and
+      // otherwise to the pool `unauthenticated`. `identified` takes a connection out of a pool.
       const [from, to] =
         call.get('session') === undefined ? [idle, unauthenticated] : [unauthenticated, idle];
       from.identified(connectionName(socket));
@@ -194,7 +199,8 @@ function appOf(
   app.get('/v1/openapi.json', (call) => call.json(openApi(version)));
   app.all('/v1/openapi.json', only(READS));
   app.get(JWKS, (call, next) => {
-    // Derived keys are never public. A request with `path` continues to the authenticated route below.
+    // The keys in the setting `publicJwks` are served without authentication, but keys derived from them are
+    // not. So a request with a derivation `path` continues to the authenticated route below.
     const published = queryValue(call, 'path') === undefined ? (address.publicJwks ?? []) : [];
     const jwks = publishedJwks(store, published, call.req.param('key'));
     return jwks === undefined ? next() : call.json(jwks);
@@ -206,7 +212,8 @@ function appOf(
     const isEthereum = call.req.path.startsWith(ETHEREUM);
     const client = (isEthereum ? clientBySecret : clientOf)(headers, clients, isSecure);
     // A signed request counts against the client's quota only after its signature is verified. Otherwise
-    // anyone could use up the quota just by naming the client.
+    // anyone could use up the quota just by naming the client. A request that contains the secret has already
+    // been verified above.
     const isProved = isEthereum || isBearer(headers);
     using proved = isProved ? answered.take(client.accessKeyId, 0) : undefined;
     const body = await bodyOf(incoming, isProved ? MAX_BODY_BYTES : MAX_SIGNED_BYTES, proved);
@@ -264,6 +271,8 @@ function appOf(
     const params = paramsIn(call);
     checkNoOptionInQuery(call);
     const guard = replays.of(session, call.get('signed'));
+    // `guard.use` rejects a replayed call. A replayed `sign` instead gets the first call's request, through
+    // `guard.once` below.
     if (command !== 'sign' && !REPEATABLE.includes(command)) guard.use();
     if (!isOperation(command)) return call.json(await session.run(command, params));
     const asked = withIdempotencyKey(params, call.req.header(IDEMPOTENCY_HEADER));
@@ -318,7 +327,7 @@ const only =
 
 /**
  * Returns the `WWW-Authenticate` header, which says how to authenticate (RFC 9110 §11.6.1, RFC 6750 §3).
- * Without TLS it asks for a signature, so that clients do not send their secret.
+ * Without TLS, the header asks for an AWS signature, so that clients do not send their secret in plain text.
  */
 function challenge(call: ApiCall, isSecure: boolean): string {
   if (!isSecure) return 'AWS4-HMAC-SHA256 realm="ecdsa-mpc"';

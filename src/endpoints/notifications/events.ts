@@ -1,6 +1,6 @@
 /**
- * Derives the events that approvers and operators should be notified of. The chat webhook and the `notify`
- * script both get their events from this module.
+ * Derives the events that approvers and operators should be notified of. The events have two receivers: the
+ * webhook of a chat service, and the operator's script in the setting `notify`.
  */
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import type { Settings } from '../../config/settings.js';
@@ -49,8 +49,8 @@ export function notificationOf(
 }
 
 /**
- * Collects the details of a request from both the daemon's memory and the audit log. Either can be missing,
- * because the request may already be gone from memory, or may not be in the audit log yet.
+ * Collects the details of a request from the daemon's memory and from the audit log. Either source may lack
+ * the request: it may already be gone from memory, or it may not be in the audit log yet.
  */
 function aboutRequest(
   { context, daemon }: NotificationSource,
@@ -84,7 +84,7 @@ export function waitingEvent(source: NotificationSource, request: ApprovalReques
 
 /**
  * Returns the notification event, if any, for an audit record that is about to be written. One rejection can
- * cause several records, so the caller must remove duplicates.
+ * cause several audit records, so the caller must remove duplicate events.
  */
 export function eventOf(source: NotificationSource, record: AuditEvent): NotificationDetails | undefined {
   const { self } = source.context;
@@ -112,8 +112,8 @@ export function eventOf(source: NotificationSource, record: AuditEvent): Notific
         reason: record.reason,
       };
     case 'decided': {
-      // A rejection `by: 'rule'` is a failed check, for example at a party without a share. Nobody made a
-      // decision, so nothing is reported.
+      // A rejection with `by: 'rule'` means that the request has failed a built-in check, for example because
+      // this party has no share of the key. Nobody has decided to reject it, so nothing is reported.
       if (record.decision === 'approved' || record.by === 'rule') return undefined;
       const details = { ...aboutRequest(source, record.id), reason: record.reason };
       return record.by === 'user'

@@ -4,8 +4,8 @@ import type { PartyName } from '../../core/errors.js';
 import { isolated, legible } from '../../core/untrusted.js';
 
 /**
- * The fields that are posted to the chat webhook. No field may have a name that chat servers interpret, such
- * as `channel`, `type`, `username` or `attachments`.
+ * The fields that are posted to the chat service's webhook. No field may have a name that chat servers
+ * interpret, such as `channel`, `type`, `username` or `attachments`.
  */
 export interface Notification {
   readonly event: NotificationEvent | 'test';
@@ -27,26 +27,29 @@ export interface Notification {
   /** The party whose operator has acted, or must decide. */
   readonly operator?: PartyName | undefined;
   readonly reason?: string | undefined;
-  /** In a summary, which has no details: the number of events that did not fit into the queue. */
+  /**
+   * Set only in a message that stands in for dropped notifications: the number of events that did not fit
+   * into the queue. Such a message has no other details.
+   */
   readonly omitted?: number | undefined;
   /** A link to the console. Its origin always comes from the configuration, never from a request. */
   readonly link?: string | undefined;
 }
 
 /**
- * Matches the characters that form mentions, channel references, entities, links, URL schemes and code. A
- * colon is not matched before a space, or between digits as in a time of day.
+ * Matches the characters with which chat services form mentions, channel references, HTML entities, links,
+ * URL schemes and code. A colon is not matched before a space, or between digits as in `12:30`.
  */
 const MARKUP = /[<>&@#~[\]`]|(?<!\d):(?! )|:(?![ \d])/g;
-/** A dot inside a word, in any of the forms that domain names accept. */
+/** Matches a dot inside a word. This includes the Unicode variants that count as a dot in a domain name. */
 const INNER_DOT = /[.\u3002\uff0e\uff61](?=[^\s.,;)("'])/gu;
 const DECIMAL = /^[("']?[\d,]+\.\d+%?[.,:;)"']*$/;
 
 /**
- * Formats untrusted text so that Slack and Mattermost show it literally. The text is put in a code span,
- * which turns off formatting. That alone is not enough, because both servers expand `<!here>` inside code,
- * and Slack turns domains into links there. So markup characters are also replaced with their full-width
- * forms, and `example.com` becomes `example[.]com`.
+ * Formats untrusted text so that Slack and Mattermost show it literally. The text is put between backticks,
+ * which turns off formatting. That alone is not enough: even between backticks, both services expand the
+ * mention `<!here>`, and Slack turns domain names into links. So each markup character is also replaced with
+ * its full-width Unicode lookalike, and `example.com` becomes `example[.]com`.
  */
 export function literal(text: string): string {
   const safe = legible(text, 500)

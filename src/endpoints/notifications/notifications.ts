@@ -1,6 +1,7 @@
 /**
- * Sends a daemon's events to the chat webhook and to the `notify` script. The daemon never waits for either
- * of them, and their failures are only reported.
+ * Sends a daemon's events to two receivers: the webhook of a chat service, and the operator's script in the
+ * setting `notify`. The daemon never waits for either receiver. If one fails, the daemon only reports the
+ * failure.
  *
  * This folder implements notifications for approvers and operators. `events.ts` derives the events,
  * `message.ts` formats them, `queue.ts` retries undelivered messages, and `receiver.ts` posts them.
@@ -28,18 +29,23 @@ import { GIVE_UP_MILLIS, NotificationQueue, type QueuedNotification } from './qu
 import type { ChatWebhook } from './receiver.js';
 
 /**
- * The interval between checks of the backups. Backups count as failing, or as working again, only after two
- * consecutive checks agree, because a busy daemon can wrongly conclude that the backup folder is hanging.
+ * The interval between checks of the backups. Two consecutive checks must agree before the backups count as
+ * failing, or as working again. One check is not enough, because a busy daemon can wrongly conclude that the
+ * backup folder is hanging.
  */
 const CHECK_MILLIS = 2_000;
 /**
- * The maximum number of rejected requests that are remembered, so that each rejection is reported only once.
+ * The ids of rejected requests are remembered, so that each rejection is reported only once. This is the
+ * maximum number of such ids.
  */
 const MAX_REJECTED = 10_000;
 
 /**
- * A journal entry. It is either an undelivered message, stored under its id, or `null` as a marker that the
- * thing named by the key has already been reported.
+ * An entry in the journal, the daemon's store for state that must survive a restart. There are two kinds:
+ *
+ * - An undelivered message, stored under its id.
+ * - `null`, which marks something as already reported. The entry's key names that thing: a waiting request,
+ *   or `backup-failed`.
  */
 export const storedNotification = z
   .strictObject({ event: z.enum(EVENTS), at: z.number(), body: z.string() })
@@ -93,7 +99,9 @@ export class Notifications implements Disposable {
     return notifications && (await import('./receiver.js')).ChatWebhook.read(notifications);
   }
 
-  /** Applies the current settings with the given webhook, and retries all undelivered messages. */
+  /**
+   * Applies the current settings, switches to the webhook `receiver`, and retries all undelivered messages.
+   */
   use(receiver: ChatWebhook | undefined): void {
     const { notify, notifyEvents = ['waiting'] } = this.#source.settings;
     this.#receiver?.[Symbol.dispose]();
@@ -105,9 +113,11 @@ export class Notifications implements Disposable {
   }
 
   /**
-   * Reports that a request has started to wait for approval. The webhook is notified once per request. It is
-   * notified again only if the request waits again after this party approved it, or if the decision moves
-   * between the approvers and the operator.
+   * Reports that a request has started to wait for approval. `over.signal` is aborted when the wait ends. The
+   * webhook is normally notified once per request. It is notified again only in these cases:
+   *
+   * - This party had approved the request, and the request waits again.
+   * - The request stops waiting for the approvers and waits for the operator instead, or the other way round.
    */
   onRequestWaiting(request: ApprovalRequest, over: Pick<AbortController, 'signal'>): void {
     this.#guarded(() => {
@@ -140,6 +150,7 @@ export class Notifications implements Disposable {
         record.event === 'done' ||
         (record.event === 'failed' && record.state)
       )
+        // The request has stopped waiting, so delete the journal entries that mark it as reported.
         for (const by of ['policy', 'user']) this.#forget(`${by} ${record.id}`);
       const details = eventOf(this.#source, record);
       if (details === undefined || this.#rejected.has(details.id ?? '')) return;
@@ -202,7 +213,10 @@ export class Notifications implements Disposable {
     return failure === undefined;
   }
 
-  /** Watches the backups. While they are failing, reports that once a day, however often they are retried. */
+  /**
+   * Watches the backups. While they are failing, this method reports the failure once a day, no matter how
+   * often the daemon retries them.
+   */
   async #watchBackups(): Promise<void> {
     const { context, daemon } = this.#source;
     const event = 'backup-failed';
@@ -227,8 +241,8 @@ export class Notifications implements Disposable {
   }
 
   /**
-   * Runs `act` and only logs its errors. A failed notification must never cause the request or freeze that it
-   * reports to fail.
+   * Runs `act`, and logs any error instead of throwing it. Otherwise a failed notification could make the
+   * reported request or freeze itself fail.
    */
   #guarded(act: () => void): void {
     try {
@@ -240,8 +254,8 @@ export class Notifications implements Disposable {
 }
 
 /**
- * Returns the input of the `notify` script. The chat message is in `chatText`, because for scripts the field
- * `text` holds the text to sign.
+ * Returns the input of the `notify` script. The chat message is in the field `chatText`. It cannot be in
+ * `text`, because scripts expect the text to sign there.
  */
 const scriptFields = (notification: Notification): object => ({
   ...notification,

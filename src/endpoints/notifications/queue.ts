@@ -1,6 +1,8 @@
 /**
- * The queue of undelivered notifications for one event type. Each type has its own queue, so that a burst of
- * requests cannot delay the notification of a freeze.
+ * The queue of undelivered chat notifications for one event type. Each type has its own queue, so that a
+ * burst of requests cannot delay the notification of a freeze.
+ *
+ * If the queue is full, further messages are dropped. A "summary" message later says how many were dropped.
  */
 import { type Clock, pause } from '../../core/clock.js';
 import { RetrySchedule } from '../webhooks/backlog.js';
@@ -15,7 +17,10 @@ export interface QueuedNotification {
   /** When the event occurred, milliseconds since 1970. */
   readonly at: number;
   readonly body: () => string;
-  /** Called when the message has been delivered, abandoned, or dropped and counted for a summary. */
+  /**
+   * Called when the message has been delivered, has been given up after `GIVE_UP_MILLIS`, or has been dropped
+   * because the queue was full.
+   */
   readonly done: () => void;
 }
 
@@ -46,8 +51,9 @@ export class NotificationQueue {
   }
 
   /**
-   * Adds a message and returns whether it was queued. Once the queue has overflowed, new messages are only
-   * counted for a summary, until the earlier messages have been attempted and the summary is queued.
+   * Adds a message and returns whether it was queued. Once the queue has overflowed, every new message is
+   * dropped and only counted. This lasts until the summary is queued, which happens after the earlier
+   * messages have been attempted.
    */
   add(message: QueuedNotification): boolean {
     if (this.size >= MAX_QUEUED || this.#omitted > 0) {
@@ -65,7 +71,7 @@ export class NotificationQueue {
     if (this.#messages.delete(id)) this.retry([]);
   }
 
-  /** Makes the given messages (default: all) due immediately, and starts sending. */
+  /** Makes the messages `ids` (default: all) due immediately, and starts sending. */
   retry(ids: Iterable<string> = this.#messages.keys()): void {
     for (const id of ids) {
       this.#backlog.delete(id);
@@ -79,7 +85,8 @@ export class NotificationQueue {
     const { clock, signal, send } = this.#options;
     this.#isRunning = true;
     this.#timer?.[Symbol.dispose]();
-    // Yield first, because the caller may be in the middle of a state change.
+    // Let the caller's code finish before sending anything, because the caller may be in the middle of a
+    // state change.
     await pause(clock, 0, signal);
     for (let message = this.#next(); message !== undefined; message = this.#next()) {
       const isDone = await send(message);

@@ -1,6 +1,6 @@
 /**
- * The chat webhook that receives notifications. Its URL is secret, so no error from this module contains any
- * part of it.
+ * The webhook of the chat service that receives notifications. Its URL is secret, so no error from this
+ * module contains any part of the URL.
  */
 import type { NotificationSettings } from '../../config/notification-settings.js';
 import { Secret } from '../../core/bytes.js';
@@ -16,7 +16,8 @@ export class ChatWebhook implements Disposable {
   readonly ca: string | null;
 
   /**
-   * `text` contains the URL. `source` says where it came from, for error messages. Throws `CONFIG` or `FILE`.
+   * `text` contains the URL. `source` says where the text came from, for error messages. Throws `CONFIG` or
+   * `FILE`.
    */
   constructor(text: string, source: string, caFile?: string) {
     try {

@@ -1,6 +1,7 @@
 /**
  * The state of one connected PKCS#11 application: its sessions, and the search, signing and verification
- * operations in each session.
+ * operations in each session. To the application, the daemon looks like a hardware security device, which
+ * PKCS#11 calls a token.
  */
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { readTemplate, valuesOf } from './attributes.js';
@@ -20,7 +21,7 @@ import {
 
 /** The maximum number of sessions per application. */
 export const MAX_SESSIONS = 128;
-/** The id of the only slot. */
+/** The id of the only slot. In PKCS#11, a slot is the reader that holds a token. */
 export const SLOT = 1;
 
 interface Pkcs11Session {
@@ -51,8 +52,8 @@ export class Pkcs11Application {
   }
 
   /**
-   * The number of bytes that the sessions hold, excluding messages that have already been submitted for
-   * signing.
+   * The number of bytes that the sessions keep in memory. Messages that have already been submitted for
+   * signing do not count.
    */
   get held(): number {
     let bytes = 0;
@@ -78,7 +79,7 @@ export class Pkcs11Application {
     return [];
   }
 
-  /** Closes all sessions, which withdraws all of the application's requests. */
+  /** Closes all sessions, which withdraws all of the application's signing requests. */
   closeAll(): Awaited<Pkcs11Response> {
     for (const handle of this.#sessions.keys()) this.closeSession(handle);
     return [];
@@ -171,8 +172,8 @@ export class Pkcs11Application {
       const capacity = fields.bufferCapacity();
       fields.end();
       if (capacity < SIGNATURE_BYTES) return [lengthOnly(SIGNATURE_BYTES)];
-      // Java cancels an unused operation by calling `C_SignFinal` without data, and expects this error code.
-      // Approvers must not be asked to sign an empty message for that.
+      // Java cancels an unused operation by calling `C_SignFinal` without having sent any data, and expects
+      // this error code. Without this check, approvers would be asked to sign an empty message.
       if (signing.state === 'begun') throw new Pkcs11Error(CKR.OPERATION_NOT_INITIALIZED);
       return this.#finish(session, signing);
     });
@@ -247,9 +248,10 @@ export class Pkcs11Application {
 }
 
 /**
- * Reads a mechanism, its parameters and a key handle. Depending on its release, p11-kit encodes "no
- * parameters" as zero bytes or as a null pointer. So the parameters are taken to be everything before the key
- * handle, which is the last field.
+ * Reads a mechanism, its parameters and a key handle. The calls are encoded by the client library p11-kit.
+ * Some of its releases encode "no parameters" as an empty field, and others as a null pointer. So this
+ * function does not parse the parameters. It takes all bytes before the key handle, which is the last 8
+ * bytes.
  */
 function mechanismAndKey(fields: Pkcs11FieldReader): {
   mechanism: number;

@@ -1,6 +1,10 @@
 /**
- * The attributes of the token's objects, and the templates that applications use to search for objects and to
- * read attribute values.
+ * The attributes of the PKCS#11 objects that the daemon offers: private keys, public keys and certificates.
+ * Also parses templates, the lists of attributes with which applications search for objects or ask for
+ * values.
+ *
+ * Applications see the daemon as a "token", the PKCS#11 word for a security device. They connect through the
+ * library p11-kit, which defines the wire format.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { element, sequenceOf } from '../../core/der.js';
@@ -29,8 +33,9 @@ const NAMES = new Map<number, AttributeName>(
 );
 
 /**
- * The attributes whose values are numbers. The wire format does not encode the type of a value, so both sides
- * need such a table. Attributes that are in neither `NUMBERS` nor `BYTES` are booleans.
+ * The attributes whose values are numbers. The wire format does not encode the type of a value, so both
+ * p11-kit and the daemon need such a table. Attributes that are in neither `NUMBERS` nor `BYTES` are
+ * booleans.
  */
 const NUMBERS: readonly AttributeName[] = ['CLASS', 'CERTIFICATE_TYPE', 'CERTIFICATE_CATEGORY', 'KEY_TYPE'];
 const BYTES: readonly AttributeName[] = [
@@ -46,15 +51,15 @@ const BYTES: readonly AttributeName[] = [
 ];
 /**
  * The attributes whose values are themselves templates. Releases of p11-kit differ in how they encode a
- * request for these attributes.
+ * request for such a value, so the daemon does not parse that request.
  */
 const NESTED = [0x40000211, 0x40000212, 0x40000213];
 
 const [CKK_EC, CKC_X_509, OCTET_STRING] = [3, 0, 0x04];
 
 /**
- * The label and id that all objects of one key share. Both are empty for a certificate that belongs to none
- * of the token's keys.
+ * The label and id of an object. A key's private key, public key and certificate objects all have the same
+ * label and id. Both fields are empty for a certificate that belongs to none of the token's keys.
  */
 export interface ObjectLabelAndId {
   readonly label: string;
@@ -91,8 +96,8 @@ function ofKey(naming: ObjectLabelAndId, certificate: TokenCertificate): ObjectA
 export const ofPrivateKey = (naming: ObjectLabelAndId, certificate: TokenCertificate): ObjectAttributes => ({
   ...ofKey(naming, certificate),
   CLASS: CKO.PRIVATE_KEY,
-  // step-ca searches for this attribute after logging in. Despite the attribute, the key is also visible
-  // without a login.
+  // The certificate authority step-ca logs in and then searches for keys with this attribute. The attribute
+  // normally hides an object until login, but here the key is also visible without a login.
   PRIVATE: true,
   SIGN: true,
   SIGN_RECOVER: false,

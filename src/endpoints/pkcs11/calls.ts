@@ -1,6 +1,6 @@
 /**
- * Dispatches the supported PKCS#11 functions by their numbers in p11-kit's protocol. All other functions are
- * rejected.
+ * Dispatches the calls of PKCS#11 functions. Applications send these calls through the library p11-kit, whose
+ * protocol identifies each function by a number. Unsupported functions are rejected.
  */
 import { asMpcError } from '../../core/errors.js';
 import { MAX_SESSIONS, type Pkcs11Application, type Pkcs11Response, SLOT } from './application.js';
@@ -60,8 +60,8 @@ function slotList(_application: Pkcs11Application, fields: Pkcs11FieldReader): P
 }
 
 /**
- * Lists `CKM_ECDSA_SHA256` first, so that applications that pick the first mechanism send the whole message
- * rather than a digest.
+ * Lists `CKM_ECDSA_SHA256` first. With this mechanism an application sends the whole message, which approvers
+ * can read, rather than a digest. Some applications simply pick the first mechanism.
  */
 const mechanismList: CallHandler = ({ token }, fields) => [
   ulongs(token.hasKeyForDigests ? [CKM.ECDSA_SHA256, CKM.ECDSA] : [CKM.ECDSA_SHA256], fields.uint32()),
@@ -74,8 +74,9 @@ function mechanismInfo(_application: Pkcs11Application, fields: Pkcs11FieldReade
 }
 
 /**
- * The supported functions by number. `types` is p11-kit's type string for the arguments. Each call includes
- * this string, and it must match.
+ * The supported functions by number. `types` is the string with which p11-kit describes the argument types:
+ * for example, `u` is a `CK_ULONG` and `ay` is a byte array. Each call includes such a string, which must
+ * equal `types`.
  */
 const CALLS: Readonly<Record<number, readonly [name: string, types: string, act: CallHandler]>> = {
   1: ['C_Initialize', 'ayyay', initialize],
@@ -123,8 +124,9 @@ const CHANGES: Readonly<Record<number, string>> = {
 };
 
 /**
- * Returns the error for an unsupported function. Only the functions in `CHANGES` get a reason for the log.
- * Applications routinely try the others and carry on without them.
+ * Returns the error for an unsupported function. Only the functions in `CHANGES` get a reason, which is
+ * logged. The other refusals are not worth logging: applications routinely try those functions and carry on
+ * without them.
  */
 const refusalOf = (call: number): Pkcs11Error =>
   CHANGES[call] === undefined
@@ -135,8 +137,8 @@ const refusalOf = (call: number): Pkcs11Error =>
       );
 
 /**
- * Logs why a call failed. `cause` is given for an internal error, which the application's input does not
- * explain.
+ * Logs why a call failed. `cause` is given only if the failure is an internal error, rather than bad input
+ * from the application.
  */
 export type FailureLogger = (reason: string, cause?: unknown) => void;
 

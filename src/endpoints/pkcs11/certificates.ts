@@ -1,6 +1,6 @@
 /**
- * The certificates that the token offers: those from the operator's files, and a placeholder for each key
- * that has no certificate.
+ * The certificates that the daemon offers to PKCS#11 applications. They come from the operator's files. A key
+ * without a certificate in these files gets a placeholder certificate.
  */
 import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { savedPem } from '../../core/saved-pem.js';
 import { isSavedText, savedText } from '../../core/saved-text.js';
 import { displayPath, isPlainFile, listFolder, readBytes } from '../../storage/files/files.js';
 
-/** The maximum number of files that are read, and also of certificates that are taken from them. */
+/** The limit for both the number of files that are read and the total number of certificates. */
 export const MAX_CERTIFICATES = 256;
 const MAX_CERTIFICATE_BYTES = 64 * 1024;
 
@@ -37,9 +37,9 @@ function partsOf(der: Uint8Array): TokenCertificate {
 }
 
 /**
- * Reads the certificates from the given files and folders, newest first. Unusable files are skipped and
- * reported to `skip`, because other tools may be writing to a folder while it is read. Throws `FILE` if one
- * of the given paths does not exist.
+ * Reads the certificates from the given files and folders, and returns them newest first. An unusable file is
+ * reported to `skip` and left out. It is not an error, because another tool may be in the middle of writing
+ * the file. Throws `FILE` if one of the given paths does not exist.
  */
 export function readCertificates(paths: readonly string[], skip: (why: string) => void): TokenCertificate[] {
   const found = new Map<string, { readonly from: number; readonly certificate: TokenCertificate }>();
@@ -98,8 +98,8 @@ const integer = (...bytes: readonly number[]): Uint8Array => element(INTEGER, Ui
 
 /**
  * Builds a placeholder certificate that only carries a key and its name. It is needed because Java does not
- * list a key without a certificate. Its signature is the dummy pair (1, 1), so it needs no signing request,
- * and no verifier trusts it.
+ * list a key without a certificate. The certificate's signature is the dummy value r = 1, s = 1. So building
+ * it needs no signing request, and no verifier trusts it.
  */
 export function placeholderCertificate(
   name: string,

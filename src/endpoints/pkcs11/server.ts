@@ -1,11 +1,13 @@
 /**
- * A PKCS#11 token on a Unix socket. Applications load p11-kit's `p11-kit-client.so`, which forwards their
- * calls to this socket. Each signature is an ordinary signing request. Anyone who can open the socket can
- * request signatures, but cannot change anything.
+ * The PKCS#11 endpoint, on a Unix socket. It makes the daemon look like a hardware security device, which
+ * PKCS#11 calls a token. Applications load the library `p11-kit-client.so` from the p11-kit project, which
+ * forwards their calls to this socket. Each signature is an ordinary signing request. Anyone who can open the
+ * socket can request signatures, but cannot change anything.
  *
  * This folder implements that token. `wire.ts` encodes p11-kit's protocol, `calls.ts` dispatches the
  * functions, and `application.ts` holds the sessions of one connection. `signing.ts` and `verifying.ts` are
- * the operations of a session. `token.ts`, `attributes.ts` and `certificates.ts` provide the objects.
+ * the operations of a session. `token.ts`, `attributes.ts` and `certificates.ts` provide the token's objects:
+ * keys and certificates.
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -24,11 +26,11 @@ import { type Pkcs11Signer, Pkcs11SignRequests } from './signing.js';
 import { Pkcs11Token } from './token.js';
 import { frameOf, GREETING, Pkcs11FrameSplitter } from './wire.js';
 
-/** The client name that this endpoint's requests carry. */
+/** The name that appears as the client in this endpoint's signing requests. */
 export const PKCS11 = 'pkcs11';
 
 /**
- * The maximum number of requests that wait to be signed. The next constant limits the total size of their
+ * The maximum number of requests that wait to be signed. `MAX_WAITING_BYTES` limits the total size of their
  * messages.
  */
 export const MAX_WAITING = 1024;
@@ -58,8 +60,11 @@ export class Pkcs11Server {
   }
 
   /**
-   * Listens on the socket. Throws `FILE` if another process is listening there, if other users outside the
-   * configured group could access the socket, or if a certificate file or folder is missing.
+   * Listens on the socket. Throws `FILE` in these cases:
+   *
+   * - Another process is listening there.
+   * - Other users could access the socket, apart from the members of the configured group.
+   * - A certificate file or folder is missing.
    */
   static async listen(
     settings: Pkcs11Settings,
@@ -79,8 +84,8 @@ export class Pkcs11Server {
   }
 
   /**
-   * Serves one connection. All threads of an application share it, so other calls are answered while one call
-   * waits for its signature.
+   * Serves one connection. All threads of an application share the connection. So while one call waits for
+   * its signature, other calls must still be answered.
    */
   async #serve(socket: Socket): Promise<void> {
     const application = new Pkcs11Application(
@@ -111,8 +116,9 @@ export class Pkcs11Server {
             });
           } else send(tag, answer);
           count();
-          // Wait for the socket to drain, so that an application that does not read cannot fill the memory.
-          // Otherwise yield to the event loop, so that a fast application cannot monopolise the daemon.
+          // If the socket's write buffer is full, wait for it to drain. An application that does not read
+          // then cannot fill the memory. If the buffer has room, still yield to the event loop, so that a
+          // fast application cannot monopolise the daemon.
           await (socket.writableNeedDrain ? drained(socket) : nextTurn());
         }
         count();

@@ -14,17 +14,26 @@ import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { CKM, CKR, Pkcs11Error } from './constants.js';
 import { MAX_MESSAGE_BYTES } from './wire.js';
 
-/** The size of a signature, which is r ‖ s. */
+/** The size of a signature, which is the concatenation of r and s. */
 export const SIGNATURE_BYTES = 64;
-/** After a request has failed, an application that repeats the message gets the same error for this long. */
+/**
+ * For this long after a signing request has failed, an application that sends the same message again gets the
+ * same error.
+ */
 export const REPETITION_MILLIS = 60_000;
-/** The maximum number of failed messages that are remembered per application. */
+/** The maximum number of failed signing requests that are remembered per application. */
 const MAX_FAILURES = 64;
 
-/** The sizes of SHA-256, SHA-384 and SHA-512. ECDSA signs the first 32 bytes of each. */
+/**
+ * The accepted digest sizes: those of SHA-256, SHA-384 and SHA-512. ECDSA signs only the first 32 bytes of a
+ * digest.
+ */
 const DIGEST_SIZES = [32, 48, 64];
 
-/** Submits one signing request and returns the signature as r ‖ s. If the request fails, throws its error. */
+/**
+ * Submits one signing request and returns the signature, as r followed by s. If the request fails, throws its
+ * error.
+ */
 export type Pkcs11Signer = (
   key: ListedKey,
   signed: UntypedPayload,
@@ -109,9 +118,9 @@ const CODES: { readonly [C in ErrorCode]?: number } = {
 };
 
 /**
- * Submits the signing requests of one application, and remembers recent failures. After a failure,
- * `pkcs11-tool` sends the same message again in parts. That must not create a second request, because
- * approvers would be asked about a message that they have just rejected.
+ * Submits the signing requests of one application, and remembers recent failures. The reason is
+ * `pkcs11-tool`: after `C_Sign` fails, it sends the same message again with `C_SignUpdate`. That must not
+ * create a second request, because approvers would be asked about a message that they have just rejected.
  */
 export class Pkcs11SignRequests {
   readonly #sign: Pkcs11Signer;

@@ -1,7 +1,12 @@
 /**
- * The objects of the PKCS#11 token. Each key that can sign through this endpoint has a private key, a public
- * key and a certificate object. The operator's other certificates are objects too, so that applications can
- * build chains. An object keeps the same handle for all applications until the daemon exits.
+ * The objects of the PKCS#11 token, the virtual security device that applications see.
+ *
+ * Each key that can sign through PKCS#11 appears as three objects: a private key, a public key and a
+ * certificate. The operator may also configure certificates that belong to none of these keys. They are
+ * objects too, so that applications can build certificate chains.
+ *
+ * Applications refer to an object by a number, its handle. An object's handle is the same for all
+ * applications, and does not change until the daemon exits.
  */
 import { createHash, createPublicKey } from 'node:crypto';
 import type { Pkcs11Settings } from '../../config/settings.js';
@@ -23,7 +28,7 @@ import {
 import { placeholderCertificate, readCertificates, type TokenCertificate } from './certificates.js';
 import { CKR, Pkcs11Error } from './constants.js';
 
-/** The maximum number of keys that a search without a label or id returns. */
+/** A search returns the objects of at most this many keys. A search by label or id can still find any key. */
 export const MAX_KEYS = 1024;
 
 /** The maximum length of a key's name or id. */
@@ -34,8 +39,8 @@ type KeyObjectType = keyof typeof PARTS;
 const PART_NAMES = Object.keys(PARTS) as readonly KeyObjectType[];
 
 /**
- * The object that a handle refers to. `id` is a key id or, if `part` is `other`, the SHA-256 of a
- * certificate.
+ * The object that a handle refers to. `part` is `other` for a certificate that belongs to none of the keys,
+ * and `id` is then the certificate's SHA-256. In all other cases `id` is the key id.
  */
 interface HandleTarget {
   readonly part: KeyObjectType | 'other';
@@ -53,7 +58,7 @@ export class Pkcs11Token {
   readonly #handles = new Map<string, number>();
   /** A cache of public keys by key id, because reading a key from the store takes up to a millisecond. */
   readonly #publicKeyInfos = new Map<string, Uint8Array>();
-  /** The operator's certificates with their SHA-256, the newest first. */
+  /** The operator's certificates, newest first. `id` is the certificate's SHA-256. */
   #certificates: readonly (TokenCertificate & { readonly id: Uint8Array })[] = [];
 
   /** Throws `FILE` when a file or folder of certificates is missing. */
@@ -124,8 +129,8 @@ export class Pkcs11Token {
   }
 
   /**
-   * Returns the key for a private key handle, or undefined if the handle is not that of a key that the token
-   * currently offers.
+   * Returns the key for a private key handle. Returns undefined if the handle refers to anything else, or if
+   * the token does not currently offer the key.
    */
   key(handle: number): ListedKey | undefined {
     const target = this.#targets[handle - 1];
@@ -133,8 +138,8 @@ export class Pkcs11Token {
   }
 
   /**
-   * Returns the key for a public key handle. Throws {@link Pkcs11Error} if the handle is not that of a key
-   * that the token currently offers.
+   * Returns the key for a public key handle. Throws {@link Pkcs11Error} if the handle refers to anything
+   * else, or if the token does not currently offer the key.
    */
   publicKey(handle: number): StoredKey {
     const target = this.#targets[handle - 1];
@@ -143,8 +148,8 @@ export class Pkcs11Token {
   }
 
   /**
-   * Returns the keys that could match `template`. A label or id is looked up directly, so that its key is
-   * found even if there are more than {@link MAX_KEYS} keys.
+   * Returns the keys that could match `template`. If the template has a label or id, the key is looked up
+   * directly. A search can therefore find the key even if it is not among the first {@link MAX_KEYS} keys.
    */
   #candidates(template: SearchTemplate): readonly ListedKey[] {
     for (const [name, value] of template) {

@@ -1,6 +1,6 @@
 /**
  * The verification operation of a PKCS#11 session, from `C_VerifyInit` to the result. It needs only the
- * public key, so it creates no request.
+ * public key, so no other party is involved.
  */
 import { createHash, type Hash } from 'node:crypto';
 import { concatBytes } from '../../core/bytes.js';
@@ -29,7 +29,7 @@ export class VerifyOperation {
     else this.#digest = concatBytes(this.#digest, part.subarray(0, 32 - this.#digest.length));
   }
 
-  /** Throws {@link Pkcs11Error} unless `signature`, encoded as r ‖ s, is valid. */
+  /** Throws {@link Pkcs11Error} unless `signature` is valid. Its format is r followed by s. */
   check(signature: Uint8Array): void {
     const digest = this.#hash?.digest() ?? this.#digest;
     if (digest.length < 32) throw new Pkcs11Error(CKR.DATA_LEN_RANGE);

@@ -1,11 +1,14 @@
 /**
- * Version 0 of p11-kit's RPC protocol (see rpc-transport.c and rpc-message.c in p11-kit). All numbers are
- * big-endian.
+ * Version 0 of the RPC protocol with which the library p11-kit forwards an application's PKCS#11 calls to the
+ * daemon. See rpc-transport.c and rpc-message.c in p11-kit. All numbers are big-endian.
  *
- * - Each side first sends its protocol version as one byte, and then sends frames.
- * - A frame consists of a tag that pairs a call with its response, the length of the options, the length of
- *   the body, the options, and the body.
- * - A body consists of the function number, a string that lists the types of the fields, and the fields.
+ * - Each side first sends its protocol version as one byte. After that, it sends each call or response as one
+ *   frame.
+ * - A frame starts with a header of three numbers: a tag, the length of the options, and the length of the
+ *   body. The options and the body follow. The tag pairs a call with its response. The daemon ignores the
+ *   options.
+ * - A body has three parts: the function number, a "type string" that lists the types of the fields, and the
+ *   fields.
  */
 import { concatBytes, viewOf } from '../../core/bytes.js';
 import { UndecodableError } from '../../core/codec.js';
@@ -143,7 +146,10 @@ export class Pkcs11FieldReader {
   }
 }
 
-/** An encoded field of a response. `type` is the field's part of the response's type string. */
+/**
+ * An encoded field of a response. `type` is the code for the field's type, such as `u`. The codes of all
+ * fields together form the response's type string.
+ */
 export interface Pkcs11ResponseField {
   readonly type: string;
   readonly bytes: Uint8Array;
@@ -180,8 +186,8 @@ export const padded = (text: string, size: number): Pkcs11ResponseField =>
   field('s', sized(Buffer.from(text.padEnd(size).slice(0, size), 'latin1')));
 
 /**
- * Encodes an array of `CK_ULONG`. If the caller's buffer capacity, `capacity`, is too small, encodes only the
- * number of values.
+ * Encodes an array of `CK_ULONG`. `capacity` is the number of values that fit into the caller's buffer. If
+ * the buffer is too small, encodes only the number of values.
  */
 export const ulongs = (values: readonly number[], capacity: number): Pkcs11ResponseField =>
   values.length > capacity

@@ -1,7 +1,10 @@
 /**
- * Tracks the SSH sessions that a connection to the agent is bound to (`session-bind@openssh.com` in OpenSSH's
- * PROTOCOL.agent). `ssh` binds a connection before it uses the connection to log in, and before it forwards
- * the connection to a server.
+ * Tracks which SSH sessions a connection to the ssh-agent is used for. `ssh` tells the agent with a
+ * `session-bind@openssh.com` request (see OpenSSH's PROTOCOL.agent), which "binds" the connection to a
+ * session. The request contains the session id, the server's host key, and the server's signature on the id.
+ *
+ * `ssh` binds a connection before it uses the connection to log in. It also binds a connection before it
+ * forwards the connection to a server (agent forwarding).
  *
  * This folder contains the parts of the agent in `../ssh-agent.ts`: session binding (this file), connection
  * limits (`connections.ts`), and certificate files (`certificates.ts`).
@@ -12,8 +15,8 @@ import type { SshCursor } from '../../content/ssh/wire.js';
 import { equalBytes } from '../../core/bytes.js';
 
 /**
- * The maximum number of hops of a forwarded connection, and the maximum size of a session id. Both limits are
- * the same as in OpenSSH.
+ * A connection is bound to one session for each server that it is forwarded through. `MAX_SESSIONS` limits
+ * their number, and `MAX_ID_BYTES` limits the size of a session id. Both limits are the same as in OpenSSH.
  */
 const MAX_SESSIONS = 16;
 const MAX_ID_BYTES = 128;
@@ -33,8 +36,8 @@ export class SessionBinding {
   #count = 0;
   #wasTried = false;
   /**
-   * Whether the connection may be forwarded. The client's claim is accepted without proof, because it can
-   * only remove permissions.
+   * Whether the connection may have been forwarded to a server. The client's word is accepted without proof,
+   * because this flag only takes permissions away: a forwarded connection gets no signatures.
    */
   #mayBeForwarded = false;
 
@@ -55,7 +58,7 @@ export class SessionBinding {
     if (!isSignatureOf(hostKey, id, signature))
       return "the server's signature in a session-bind does not verify";
     this.#count += 1;
-    // Copy the fields, so that the whole message is not kept in memory.
+    // Copy the fields. They are views into the client's message, and would keep that whole message in memory.
     if (!isForwarding)
       this.#login = { hostKey: hostKey.slice(), id: id.slice(), signature: signature.slice() };
     return undefined;
@@ -66,8 +69,9 @@ export class SessionBinding {
    */
   objectionTo(data: Uint8Array): string | undefined {
     if (this.#mayBeForwarded) return 'a forwarded agent signs nothing';
-    // A claim is the wrapper that `messageFor` puts around a login. If the client supplied a wrapper itself,
-    // only the login inside would be signed, and not the bytes that the client sent.
+    // A "claim" is the server's host key and signature, which `messageFor` wraps around the data of a login.
+    // The parties sign only the login inside such a wrapper. So if the client sent a wrapper itself, the
+    // signature would not be for the bytes that it sent.
     if (hasClaim(data)) return 'only the agent adds a claim to a login';
     if (this.#login === undefined)
       return this.#wasTried ? 'a connection whose session-bind was refused signs nothing' : undefined;
@@ -80,8 +84,9 @@ export class SessionBinding {
   }
 
   /**
-   * Returns the message to submit for signing `data`. A login that does not name its server is wrapped in a
-   * claim, which shows the parties the server that this connection is bound to.
+   * Returns the message to submit for signing `data`. Some logins do not contain the server's host key. Such
+   * a login is wrapped in a claim, which adds the host key and signature from `session-bind`. The parties can
+   * then see which server the login is for.
    */
   messageFor(data: Uint8Array): Uint8Array {
     const login = loginOf(data);

@@ -1,6 +1,6 @@
 /**
- * The certificates that the ssh-agent offers in addition to its keys. The files are read on each use, because
- * SSH certificates are renewed often.
+ * The SSH certificates that the ssh-agent offers in addition to its keys. The files are read on each use,
+ * because SSH certificates are renewed often.
  */
 import { CERTIFICATE_LINE } from '../../content/ssh/certificate.js';
 import { issuedCertificate } from '../../content/ssh/certificate-fields.js';
@@ -9,8 +9,9 @@ import { displayPath, readText } from '../../storage/files/files.js';
 
 export class CertificateFiles {
   /**
-   * The files whose problem has been reported. Each problem is reported only once until the file is fixed,
-   * because the log is rate-limited and the reasons for refused signatures must still get through.
+   * The files whose problem has been reported. A broken file is reported only once, until it is fixed. The
+   * log is rate-limited, so repeated reports could crowd out the entries that say why a signature was
+   * refused.
    */
   readonly #reportedFiles = new Set<string>();
 

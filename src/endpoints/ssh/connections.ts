@@ -1,7 +1,9 @@
 /**
- * Tracks and limits the connections of the ssh-agent and of the PKCS#11 endpoint. `ssh` keeps its connection
- * open while it talks to a server, and other applications may keep theirs for days. So a connection is closed
- * only when a limit is reached, and never in the middle of a login.
+ * Tracks and limits the connections of the ssh-agent and of the PKCS#11 endpoint.
+ *
+ * There is no idle timeout. `ssh` keeps its connection open while it talks to a server, and other
+ * applications may keep theirs for days. So a connection is closed only when a limit is reached. The
+ * connection to close is chosen so that no SSH login in progress is interrupted.
  */
 import type { Socket } from 'node:net';
 import type { Clock } from '../../core/clock.js';
@@ -13,8 +15,8 @@ const MAX_CONNECTIONS = 1024;
  */
 const ACTIVE_MILLIS = 120_000;
 /**
- * The maximum total size of unanswered messages and unread responses. Data that is being signed does not
- * count.
+ * The maximum total size of the buffers of all connections. They hold messages that the daemon has not
+ * answered, and responses that clients have not read. Data that is being signed does not count.
  */
 const MAX_HELD_BYTES = 16 * 1024 * 1024;
 
@@ -59,8 +61,8 @@ export class SocketConnections {
   }
 
   /**
-   * Records how many bytes are buffered for a connection. While the total exceeds the limit, the connection
-   * with the most bytes is closed. This spares logins, which need only a few bytes.
+   * Records how many bytes are buffered for a connection. As long as the total exceeds `MAX_HELD_BYTES`, the
+   * connection with the most bytes is closed. This spares SSH logins, which need only a few bytes.
    */
   hold(socket: Socket, bytes: number): void {
     const use = this.#uses.get(socket);
@@ -78,8 +80,9 @@ export class SocketConnections {
   }
 
   /**
-   * Chooses the connection to evict. This is the inactive connection that has been idle longest or, if there
-   * is none, the oldest connection that has never sent a message.
+   * Chooses the connection to close when there are too many. The first choice is the connection that has been
+   * idle longest. It must have been idle for more than `ACTIVE_MILLIS`, and must not be waiting for a
+   * signature. The second choice is the oldest connection that has never sent a message.
    */
   #idlest(): Socket | undefined {
     let [idlest, silent]: (Socket | undefined)[] = [];

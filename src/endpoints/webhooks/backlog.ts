@@ -7,9 +7,9 @@ const PAUSES: readonly number[] = Array.from({ length: 13 }, (_, step) =>
 
 export class RetrySchedule {
   /**
-   * Maps from message id to due time. The first map holds new messages, and each further map holds the
-   * retries with one of the `PAUSES`. All entries of a map have the same pause, so insertion order is also
-   * the order of their due times.
+   * Each map goes from message id to the time at which the message is due. The first map holds new messages.
+   * After it comes one map for each value in `PAUSES`, which holds the retries with that pause. All entries
+   * of a map have the same pause, so they become due in insertion order.
    */
   readonly #steps = [0, ...PAUSES].map(() => new Map<string, number>());
 
@@ -26,22 +26,22 @@ export class RetrySchedule {
   }
 
   /**
-   * Schedules a retry. The pause is derived from the message's `age` in milliseconds rather than from an
-   * attempt count, so that a restart does not reset it.
+   * Schedules a retry. The pause grows with the message's `age`, in milliseconds. It is not based on a count
+   * of attempts, because a restart would reset that count.
    */
   repeat(id: string, age: number, now: number): void {
     const step = Math.min(Math.floor(Math.log2(1 + Math.max(0, age) / 1_000)), PAUSES.length - 1);
     this.#steps[1 + step]!.set(id, now + PAUSES[step]!);
   }
 
-  /** The time at which the next message is due, or Infinity if the backlog is empty. */
+  /** The time at which the next message is due, or Infinity if there are no messages. */
   get due(): number {
     return Math.min(...this.#steps.map(([first]) => first?.[1] ?? Number.POSITIVE_INFINITY));
   }
 
   /**
-   * Removes and returns the id of a message that is due. New messages come first, so that messages that the
-   * receiver keeps refusing do not delay them.
+   * Removes and returns the id of a message that is due. New messages come before retries. Otherwise messages
+   * that the receiver keeps refusing could delay new ones.
    */
   take(now: number): string | undefined {
     for (const step of this.#steps) {

@@ -22,8 +22,8 @@ export interface WebhookMessage {
 }
 
 /**
- * Posts the message. Resolves to the HTTP status or, if there was no response, to the reason. The reason
- * never contains any part of the URL.
+ * Posts the message. Resolves to the HTTP status. If there was no response, resolves to a text that says why.
+ * This text never contains any part of the URL.
  */
 export function post(
   { url, secret, ca }: Omit<Webhook, 'secret'> & Partial<Webhook>,

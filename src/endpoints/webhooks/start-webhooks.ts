@@ -6,8 +6,9 @@ import type { PublicParts } from '../../service/parts.js';
 import { Webhooks } from './webhooks.js';
 
 /**
- * Posts the results of clients' durable requests to their webhooks until the daemon stops. Call this before
- * the requests are resumed, so that no result is missed.
+ * Posts the results of clients' durable requests to the clients' webhooks, until the daemon stops. At
+ * startup, call this before the daemon resumes its stored requests. Otherwise a request could end first, and
+ * its result would never be posted.
  */
 export function startWebhooks(
   { context, daemon: { durable }, clients }: PublicParts,

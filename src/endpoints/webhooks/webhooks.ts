@@ -1,8 +1,10 @@
 /**
- * Delivers the results of durable requests to the clients' webhooks. A result is retried until the receiver
- * accepts it, for as long as the daemon keeps the result. The journal records which results are undelivered,
- * so a receiver may get a result twice, but a restart never makes it miss one. Each client has its own queue
- * (a lane), so that a slow receiver does not delay other clients.
+ * Delivers the results of durable requests to the clients' webhooks. Delivery is retried until the receiver
+ * accepts the result, or until the result expires. Each client has its own queue (a lane), so that a slow
+ * receiver does not delay other clients.
+ *
+ * The journal, the daemon's store on disk, records which results are undelivered. So a restart never makes a
+ * receiver miss a result, although the receiver may get a result twice.
  *
  * This folder implements that delivery. `start-webhooks.ts` connects it to the daemon's requests,
  * `backlog.ts` schedules retries, and `post.ts` sends one signed message.
@@ -18,15 +20,15 @@ import type { JournalTable } from '../../storage/journal/journal.js';
 import { RetrySchedule } from './backlog.js';
 
 /**
- * The maximum number of concurrent attempts per client. `MAX_OF_ALL` limits the total, but each client can
- * always run one attempt.
+ * The maximum number of concurrent delivery attempts per client. `MAX_OF_ALL` limits the total for all
+ * clients. Even when that total is reached, each client may still run one attempt.
  */
 const MAX_OF_CLIENT = 4;
 const MAX_OF_ALL = 64;
 
 /**
- * After this many consecutive failures, each attempt is followed by a pause, so that a receiver that is down
- * uses few resources.
+ * After this many consecutive failures, each attempt is followed by a pause of `REST_MILLIS`. The daemon then
+ * spends few resources on a receiver that is down.
  */
 const MAX_FAILURES = 16;
 const REST_MILLIS = 1_000;
@@ -71,8 +73,8 @@ export class Webhooks {
   readonly #options: WebhooksOptions;
   readonly #undelivered: JournalTable<null>;
   /**
-   * The lanes by access key id. Client names are not used as keys, because a new client can reuse the name of
-   * a removed one.
+   * The lanes, indexed by the client's `accessKeyId`. The client's name would not do, because a new client
+   * can reuse the name of a removed one.
    */
   readonly #lanes = new Map<string, WebhookLane>();
   #running = 0;
@@ -93,8 +95,9 @@ export class Webhooks {
   }
 
   /**
-   * Queues the result of a request for delivery, if its client `owner` has a webhook. Call this after the
-   * result has been put into the journal.
+   * Queues the result of the request `id` for delivery, if its client has a webhook. `owner` is the client's
+   * `accessKeyId`, and `until` is when the result expires. Call this after the result has been put into the
+   * journal.
    */
   enqueue(owner: string, id: string, until: number | undefined): void {
     const lane = this.#laneOf(owner);
@@ -174,7 +177,8 @@ export class Webhooks {
     const { signal } = lane.ending;
     // Import dynamically, so that a daemon without webhooks does not load an HTTP client.
     const { post } = await import('./post.js');
-    // Sync first. Otherwise a crash could lose a result that the webhook has already reported.
+    // Wait until the result is on disk. Otherwise a crash could lose a result that the webhook has already
+    // reported.
     await context.synced();
     signal.throwIfAborted();
     const ended = find(id);

@@ -39,8 +39,8 @@ export class JsonRpcError extends MpcError {
 }
 
 /**
- * A parsed call, or the error of an invalid call. `id` and each parameter are JSON text. A call without an id
- * is a notification.
+ * A parsed call, or the error of an invalid call. `id` and each parameter are JSON text. `id` is undefined if
+ * the caller expects no response, which JSON-RPC calls a notification.
  */
 export type JsonRpcCall =
   | { readonly id: string | undefined; readonly method: string; readonly params: readonly string[] }
@@ -112,8 +112,8 @@ const JSON_RPC_CODE_OF: Partial<Readonly<Record<ErrorCode, number>>> = {
 };
 
 /**
- * Formats an error response. The hint is appended to the message, because tools print only the message.
- * `more` holds additional fields for the error's `data`.
+ * Formats an error response. The error's `hint` is appended to its message, because Ethereum tools print only
+ * the message. `more` holds additional fields for the error's `data`.
  */
 export function errorAnswer(id: string, error: MpcError, more: object = {}): string {
   const answer = (code: number, message: string, data: string | undefined): string =>
@@ -128,6 +128,7 @@ export function errorAnswer(id: string, error: MpcError, more: object = {}): str
   const number =
     error instanceof JsonRpcError
       ? error.number
+      // `goesOn` means that the request is still in progress, so the tool should repeat the call later.
       : goesOn
         ? JSON_RPC_CODES.later
         : (JSON_RPC_CODE_OF[code] ?? JSON_RPC_CODES.failed);

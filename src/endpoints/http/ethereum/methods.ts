@@ -1,10 +1,11 @@
 /**
- * The JSON-RPC methods that the daemon supports. It executes those in `METHODS` itself, forwards those in
- * `FORWARDED_METHODS` to the node, and rejects all others.
+ * The Ethereum JSON-RPC methods that the daemon supports. The daemon executes the methods in `METHODS`
+ * itself. It forwards the methods in `FORWARDED_METHODS` to the Ethereum node that the settings configure for
+ * the chain. It rejects all other methods.
  *
  * This folder implements the JSON-RPC protocol for the endpoint in `../ethereum.ts`. `calls.ts` parses calls
- * and formats responses, `parameters.ts` validates the parameters of signing methods, and `node.ts` with
- * `rate-limit.ts` is the client for a chain's node.
+ * and formats responses. `parameters.ts` validates the parameters of signing methods. `node.ts` is the client
+ * for a chain's node, and `rate-limit.ts` paces its calls.
  */
 
 import { signedObject } from '../../../content/ethereum/signed-object.js';
@@ -52,7 +53,7 @@ export interface JsonRpcContext {
 
 /**
  * The read-only methods that are forwarded to the node. None of them signs, sends a transaction, unlocks an
- * account, administers the node, or creates state on it.
+ * account, administers the node, or creates state on the node.
  */
 export const FORWARDED_METHODS: readonly string[] = [
   'eth_blobBaseFee',
@@ -118,10 +119,11 @@ export async function resultOf(
 ): Promise<string> {
   const own = METHODS.get(method);
   if (own !== undefined) return JSON.stringify(await own(params, callContext));
-  // Keep the wording of this message. ethers recognises it and falls back to another method.
+  // Keep the wording of this message. The ethers library recognises it and falls back to another method.
   if (!FORWARDED_METHODS.includes(method))
     throw new JsonRpcError(JSON_RPC_CODES.noMethod, `the method ${quoted(method, 80)} does not exist here`);
-  // Only a client that may sign for Ethereum may use the node. `keysOf` throws for any other client.
+  // A client may use the node only if it has permission to sign for Ethereum. `keysOf` throws for any other
+  // client.
   const { caller, transactions } = callContext;
   const keys = keysOf(caller.session);
   const node = nodeOf(method, callContext);
@@ -133,6 +135,8 @@ export async function resultOf(
   const result = await node.callRaw(method, `[${params.join(',')}]`, callContext.reader);
   if (method !== 'eth_getTransactionCount' || block !== 'pending' || typeof subject !== 'string')
     return result;
+  // Tools use the pending count as their next nonce. Skip the nonces that the daemon has assigned or is
+  // sending, because the node may not know of them yet.
   const [pending, ids] = [numberFrom(node, valueIn(result), method), keys.map(({ keyId }) => printId(keyId))];
   return JSON.stringify(hexOf(await transactions.nextNonce(node, subject, pending, ids)));
 }
@@ -152,8 +156,8 @@ async function listAccounts(_: unknown, { accounts, caller, choice }: JsonRpcCon
 }
 
 /**
- * Signs a message or typed data. A repeated call joins the first request, like any repeated API call from a
- * client.
+ * Signs a message or typed data. If the client repeats the same call, the repetition waits for the result of
+ * the first request and does not create another one. All API calls from clients work this way.
  */
 async function sign(
   kind: EthereumKind,

@@ -1,5 +1,5 @@
 /**
- * The JSON-RPC client for the node that the settings configure for a chain.
+ * The JSON-RPC client for the Ethereum node that the settings configure for a chain.
  *
  * The node is not trusted. Its chain id is verified, its responses are limited in size and time, and
  * redirects are not followed. Its URL may contain an API key, so errors never include any part of the URL.
@@ -30,18 +30,19 @@ export const MAX_ANSWER_BYTES = 16 * 1024 * 1024;
 const CHECKED_MILLIS = 60_000;
 const MAX_CONNECTIONS = 32;
 /**
- * JSON-RPC error codes that mean "rate limit exceeded" and say nothing about the call itself. QuickNode uses
- * -32007.
+ * JSON-RPC error codes that mean "rate limit exceeded" and say nothing about the call itself. The provider
+ * QuickNode uses -32007.
  */
 const TOO_MANY_CALLS = [429, -32007];
 /**
  * This code can also mean "rate limit exceeded", but it is ambiguous. Besu also returns it for a transaction
- * with too much gas, and Infura for a query with too many logs.
+ * with too much gas. Infura also returns it for a query with too many logs.
  */
 const LIMIT_EXCEEDED = -32005;
 /**
- * This class never retries this method. Only the outbox does, because the outbox must know which attempt was
- * the first.
+ * The method that sends a transaction. `HttpNode` never retries it, and leaves retries to
+ * `service/ethereum/outbox.ts`. That module must know about every attempt: it treats a refusal by the node as
+ * definite only if no earlier attempt could have got through.
  */
 const SEND = 'eth_sendRawTransaction';
 const PAUSED = 'limits its calls, and has asked for a pause';
@@ -54,7 +55,7 @@ const MIN_SECRET = 8;
 /** A client whose call is forwarded to the node. */
 export interface ForwardingClient {
   readonly signal: AbortSignal;
-  /** The quota slot that the size of the node's response is counted against. */
+  /** The client's reservation in the memory quota. The size of the node's response is charged to it. */
   readonly place: QuotaSlot;
 }
 
@@ -114,8 +115,9 @@ export class HttpNode implements SharedNode {
   }
 
   /**
-   * Throws if `method` would send a transaction during a rate-limit pause. Other calls wait for the pause to
-   * end. A transaction must not wait, because it could be cancelled, or its key frozen, in the meantime.
+   * Throws if `method` sends a transaction while calls are paused because of the node's rate limit. Other
+   * calls wait for the pause to end. A transaction must not wait here. During the wait it could be cancelled,
+   * or its key could be frozen, and it would still be sent.
    */
   #checkSendable(method: string): void {
     if (method === SEND && this.#limit.isPaused) throw this.#nodeError(PAUSED);
@@ -238,8 +240,8 @@ export class HttpNode implements SharedNode {
   }
 
   /**
-   * Removes the possibly secret parts of the node's URL from `text`. A node may quote an API key that it
-   * rejects.
+   * Removes from `text` the parts of the node's URL that may be secret. This is needed because a node that
+   * rejects an API key may quote the key in its error.
    */
   #redact(text: string): string {
     return this.#secrets.reduce((rest, secret) => rest.replaceAll(secret, '...'), text);
@@ -259,8 +261,8 @@ function isJson(text: string): boolean {
 }
 
 /**
- * Returns the parts of a URL that may be an API key, both as written and as the server decodes them, longest
- * first.
+ * Returns the parts of a URL that may be an API key, longest first. The list has both the form in the URL and
+ * the decoded form that the server sees.
  */
 function secretsOf({ hostname, pathname, search, searchParams, username, password }: URL): string[] {
   const [user, secret] = [decodeURIComponent(username), decodeURIComponent(password)];

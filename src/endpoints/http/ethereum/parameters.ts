@@ -1,6 +1,6 @@
 /**
- * Parses the parameters of the JSON-RPC signing methods. Unknown or contradictory fields are rejected with
- * `USAGE`.
+ * Parses the parameters of the Ethereum JSON-RPC signing methods. Unknown or contradictory fields are
+ * rejected with `USAGE`.
  */
 import { hasWrongChecksum } from '../../../content/checksums.js';
 import type { AccessListItem, SignedAuthorization } from '../../../content/ethereum/unsigned.js';
@@ -124,6 +124,7 @@ const access: ValueParser<AccessListItem> = (value, name) => {
 const parity: ValueParser<number> = (value, name) => {
   const number = Number(quantity(value, name));
   if (![0, 1, 27, 28].includes(number)) throw invalidParams(`${name} is neither 0 nor 1`);
+  // The older field `v` writes the parities 0 and 1 as 27 and 28.
   return number % 27;
 };
 
@@ -208,8 +209,8 @@ export function parseTransactionParams(
     );
   if (type === 4 && given.authorizationList === undefined)
     throw invalidParams('a transaction of type 4 needs an authorizationList', 'give the list, or use type 2');
-  // A delegation with chain id 0 is valid on all chains. It passes this check, and the transaction decoder
-  // evaluates it later.
+  // Each entry is an EIP-7702 delegation. A delegation with chain id 0 is valid on all chains, so it passes
+  // this check. It is examined later, when the transaction is decoded for approval.
   for (const { chainId } of given.authorizationList ?? [])
     checkChain('a delegation', chainId || undefined, chain);
   return { from, order: { ...given, type, accessList: given.accessList ?? (type === 1 ? [] : undefined) } };
@@ -252,8 +253,8 @@ export function parseEthSign(params: readonly string[]): AccountMessage {
 }
 
 /**
- * Parses the parameters `[message, account]` of `personal_sign`. Some tools swap the two or append an empty
- * password, and both are accepted.
+ * Parses the parameters `[message, account]` of `personal_sign`. Some tools swap the two parameters, and some
+ * append an empty password. Both variants are accepted.
  */
 export function parsePersonalSign(params: readonly string[]): AccountMessage {
   const given = params.length === 3 && ['""', 'null'].includes(params[2]!) ? params.slice(0, 2) : params;

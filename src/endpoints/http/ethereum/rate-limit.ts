@@ -1,18 +1,22 @@
 /**
- * The rate limit of one node, which all accounts share. Polling is spread out over time, so that most of the
- * provider's quota remains for new payments. When the node reports too many calls, all calls pause.
+ * Keeps the calls to one Ethereum node within the rate limit of the node's provider. All accounts on the
+ * chain share that limit.
+ *
+ * Each account polls the node to follow its sent transactions. These polls are spread out over time, so that
+ * most of the provider's quota remains for new payments. When the node reports too many calls, all calls
+ * pause.
  */
 import { type Clock, pause } from '../../../core/clock.js';
 import { Condition, Semaphore } from '../../../core/condition.js';
 
 /**
- * The time allotted to each polling call. It limits polling to about 15 calls a second, while hosted nodes
- * allow about 25.
+ * The delay that each polling call adds before the next account may poll. It limits polling to about 15 calls
+ * a second. Hosted nodes allow about 25.
  */
 export const POLL_MILLIS = 66;
 /**
- * If the node sends no `Retry-After` header, the pause starts at the first value and doubles up to the
- * second.
+ * The length of a pause if the node sends no `Retry-After` header. It starts at `FIRST_PAUSE_MILLIS`, and
+ * doubles with each pause up to `LAST_PAUSE_MILLIS`.
  */
 const [FIRST_PAUSE_MILLIS, LAST_PAUSE_MILLIS] = [1_000, 60_000];
 const MAX_RETRY_AFTER_MILLIS = 3_600_000;
@@ -21,11 +25,10 @@ export class NodeRateLimit {
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
   readonly #turn = new Semaphore(1);
-  /** The number of polling calls whose delay of `POLL_MILLIS` has not been waited for yet. */
+  /** Counts the polling calls that `#waitOwed` has not yet waited for. Each of them costs `POLL_MILLIS`. */
   #owed = 0;
   /**
-   * The number of active pauses. There can be several, because each of several concurrent calls may start
-   * one.
+   * The number of active pauses. Pauses can overlap, because the node may refuse several concurrent calls.
    */
   #pauses = 0;
   #nextPause = FIRST_PAUSE_MILLIS;
@@ -73,7 +76,8 @@ export class NodeRateLimit {
   async turnToPoll(): Promise<void> {
     const turn = await this.#turn.enter(this.#signal);
     await this.resumed(this.#signal);
-    // The wait fails only when the daemon stops, so the error can be ignored.
+    // Pass the turn to the next account after the delay for the polling calls. That wait fails only when the
+    // daemon stops, so the error can be ignored.
     this.#waitOwed().then(turn[Symbol.dispose], () => {});
   }
 

@@ -1,6 +1,7 @@
 /**
- * The KMS commands `CreateKey` and `CreateAlias`. They run the operations `keygen` and `terms` (which changes
- * key attributes), and need the parties' approval as usual.
+ * The AWS KMS commands `CreateKey` and `CreateAlias`. `CreateKey` runs the operation `keygen`. `CreateAlias`
+ * runs the operation `terms`, which changes key attributes such as the name. Both need the parties' approval
+ * as usual.
  */
 import { z } from 'zod';
 import { checkKinds, type MessageTypeName } from '../../../content/content.js';
@@ -60,8 +61,8 @@ export async function CreateKey(
       'KMSInvalidStateException',
       `the request has completed the key ${result.keyId}, which is not the client's: ask again for a new key`,
     );
-  // Set the description and tags only if none are stored yet. Otherwise a late retry could undo a later
-  // change.
+  // Set the description and tags only if none are stored yet. Otherwise a delayed retry of `CreateKey` could
+  // overwrite a change that the client has made in the meantime.
   if ((labels.description !== null || labels.tags.length > 0) && session.labels.of(key) === undefined)
     await session.labels.change(key, labels);
   return { KeyMetadata: await metadataOf(session, key) };
@@ -92,9 +93,11 @@ function checkSupported({ KeyUsage, Origin = 'AWS_KMS', Policy, ...members }: Ke
 }
 
 /**
- * Chooses the message types of a new key. `CreateKey` has no parameter for them, so they are derived from the
- * client's message types. The key signs raw digests only if the client was explicitly given the `digest` type
- * with `--kinds`.
+ * Chooses the message types that a new key may sign. `CreateKey` has no parameter for them, so they are
+ * derived from `kinds`, the message types that the client may sign.
+ *
+ * `limitsMade` is true if the operator has chosen the client's types with `--kinds`. The key signs raw
+ * digests only if that choice includes the type `digest`.
  */
 function kindsFor({ name, kinds, limitsMade }: Client, curve: CurveName): MessageTypeName[] {
   if (!limitsMade) return ['bytes'];
@@ -137,7 +140,7 @@ export async function CreateAlias(
       `${JSON.stringify(AliasName)} cannot be used: after alias/, take up to 40 lower-case letters, digits and hyphens, a letter first, and not only a to f`,
     );
   const key = keyNamed(session, TargetKeyId);
-  // Skip the replay check. A replayed request is harmless, because it finds the name already taken.
+  // Skip the replay check. A replayed request is harmless, because the name is then already taken.
   const unguarded: KmsAttempt = { ...attempt, checkFresh: async () => {} };
   const result = await answerOnce(session, unguarded, [name, uuidOf(key)], async () => {
     if (session.isNameTaken(name))

@@ -1,6 +1,6 @@
 /**
- * Converts errors to the format that AWS clients expect. These clients retry after a status of 500 or above,
- * and after a throttling error.
+ * Converts errors to the format that clients of AWS KMS expect. These clients retry after a status of 500 or
+ * above, and after a throttling error.
  */
 import { HTTPException } from 'hono/http-exception';
 import { asMpcError, type ErrorCode, INTERNAL_ERROR_MESSAGE } from '../../../core/errors.js';

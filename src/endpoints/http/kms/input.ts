@@ -1,4 +1,7 @@
-/** Parses the parameters of a KMS command, which AWS calls members, and paginates lists. */
+/**
+ * Parses the parameters of an AWS KMS command, and paginates lists. AWS uses the word "members" for the
+ * fields of a request or response.
+ */
 import { z } from 'zod';
 import { KmsError } from './errors.js';
 
@@ -15,8 +18,8 @@ export function membersOf<S extends z.ZodRawShape>(shape: S, input: unknown): z.
 }
 
 /**
- * Wraps zod's `safeParse`, which can still throw. It does so if a value has a `length` that cannot be
- * compared, such as `{"length": {"toString": 1}}` in place of a string.
+ * Wraps zod's `safeParse`, which can throw despite its name. It throws if a value has a `length` that cannot
+ * be compared with a number. An example is `{"length": {"toString": 1}}` in place of a string.
  */
 function safeParse<T>(schema: z.ZodType<T>, input: unknown): z.ZodSafeParseResult<T> {
   try {
@@ -38,8 +41,11 @@ export interface KmsPage<T> {
 }
 
 /**
- * Returns at most `Limit` entries that follow `Marker`. A marker contains the name of the list and the name
- * of the last entry returned, so the next page is correct even if that entry has been removed.
+ * Returns the page of `all` that the members `Limit` and `Marker` of `input` select: at most `Limit` entries
+ * after the marker, sorted by name.
+ *
+ * A marker contains the name of the list and the name of the last entry on the previous page. It contains no
+ * index, so the next page is correct even if that entry has been removed.
  */
 export function pageOf<T>(
   list: string,

@@ -22,8 +22,8 @@ interface KmsKeySpec {
 }
 
 /**
- * The AWS key spec and signing algorithm for each curve. AWS has none for BIP-340, so this endpoint does not
- * offer BIP-340 keys.
+ * The AWS key spec (its name for a key type) and the signing algorithm for each curve. AWS has no key spec
+ * for BIP-340, so this endpoint does not offer BIP-340 keys.
  */
 export const KEY_SPECS: readonly KmsKeySpec[] = [
   { curve: 'P-256', name: 'ECC_NIST_P256', algorithm: 'ECDSA_SHA_256' },
@@ -59,8 +59,8 @@ const KEY_STATES = {
 export const keyIdMember = z.string().min(1).max(2048);
 
 /**
- * Returns the client's key that `KeyId` names. `KeyId` is the key's id as a UUID, `alias/NAME`, or the ARN of
- * either.
+ * Returns the client's key that `KeyId` names. `KeyId` is the key's id as a UUID, or `alias/NAME`. Either
+ * form can also be given as an ARN (Amazon Resource Name).
  */
 export function keyNamed(session: ClientSession, KeyId: string): StoredKey {
   const name = KeyId.replace(/^arn:[^:]*:kms:[^:]*:[^:]*:(key\/)?/, '');
@@ -88,8 +88,8 @@ export function checkEnabled(key: StoredKey): void {
 }
 
 /**
- * Throws if the key is frozen. The error is the one that AWS KMS returns for an `Unavailable` key, which is
- * enabled but temporarily cannot sign.
+ * Throws if the key is frozen. AWS KMS returns the same error for a key in the state `Unavailable`. Such a
+ * key is enabled, but temporarily cannot sign.
  */
 export function checkAvailable(session: ClientSession, key: StoredKey): void {
   const parties = session.frozenAt(key);
@@ -106,7 +106,7 @@ export const arnOf = (key: ListedKey): string => `${ARN}key/${uuidOf(key)}`;
 /** Converts a time to seconds since 1970, the unit of the AWS protocol. */
 export const secondsOf = (time: Date): number => time.getTime() / 1000;
 
-/** Returns the response members that describe a key's curve and usage. */
+/** Returns the response fields that describe a key's curve and usage. */
 export function specOf(key: StoredKey): object {
   const { name: spec, algorithm } = requireKeySpec(key);
   return { KeySpec: spec, CustomerMasterKeySpec: spec, KeyUsage: KEY_USAGE, SigningAlgorithms: [algorithm] };

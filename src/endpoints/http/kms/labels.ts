@@ -1,4 +1,6 @@
-/** The KMS commands that change the description and tags of a key. The size limits are the same as in AWS. */
+/**
+ * The AWS KMS commands that change the description and tags of a key. The size limits are the same as in AWS.
+ */
 import { z } from 'zod';
 import type { KmsLabels } from '../../../service/clients/key-labels.js';
 import { checkPermission } from '../../../service/clients/permissions.js';
@@ -23,6 +25,10 @@ export function distinct(tags: Tags): Tags {
   return [...byKey.values()];
 }
 
+/**
+ * Creates a command. `shape` is the schema of its parameters. `change` gets those parameters and the key's
+ * current tags, and returns the new description or tags.
+ */
 const changing =
   <S extends z.ZodRawShape>(
     shape: S,

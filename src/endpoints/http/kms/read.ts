@@ -1,6 +1,6 @@
 /**
- * The KMS commands that list and describe keys. Every export of this file is registered as a command, and
- * every client may call it.
+ * The AWS KMS commands that list and describe keys. `../kms.ts` registers every export of this file as a
+ * command. Every client may call these commands.
  */
 import { z } from 'zod';
 import { publicKeyPem } from '../../../crypto/curve/pem.js';

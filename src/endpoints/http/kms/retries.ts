@@ -1,12 +1,16 @@
 /**
- * Handles retries of the KMS calls that create a key or an alias. `CreateKey` has no parameter that
- * distinguishes a retry from a call for a second key, and approval may take longer than a client waits. So
- * these rules apply:
+ * Handles retries of the AWS KMS calls that create a key or an alias. Approval may take longer than a client
+ * waits, so clients retry. But `CreateKey` has no parameter that distinguishes a retry from a call for a
+ * second key.
  *
- * - An attempt with the same invocation id as an earlier attempt is a retry, and gets the result of the same
+ * An AWS SDK makes one or more HTTP attempts for each call, and sends the same "invocation id" header with
+ * all of them. The daemon serves the call with a request to the parties. These rules decide which request an
+ * attempt gets:
+ *
+ * - An attempt with the same invocation id as an earlier attempt is a retry. It gets the result of the same
  *   request.
- * - A new call takes over an earlier request with the same parameters if that request's caller has left
- *   without a result.
+ * - A new call takes over an earlier request with the same parameters, if the earlier caller has left without
+ *   a result.
  * - Any other call creates its own request. Two callers never get the same key.
  */
 import type { IncomingMessage } from 'node:http';
@@ -29,11 +33,13 @@ export interface KmsAttempt {
   readonly invocation: string | undefined;
   /** Whether the client has disconnected. */
   readonly isGone: () => boolean;
-  /** Checks for a replay: throws if the HTTP request is signed and may have been executed before. */
+  /**
+   * Checks for a replay: throws if the HTTP request has an AWS signature and may have been executed before.
+   */
   readonly checkFresh: () => Promise<void>;
   /**
-   * Records the request signature of a retry as used. Otherwise the retry could be replayed later as a new
-   * call.
+   * Records the AWS signature of a retry as used. Otherwise an attacker could replay the retry later, when
+   * the call has been forgotten, and it would count as a new call.
    */
   readonly noteUse: () => void;
   /**
@@ -54,8 +60,9 @@ export function attemptOf(
       return await use();
     } catch (error) {
       if (!(error instanceof AuthenticationError)) throw error;
-      // boto3 gives identical calls within one second the same signature, so they look like replays. Wait a
-      // second and report throttling, which makes boto3 retry with a later timestamp.
+      // The replay check has failed. The client may be honest: boto3 gives identical calls within one second
+      // the same signature, so they look like replays. Wait a second and report throttling, which makes boto3
+      // retry with a later timestamp.
       await new Promise<void>((resolve) => clock.after(1_000, resolve));
       throw new KmsError('ThrottlingException', withHint(error));
     }
@@ -81,10 +88,13 @@ const hashOf = (text: string): string => toHex(messageDigest(Buffer.from(text)))
 const MAX_CALLS = 2_000;
 
 interface RememberedKmsCall {
-  /** The hash of the call's parameters, which identifies equal calls. */
+  /** The hash of the call's parameters. Calls with the same parameters have the same hash. */
   readonly order: string;
   readonly request: Promise<ClientRequest>;
-  /** The latest attempt. Its `state` is `left` if the client was told to retry or has disconnected. */
+  /**
+   * The latest attempt of the call. `state` below is `left` if this attempt ended without delivering a
+   * result, because the client was told to retry or has disconnected.
+   */
   attempt: KmsAttempt;
   state: 'waiting' | 'left' | 'answered';
 }
@@ -92,8 +102,8 @@ interface RememberedKmsCall {
 const callsOf = memoized((_client: Client) => new Set<RememberedKmsCall>());
 
 /**
- * Finds the request that belongs to this attempt and these parameters (`params`), or calls `ask` to create
- * one. Returns the request's result, or undefined while it waits for approval.
+ * Finds the request for this attempt and `params`, by the rules at the top of this file. If there is none,
+ * calls `ask` to create one. Returns the request's result, or undefined while the request waits for approval.
  */
 export async function answerOnce(
   session: ClientSession,
@@ -142,8 +152,9 @@ function begin(
   calls.add(call);
   const forget = (): void => void calls.delete(call);
   const forgetLater = (): void => void clock.after(REMEMBERED_MILLIS, forget);
-  // Remember a failed request too, because it may have failed after the key was stored. Forget the call
-  // immediately only if it was rejected before any party was asked.
+  // Remember the call for a while even if its request fails. The request may have failed after the key was
+  // stored, and a retry must not create a second key. Forget the call immediately only if it was rejected
+  // before any party was asked.
   call.request.then(({ outcome }) => outcome.then(forgetLater, forgetLater), forget);
   return call;
 }

@@ -1,4 +1,4 @@
-/** The KMS commands `Sign` and `Verify`. */
+/** The AWS KMS commands `Sign` and `Verify`. */
 
 import { z } from 'zod';
 import { fromHex } from '../../../core/bytes.js';
@@ -20,8 +20,8 @@ const blob = base64Field.refine(({ length }) => length > 0, 'is empty, and must 
 
 const SIGN = {
   KeyId: keyIdMember,
-  // AWS KMS limits a message to 4 KiB. Here only the body size is limited, because approvers need to see the
-  // whole message rather than its digest.
+  // AWS KMS limits a message to 4 KiB, so its clients send a digest for anything larger. Here only the size
+  // of the HTTP body is limited, because approvers need to see the whole message rather than its digest.
   Message: blob,
   MessageType: z.enum(['RAW', 'DIGEST']).default('RAW'),
   SigningAlgorithm: z.string(),
@@ -39,6 +39,7 @@ export async function Sign(session: ClientSession, input: unknown, attempt: KmsA
   checkAvailable(session, key);
   const digest = digestOf(key, members);
   const isRaw = members.MessageType === 'RAW';
+  // For a digest, `announced` looks up the message that the client has registered at `POST /v1/messages`.
   const item = isRaw ? await session.identify(key, members.Message) : session.announced(key, digest);
   if (members.DryRun) {
     await session.checkSigning(key, item);
@@ -69,8 +70,8 @@ const wouldSucceed = (): KmsError =>
   new KmsError('DryRunOperationException', 'the request would have succeeded');
 
 /**
- * Returns the 32-byte digest of the message. ECDSA signs this digest, while for Ed25519 it only identifies
- * the message. Throws if `SigningAlgorithm` is not the key's algorithm.
+ * Returns the 32-byte digest of the message. ECDSA signs this digest. Ed25519 signs the whole message
+ * instead. Throws if `SigningAlgorithm` is not the key's algorithm.
  */
 function digestOf(
   key: ListedKey,
