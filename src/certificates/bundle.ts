@@ -1,7 +1,10 @@
 /**
- * Creates and installs bundles. A bundle is the file that the machine with the CA's key gives to each party,
- * so that the party can run. It contains the CA's certificate, the party's certificate (unless that was
- * issued elsewhere), and the cluster file with the certificates of all parties pinned.
+ * Creates and installs bundles. A *bundle* is a file with the certificates and the cluster file that one
+ * party needs to run. The machine that holds the CA's key creates a bundle for each party. It contains:
+ *
+ * - the CA's certificate
+ * - the party's certificate, unless that certificate was issued on another machine
+ * - the cluster file, with the fingerprint of every party's certificate added (the certificates are *pinned*)
  *
  * A bundle is not secret. The cluster file is the same in all bundles, so the parties can compare its SHA-256
  * to verify that nothing was replaced in transit.
@@ -25,8 +28,9 @@ export const bundleSchema = z.strictObject({
   party: z.string(),
   /** Text of the cluster file. */
   cluster: z.string(),
-  /** The CA's certificate in PEM. The next field is the party's certificate, also in PEM. */
+  /** The CA's certificate in PEM. */
   ca: z.string(),
+  /** The party's certificate in PEM, or null if it was issued on another machine. */
   certificate: z.string().nullable(),
 });
 
@@ -45,21 +49,21 @@ export interface CreatedBundles {
   readonly bundles: readonly string[];
   /** The parties whose certificates are not known. */
   readonly missing: readonly PartyName[];
-  /** SHA-256 of the cluster file in all bundles, hex. */
+  /** The SHA-256 of the cluster file that all bundles contain, in hex. */
   readonly clusterHash: string;
 }
 
 /**
- * Writes the bundles of all parties into `folder`, and replaces earlier bundles. Writes nothing until the
- * certificates of all parties are known. A certificate is known if it is on this machine or the cluster file
- * has its fingerprint.
+ * Writes the bundles of all parties into `folder`, and replaces earlier bundles. Writes nothing unless the
+ * certificates of all parties are known. A certificate is known if it is on this machine, or if the cluster
+ * file has its fingerprint.
  */
 export function makeBundles(cluster: ClusterConfig, folder = '.'): CreatedBundles {
   const ca = readCertificate(cluster, cluster.caCertPath);
   const certificates = new Map(
     cluster.parties.flatMap(({ name, certPath }) => {
       const certificate = exists(certPath) ? readCertificate(cluster, certPath) : undefined;
-      // Ignore a certificate that an earlier CA has issued.
+      // Ignore a certificate that was not issued by the current CA.
       return certificate?.verify(ca.publicKey) ? [[name, certificate] as const] : [];
     }),
   );
@@ -110,17 +114,20 @@ export function checkBundle(file: string, clusterHash: string): void {
 }
 
 export interface InstalledBundle extends InstalledCertificate {
-  /** SHA-256 of the cluster file, hex, which all parties compare. */
+  /** The SHA-256 of the cluster file, in hex. The operators of all parties compare this value. */
   readonly clusterHash: string;
 }
 
 /**
- * Installs the certificates and the cluster file of a bundle, after checking that the bundle's party can run
- * with them on this machine. Replaced files are kept with a timestamp in their names. It is safe to run this
- * again after an interruption. If `self` is omitted, the party is taken from the bundle.
+ * Installs the certificates and the cluster file of a bundle. First checks that the bundle's party can run
+ * with these files on this machine. If `self` is omitted, the party is taken from the bundle. It is safe to
+ * run this again after an interruption.
  *
- * Throws `CONFIG`, `CERTIFICATE` or `USAGE`, and changes nothing, if the bundle is invalid or belongs to
- * another party or CA.
+ * Replaced files are kept with a timestamp in their names. The exception is a cluster file in which only the
+ * fingerprints or the formatting change.
+ *
+ * If the bundle is invalid, or belongs to another party or CA, changes nothing and throws `CONFIG`,
+ * `CERTIFICATE` or `USAGE`.
  */
 export function installBundle(
   clusterPath: string,
@@ -137,7 +144,9 @@ export function installBundle(
   const cluster = parseCluster(bundle.cluster, clusterPath);
   if (self !== undefined && self !== bundle.party)
     throw new MpcError('USAGE', `${shown} is not for ${self}`, { hint: `install ${self}.bundle` });
-  // The paths must not change. Otherwise a bundle could overwrite any file, or introduce its own CA.
+  // The bundle's cluster file must name the same TLS file paths as the installed cluster file. Otherwise a
+  // bundle could overwrite any file. It could also install its own CA, by naming a path that has no CA
+  // certificate yet.
   if (!isDeepStrictEqual(pathsIn(cluster, bundle.party), pathsIn(present, bundle.party)))
     throw new MpcError(
       'CONFIG',

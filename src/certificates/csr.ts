@@ -1,7 +1,9 @@
 /**
- * Issues certificates for keys that never leave their machines. A party creates its key and a CSR (PKCS#10),
- * and the holder of the CA's key signs the CSR. The CSR proves possession of the key, and identifies the
- * party by exactly one DNS name. Nothing else in the CSR is copied into the certificate.
+ * Issues certificates for private keys that never leave their machines. A party creates its key and a
+ * certificate signing request (CSR, PKCS#10). The operator who has the CA's key then signs the CSR.
+ *
+ * The CSR proves that the party has the private key, and names the party in exactly one DNS name. Only that
+ * name and the public key are copied into the certificate.
  */
 import { createPublicKey, type KeyObject, verify, X509Certificate } from 'node:crypto';
 import { dirname, join, resolve } from 'node:path';
@@ -50,7 +52,7 @@ import { newKey } from './trial-ca.js';
 
 /**
  * Returns the path at which the new key of `party` is kept until its certificate arrives. `certs install`
- * then installs both.
+ * then installs the key and the certificate together.
  */
 export const nextKeyPath = (party: ClusterParty): string => `${party.keyPath}.new`;
 
@@ -65,13 +67,15 @@ export interface CreatedCsr {
   readonly party: PartyName;
   readonly request: string;
   readonly key: { readonly path: string; readonly outcome: 'made' | 'kept' };
-  /** The {@link keyFingerprint} of the key. The operators of the party and of the CA compare it. */
+  /** The {@link keyFingerprint} of the key. The party's operator and the CA's operator compare this value. */
   readonly publicKey: string;
 }
 
 /**
- * Creates a CSR for the party `self`, and also its key if there is none. It replaces an earlier CSR, but
- * never any other file. Throws `CERTIFICATE` for an invalid key, `FILE`, or `USAGE`.
+ * Creates a CSR for the party `self`. Also creates the party's key if there is none. Overwrites an earlier
+ * CSR, but never any other file.
+ *
+ * Throws `CERTIFICATE` if the existing key is invalid. May also throw `FILE` or `USAGE`.
  */
 export async function createCsr(
   cluster: ClusterConfig,
@@ -110,7 +114,10 @@ const BEGIN = {
   'CERTIFICATE REQUEST': /-----BEGIN (?:NEW )?CERTIFICATE REQUEST-----/,
 } as const;
 
-/** Whether there is a PEM file of this type at `path`. Throws `FILE` if a different file is there. */
+/**
+ * Whether there is a PEM file of the type `kind` at `path`. Throws `FILE` if the file at `path` has another
+ * type.
+ */
 function hasPemFile(path: string, kind: keyof typeof BEGIN): boolean {
   if (!exists(path)) return false;
   if (BEGIN[kind].test(readPem(path))) return true;
@@ -125,7 +132,10 @@ export interface SignCsrOptions {
   /** Where to write the certificate. Default: the party's `cert` in the cluster file. */
   readonly out?: string | undefined;
   readonly days?: number | undefined;
-  /** The expected {@link keyFingerprint}, which the party has sent over another channel. */
+  /**
+   * The expected {@link keyFingerprint} of the key in the CSR. The party's operator sends it separately from
+   * the CSR.
+   */
   readonly publicKey?: string | undefined;
 }
 
@@ -138,15 +148,18 @@ export interface SignedCertificate extends CertificateDetails {
 }
 
 /**
- * An existing certificate is issued again if it has no more than this many days left. The margin is needed
- * because users renew certificates during their last thirty days.
+ * An existing certificate is replaced if it has at most this many days left. Users renew a certificate in its
+ * last 30 days. Without this margin they would just get the old certificate back.
  */
 const RENEWED_DAYS = 60;
 
 /**
  * Signs the CSRs in `files` with the cluster's CA. Only the party's name and the public key are taken from a
- * CSR. A replaced certificate is kept with a timestamp in its name. An existing certificate for the same key
- * and host is not replaced, unless it is about to expire or the options ask for a different one.
+ * CSR.
+ *
+ * If the party already has a certificate for the same key and host, no new one is issued, unless the
+ * certificate is about to expire or `options` has `out` or `days`. A replaced certificate is kept with a
+ * timestamp in its name.
  *
  * Throws `CERTIFICATE` and writes nothing if a CSR or the CA is invalid. Throws `FILE` if a file cannot be
  * read or written.
@@ -205,7 +218,8 @@ async function sign(
 }
 
 /**
- * The party's certificate, if the CA has issued it for this key and this host, and it is not about to expire.
+ * Returns the party's existing certificate if it can be kept: the CA has issued it for this key and this
+ * host, and it is not about to expire. Otherwise returns undefined.
  */
 function certificateFor(
   { certPath, host }: ClusterParty,
@@ -266,8 +280,8 @@ function loadSigner(cluster: ClusterConfig, now: Date): CaSigner {
 }
 
 /**
- * Throws `CERTIFICATE` if the key in a CSR does not have the fingerprint that the party has sent, or if it is
- * the CA's own key.
+ * Throws `CERTIFICATE` if `key`, the key in a CSR, does not match `expectedFingerprint` or is the CA's own
+ * key.
  */
 function checkKey(
   cluster: ClusterConfig,
@@ -334,15 +348,16 @@ async function readCsr(cluster: ClusterConfig, file: string): Promise<PartyCsr> 
 }
 
 /**
- * `ECDSA_WITH` is the DER encoding of the AlgorithmIdentifier ecdsa-with-SHA… (RFC 5758 §3.2) without its
- * last byte. `HASHES` maps that last byte to the hash function.
+ * `ECDSA_WITH` is the common start of the DER-encoded AlgorithmIdentifiers ecdsa-with-SHA256, -SHA384 and
+ * -SHA512 (RFC 5758 §3.2). They differ only in their last byte. `HASHES` maps that byte to the hash function.
  */
 const ECDSA_WITH = Uint8Array.of(0x30, 0x0a, 6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 4, 3);
 const HASHES: Readonly<Record<number, string>> = { 2: 'sha256', 3: 'sha384', 4: 'sha512' };
 
 /**
- * Whether a CSR (RFC 2986 §4.2) has a valid ECDSA signature by `key`, and is strict DER up to its last byte.
- * The library's own check is not used, because it misses altered tags and lengths, and trailing bytes.
+ * Whether a CSR (RFC 2986 §4.2) has a valid ECDSA signature by `key`, and is strict DER with no trailing
+ * bytes. The check in @peculiar/x509 is not used, because it accepts altered tags, altered lengths and
+ * trailing bytes.
  */
 export function isSignedCsr(request: Uint8Array, key: KeyObject): boolean {
   const [info, algorithm, bits, ...more] = sequenceOf(request) ?? [];
@@ -376,7 +391,8 @@ function requestedNamesOf(
     ),
     ...commonNames.map((name) => `common name ${quoted(name, 80)}`),
   ];
-  // Compare the raw DER, because the library might ignore some of the names.
+  // Compare the raw DER of the extension, because @peculiar/x509 might skip some names when it parses the
+  // extension.
   const isRequested = ({ name }: ClusterParty): boolean =>
     alternatives.length === 1 &&
     equalBytes(new Uint8Array(alternatives[0]!.value), new Uint8Array(nameExtension(name, x509).value)) &&

@@ -1,5 +1,6 @@
 /**
- * Reads and checks the certificates and keys that a cluster file names. Errors name the file and what to do.
+ * Reads and checks the certificates and keys that a cluster file names. Each error names the file, and tells
+ * the user what to do.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
@@ -16,7 +17,7 @@ export const certificateError = (message: string, hint: string, cause?: unknown)
 /** The details of a party's certificate that are shown to users for comparison. */
 export interface CertificateDetails {
   readonly party: PartyName;
-  /** The path of the file. */
+  /** The path of the certificate's file. */
   readonly certificate: string;
   readonly validTo: Date;
   readonly fingerprint: string;
@@ -82,8 +83,8 @@ export function readCertificate(cluster: ClusterConfig, path: string): X509Certi
 }
 
 /**
- * Parses `pem`, which must contain exactly one certificate. `shown` is its name in error messages. Throws
- * `CERTIFICATE`.
+ * Parses `pem`, which must contain exactly one certificate. Otherwise throws `CERTIFICATE`. `shown` says
+ * where `pem` came from, for the error message.
  */
 export function certificateIn(pem: string, shown: string, hint: string): X509Certificate {
   const count = pem.split('-----BEGIN CERTIFICATE-----').length - 1;
@@ -96,8 +97,8 @@ export function certificateIn(pem: string, shown: string, hint: string): X509Cer
 }
 
 /**
- * Returns `certificate` after accessing the fields that OpenSSL decodes lazily. If one of them is malformed,
- * the error is thrown here and not at a later use.
+ * Reads the fields of `certificate` that OpenSSL decodes lazily, and returns `certificate`. A malformed field
+ * thus causes an error here, and not at some later use.
  */
 function decoded(certificate: X509Certificate): X509Certificate {
   const { publicKey, validFrom, validTo } = certificate;
@@ -106,7 +107,7 @@ function decoded(certificate: X509Certificate): X509Certificate {
   return certificate;
 }
 
-/** Throws `CERTIFICATE` unless `now` is within the certificate's validity. */
+/** Throws `CERTIFICATE` unless `now` is within the certificate's validity period. */
 function checkDates(path: string, certificate: X509Certificate, now: Date, expiredHint: string): void {
   const { validFrom, validTo } = certificate;
   if (now.getTime() > Date.parse(validTo))

@@ -2,14 +2,14 @@
  * Loads the TLS identity of a party: its certificate, its key and the CA's certificate. These files are
  * checked before any socket is opened, because the error of a failed handshake explains little.
  *
- * A certificate identifies a party by its DNS names, exactly one of which must be the name of a party in the
- * cluster. The common name and the host are ignored, so a party that moves to another host keeps its
- * certificate.
+ * The DNS names in a certificate decide which party it belongs to. Exactly one of these names must be the
+ * name of a party in the cluster. The common name and the party's host are ignored, so a party that moves to
+ * another host keeps its certificate.
  *
  * This folder creates, checks and installs the TLS certificates of the parties. files.ts reads and checks the
- * files, and issue.ts builds certificates and CSRs. trial-ca.ts creates all certificates on one machine.
- * csr.ts, bundle.ts and install.ts implement the procedure in which each party keeps its key on its own
- * machine.
+ * files, and issue.ts builds certificates and certificate signing requests (CSRs). trial-ca.ts creates all
+ * certificates on one machine. csr.ts, bundle.ts and install.ts implement the alternative, in which each
+ * party's key never leaves that party's machine.
  */
 
 import type { X509Certificate } from 'node:crypto';
@@ -35,7 +35,7 @@ export interface LoadedIdentity {
   readonly ca: string;
   readonly cert: string;
   readonly key: string;
-  /** SHA-256 of the CA's certificate (DER), lower-case hex. The parties of a cluster agree on it. */
+  /** SHA-256 of the CA's certificate (DER), lower-case hex. It is the same at all parties of a cluster. */
   readonly caFingerprint: string;
   /** SHA-256 of this party's certificate (DER), lower-case hex. */
   readonly fingerprint: string;

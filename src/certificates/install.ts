@@ -35,11 +35,11 @@ export interface InstalledCertificate extends CertificateDetails {
 }
 
 /**
- * Installs the certificate in `file` for the party `self`. Also installs its key, if `certs request
- * --new-key` has created one. Replaced files are kept with a timestamp in their names. It is safe to run this
+ * Installs the certificate in `file` for the party `self`. If `certs request --new-key` has created a new
+ * key, installs that key too. Replaced files are kept with a timestamp in their names. It is safe to run this
  * again after an interruption.
  *
- * Throws `CERTIFICATE` and changes nothing unless the party can run with this certificate.
+ * If the party could not run with this certificate, changes nothing and throws `CERTIFICATE`.
  */
 export function installCertificate(
   cluster: ClusterConfig,
@@ -88,7 +88,8 @@ export function install(
     writeNewFile(cluster.caCertPath, authority.toString(), PUBLIC);
   }
   // Install the certificate before the key. Writing the certificate can fail on a full disk, while renaming
-  // the key needs no space.
+  // the key needs no space. In the opposite order, a full disk would leave the new key with the old
+  // certificate.
   if (!holdsAlready(party.certPath, certificate, cluster)) {
     const aside = asidePath(party.certPath, now);
     kept.push(putInPlace(party.certPath, certificate.toString(), PUBLIC, aside));
@@ -103,8 +104,8 @@ export function install(
 }
 
 /**
- * Returns the path of the private key for `certificate`: the new key if one is waiting to be installed, and
- * otherwise the key in use. Throws `CERTIFICATE` if the certificate is for another key.
+ * Returns the path of the private key for `certificate`. That is the key from `certs request --new-key` if
+ * there is one, and otherwise the key in use. Throws `CERTIFICATE` if the certificate is for another key.
  */
 function keyOf(
   cluster: ClusterConfig,
@@ -135,7 +136,8 @@ function holdsAlready(path: string, certificate: X509Certificate, cluster: Clust
   try {
     return exists(path) && readCertificate(cluster, path).raw.equals(certificate.raw);
   } catch {
-    // The file is not a valid certificate. The caller moves it aside.
+    // The file is not a valid certificate. The caller renames the file, and writes the new certificate in its
+    // place.
     return false;
   }
 }
@@ -146,9 +148,10 @@ export interface OwnCertificate extends CertificateDetails {
 }
 
 /**
- * Checks the certificate of the party `self`, and returns its details. Throws `CERTIFICATE` if this
- * certificate or the CA's certificate expires within `withinDays` days, or if any problem with the TLS files
- * would keep the party from starting.
+ * Checks the certificate of the party `self`, and returns its details. Throws `CERTIFICATE` in these cases:
+ *
+ * - The party's certificate or the CA's certificate expires within `withinDays` days.
+ * - A problem with the TLS files would keep the party from starting.
  */
 export function checkOwnCertificate(
   cluster: ClusterConfig,
@@ -166,7 +169,8 @@ export function checkOwnCertificate(
     if (daysLeft(of) < withinDays)
       throw certificateError(`${displayPath(path)} expires on ${certificateDate(of.validTo)}`, hint);
   };
-  // Check the CA first, because renewing a certificate cannot extend it beyond the expiry of its CA.
+  // Check the CA first. A certificate cannot outlast its CA, so if the CA expires soon, renewing the party's
+  // certificate does not help.
   checkLeft(
     cluster.caCertPath,
     authority,

@@ -1,6 +1,7 @@
 /**
- * Creates CA certificates, party certificates and CSRs (PKCS#10), all with P-256, ECDSA and SHA-256. All
- * fields of a certificate come from this file and from the cluster file.
+ * Creates CA certificates, party certificates and certificate signing requests (CSRs, PKCS#10), all with
+ * P-256, ECDSA and SHA-256. Apart from the public key, no field of a certificate is copied from a CSR: the
+ * values come from this file and from the cluster file.
  */
 import { createHash, createPublicKey, type KeyObject, webcrypto, type X509Certificate } from 'node:crypto';
 import type { Extension } from '@peculiar/x509';
@@ -31,8 +32,8 @@ export interface CaSigner {
 export const isP256 = (key: KeyObject): boolean => key.asymmetricKeyDetails?.namedCurve === 'prime256v1';
 
 /**
- * The DER encoding of a P-256 public key (RFC 5480 §2) without its coordinates. It fixes the total length, a
- * named curve and an uncompressed point.
+ * The bytes that precede the coordinates in the DER encoding of a P-256 public key (RFC 5480 §2). These bytes
+ * state the total length, the name of the curve, and that the point is uncompressed.
  */
 const P256_PREFIX = fromHex('3059301306072a8648ce3d020106082a8648ce3d03010703420004')!;
 
@@ -158,8 +159,8 @@ interface CertificateTemplate {
 async function issue({ signingKey, ...fields }: CertificateTemplate): Promise<string> {
   const x509 = await loadX509();
   const serial = randomBytes(16);
-  // The serial number must be positive (RFC 5280 §4.1.2.2). Fixing the top two bits also means that DER needs
-  // no leading zero byte.
+  // The serial number must be positive (RFC 5280 §4.1.2.2). Set its top two bits to 01: the number is then
+  // positive without a leading zero byte, and its first byte is never zero.
   serial[0] = (serial[0]! & 0x3f) | 0x40;
   const certificate = await x509.X509CertificateGenerator.create({
     ...fields,

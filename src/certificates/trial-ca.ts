@@ -1,7 +1,7 @@
 /**
- * Creates the TLS certificates of a cluster: a CA and one certificate per party, all with P-256. Valid files
- * are left as they are, and missing certificates are issued by the existing CA. Invalid files are reported
- * but never replaced, because they may be the only copy.
+ * Creates all TLS certificates of a cluster on one machine: a CA and one certificate per party, all with
+ * P-256. Valid files are left as they are, and missing certificates are issued by the existing CA. An invalid
+ * file is reported but never replaced, because there may be no other copy of it.
  */
 import { createPrivateKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
 import { dirname } from 'node:path';
@@ -21,13 +21,13 @@ import {
 import { isP256, issueAuthority, issueParty } from './issue.js';
 
 /**
- * One file of the cluster after {@link makeCertificates} has run. The outcome `absent` means a private key
- * that is kept on another machine.
+ * The state of one certificate file or key file after {@link makeCertificates} has run. The outcome `absent`
+ * means that the file is a private key that is kept on another machine.
  */
 export interface CertificateFile {
   readonly path: string;
   readonly outcome: 'made' | 'kept' | 'absent';
-  /** When a certificate expires. */
+  /** The expiry date, if the file is a certificate. */
   readonly validTo?: Date | undefined;
 }
 
@@ -40,17 +40,21 @@ interface CertificateAndKey {
 }
 
 /**
- * Calls `action` and returns its result. If `action` throws `CERTIFICATE`, the error is collected and the
- * result is undefined.
+ * Calls `action` and returns its result. If `action` throws `CERTIFICATE`, the collector may save the error
+ * for later and return undefined.
  */
 type ErrorCollector = <T>(action: () => T) => T | undefined;
 
 /**
- * Creates the missing certificates and keys of `cluster`. A second run changes nothing. A certificate whose
- * key is missing is left as it is, because parties keep their keys on their own machines.
+ * Creates the missing certificates and keys of `cluster`. A second run changes nothing. If a certificate
+ * exists but its key does not, no key is created, because parties keep their keys on their own machines.
  *
- * Throws `CERTIFICATE` and writes nothing if an existing file is expired, mismatched or unreadable, or if a
- * certificate is missing and the CA's key is not on this machine. Throws `FILE` if a file cannot be written.
+ * Writes nothing and throws `CERTIFICATE` in these cases:
+ *
+ * - An existing file is expired, unreadable, or does not match the other files.
+ * - A certificate is missing, and the CA's key is not on this machine.
+ *
+ * Throws `FILE` if a file cannot be written.
  */
 export async function makeCertificates(
   cluster: ClusterConfig,
@@ -70,8 +74,9 @@ export async function makeCertificates(
 }
 
 /**
- * Creates only the CA of `cluster`, unless it already exists. Throws like {@link makeCertificates}. Also
- * throws if the CA is missing but party certificates exist, because another CA must have issued them.
+ * Creates only the CA of `cluster`, unless the CA already exists. Throws like {@link makeCertificates}. Also
+ * throws if the CA is missing but party certificates exist, because those certificates would not be valid
+ * under a new CA.
  */
 export async function makeAuthorityAlone(
   cluster: ClusterConfig,
@@ -99,7 +104,10 @@ function checkAbleToSign(cluster: ClusterConfig, authority: CertificateAndKey, p
     );
 }
 
-/** Reports for the certificate and the key of a pair whether each was created, kept or is absent. */
+/**
+ * Returns one entry for the certificate and one for its key. Each entry says whether the file was created,
+ * was kept, or is absent.
+ */
 function describe(before: CertificateAndKey, after: CertificateAndKey): CertificateFile[] {
   const outcome = (old: unknown, present: unknown) =>
     old !== undefined ? 'kept' : present !== undefined ? 'made' : 'absent';
@@ -199,8 +207,8 @@ function allProblems(problems: readonly MpcError[]): MpcError {
 }
 
 /**
- * Creates the certificate of a pair if it is missing. The key is created too, unless an interrupted run has
- * already written it.
+ * Creates the certificate of `pair` if it is missing. The key is then created too, unless it exists already,
+ * for example from an interrupted run.
  */
 async function complete(
   pair: CertificateAndKey,

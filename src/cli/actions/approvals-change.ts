@@ -73,8 +73,8 @@ export async function proposeFile(
 }
 
 /**
- * Proposes `text` to all parties as the next approval policy. Waits for the result unless the options say
- * otherwise.
+ * Proposes `text` to all parties as the next approval policy. Waits for the result, unless an option such as
+ * --detach says not to wait.
  */
 export async function propose(text: string, options: SharedOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);

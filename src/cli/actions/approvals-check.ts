@@ -16,7 +16,8 @@ export async function checkFile(file: string, options: SharedOptions): Promise<v
   const policy = readPolicyFile(file);
   noteStrayWhiteSpace(file, policy);
   const { hash, previous, tests } = policy;
-  // Do not warn that the first policy has no approvers: they can enrol only after a policy is installed.
+  // Do not warn that the first policy has no approvers. Approvers can enrol (create their passkeys) only
+  // after a policy is installed.
   const isFirst = previous === null && policy.people.size === 0;
   const warnings = [...warningsOf(policy)].filter((each) => !(isFirst && each === NO_APPROVERS));
   if (options.json)
@@ -33,9 +34,9 @@ export function readPolicyFile(file: string): ApprovalPolicy {
 }
 
 /**
- * Prints a note about white space that the file has probably gained or lost when it was copied. The white
- * space is not corrected, because it affects the hash, and the same file may already be active at other
- * parties.
+ * Prints a note if the file has unusual white space, which was probably added or lost when the file was
+ * copied. The white space is not corrected, because that would change the policy's hash, and other parties
+ * may already use the uncorrected file.
  */
 export function noteStrayWhiteSpace(file: string, { text }: ApprovalPolicy): void {
   const lines = text.replace(/\n$/, '').split('\n');

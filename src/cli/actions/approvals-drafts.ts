@@ -1,6 +1,6 @@
 /**
- * Finds or creates the draft that the `approvals` commands edit as long as the active approval policy has no
- * approvers.
+ * Helpers that find or create a draft, which is the text of an approval policy that is not in effect yet.
+ * While the active policy has no approvers, the `approvals` commands save their edits in a draft file.
  */
 
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ export type ApprovalPolicyReport = CommandResult<'approval-policy'>;
 export const inStateFolder = (options: SharedOptions, name: string): string =>
   join(partyFolder(options, requireSelf(options)), name);
 
-/** Returns the path of the default draft, which `approvals setup` uses if no `--file` is given. */
+/** Returns the path of the default draft. `approvals setup` uses this draft if no `--file` is given. */
 export const defaultDraftPath = (options: SharedOptions): string =>
   inStateFolder(options, 'approvals-draft.json');
 
@@ -38,8 +38,12 @@ export async function fetchPolicyReport(
 }
 
 /**
- * Returns the initial text of a new draft, which is based on the active approval policy. Uses the starter
- * draft instead if there is no active policy, or if that policy exists only to let approvers enrol.
+ * Returns the initial text of a new draft. The draft is normally based on the active approval policy. It is
+ * based on the built-in template (`firstDraft`) in two cases:
+ *
+ * - There is no active policy.
+ * - The active policy has no approvers and no rules. Such a policy exists only so that the first approvers
+ *   can create their passkeys.
  */
 export function newDraft(options: SharedOptions, known: ApprovalPolicyReport | undefined): string {
   const inForce = known?.text === undefined ? undefined : parseAcceptedPolicy(known.text, 'approvals.json');

@@ -46,8 +46,8 @@ async function change(options: EditOptions, context: CommandContext, apply: Draf
   const isAdopted = known !== undefined && known.people.length > 0;
   const file = options.file ?? (isAdopted ? undefined : defaultDraftPath(options));
   const isThere = file !== undefined && exists(file);
-  // Only the daemon knows which policy is active. If a policy is installed, the command therefore needs the
-  // daemon, unless --file names an existing draft.
+  // If a policy is installed, the command needs the daemon, because only the daemon knows which policy is
+  // active. The exception is when --file names an existing draft.
   if (known === undefined && !(isThere && options.file) && hasPolicy(options))
     throw noDaemon(requireSelf(options));
   const flag = file === undefined ? undefined : givenSubmitFlag(options);
@@ -78,7 +78,7 @@ async function change(options: EditOptions, context: CommandContext, apply: Draf
 const hasPolicy = (options: SharedOptions): boolean =>
   options.self !== undefined && exists(inStateFolder(options, APPROVALS_FILE));
 
-/** Builds the command handler for an edit that needs no data from the daemon. */
+/** Turns `edit` into a command handler. Use it for edits that need no data from the daemon. */
 const commandOf =
   <C>(edit: edits.PolicyTextEdit<C>) =>
   (what: C, options: EditOptions, context: CommandContext): Promise<void> =>
@@ -103,8 +103,7 @@ export const addApprover = (name: string, options: ApproverOptions, context: Com
     const { group: groups, asks, passkey: chosen = [] } = options;
     if (known === undefined) throw noDaemon(requireSelf(options));
     const isKnown = parseAcceptedPolicy(text, APPROVALS_FILE).people.has(name);
-    // Do not look for a new passkey if the operator only changes the groups or parties of an existing
-    // approver.
+    // Do not look for a new passkey if the operator only changes --group or --asks for an existing approver.
     const wantsPasskey = !isKnown || chosen.length > 0 || (groups ?? asks) === undefined;
     const enrolled = wantsPasskey ? passkeysOf(name, known.enrolments, chosen) : [];
     checkChosen(chosen, enrolled);

@@ -1,4 +1,7 @@
-/** The settings that `approvals setup` checks and changes. */
+/**
+ * Checks and changes this party's settings for `approvals setup`: the address of the console, and the setting
+ * `approval`.
+ */
 
 import { setAt } from '../../approvals/json-edits.js';
 import { checkConsole, consoleAt, consoleMismatch } from '../../approvals/own-console.js';
@@ -14,8 +17,8 @@ import { editSettings } from '../settings-file.js';
 import { inStateFolder } from './approvals-drafts.js';
 
 /**
- * Returns the console URL that this party and each connected peer reports. The value is undefined for a party
- * that has no working console.
+ * Returns the console URLs that this party and its connected peers report, by party name. The URL is
+ * undefined for a party that has no working console.
  */
 export async function reportedConsoles(
   options: SharedOptions,
@@ -23,8 +26,8 @@ export async function reportedConsoles(
 ): Promise<ReadonlyMap<PartyName, string | undefined>> {
   const { party, links } = await askDaemon('status', {}, options, context);
   const consoles = new Map<PartyName, string | undefined>();
-  // A peer reports its version and its console in one message, so a known version means that the console has
-  // been reported too.
+  // A peer sends its software version and its console URL in the same message. So if the version is known,
+  // the peer has already reported its console.
   for (const peer of partiesOf(loadCluster(options.config)))
     if (peer === party || links.some((link) => link.peer === peer && link.version !== undefined))
       consoles.set(peer, (await askDaemon('offered-approvals', { peer }, options, context)).console);
@@ -33,7 +36,7 @@ export async function reportedConsoles(
 
 /**
  * Throws unless passkeys can work at this party's console. If `policy` is given, the console must also have
- * the address that this approval policy names.
+ * the address that the policy names. Checks nothing if the policy names no console for this party.
  */
 export async function requireConsole(
   options: SharedOptions,
@@ -44,8 +47,8 @@ export async function requireConsole(
   if (policy?.consoles.has(self) === false) return;
   const { settings } = readFiles(options, self);
   const served = (await askDaemon('offered-approvals', { peer: self }, options, context)).console;
-  // The daemon may use a settings file that this command was not given. So accept a console that the daemon
-  // serves, even if the settings that were read here have none.
+  // The daemon may use a different settings file than this command. So if the daemon serves a console, accept
+  // that console even though `settings` has none.
   if (!settings.console && served !== undefined && served === (policy?.consoles.get(self) ?? served)) return;
   const mismatch = consoleMismatch(settings, self, policy);
   if (mismatch !== undefined) throw mismatch;
@@ -68,8 +71,8 @@ export async function requireConsole(
 }
 
 /**
- * Sets `"approval": "policy"` in the settings file and reloads the daemon, so that the approval policy
- * decides on requests, also after a restart. Throws `CONFIG` if that fails.
+ * Makes the approval policy decide on requests, both now and after a restart. To do so, sets `"approval":
+ * "policy"` in the settings file and reloads the daemon. Throws `CONFIG` if that fails.
  */
 export async function letPolicyDecide(options: SharedOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);

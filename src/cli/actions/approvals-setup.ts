@@ -1,13 +1,14 @@
 /**
- * `ecdsa-mpc approvals setup`: takes a cluster from having no approval policy to having one with approvers.
- * The operator of each party runs the command once.
+ * `ecdsa-mpc approvals setup`: gives a cluster its first approval policy with approvers. The operator of each
+ * party runs the command once.
  *
- * 1. Each party checks the addresses of all consoles. It then installs an enrolment policy, which allows no
- *    request but lets approvers enrol.
- * 2. One operator names the approvers. That operator's party waits for their passkeys, writes the policy, and
- *    offers it to the other parties.
- * 3. Each operator reads the policy, compares its hash with the other operators, and installs it at their own
- *    party.
+ * 1. Each party checks the addresses of all consoles. It then installs an *enrolment policy*. That policy
+ *    allows no request, but lets approvers *enrol*: create a passkey at one console, and confirm it at
+ *    another.
+ * 2. One operator names the approvers. That operator's party waits for the approvers' passkeys, writes the
+ *    policy, and offers the policy to the other parties.
+ * 3. Each operator reads the policy, checks that the other operators see the same hash, and installs the
+ *    policy at their own party.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -50,7 +51,8 @@ export interface ApprovalsSetupOptions extends SharedOptions {
   /** Prefixes of the fingerprints of the passkeys to use. */
   readonly passkey?: string[];
   /**
-   * The hash of the policy that the operator agrees to in advance. It replaces the interactive confirmation.
+   * The hash of the policy that the operator agrees to in advance. If it is given, the command does not ask
+   * for confirmation.
    */
   readonly hash?: string;
 }
@@ -68,8 +70,8 @@ class ApprovalsSetup {
   readonly #began = performance.now();
   readonly #printed = new Set<string>();
   /**
-   * Whether the active policy contains the addresses of the consoles, and passkeys can work at these
-   * addresses.
+   * True once the console addresses have been checked: the active policy contains them, and passkeys can work
+   * there.
    */
   #isSettled = false;
 
@@ -94,8 +96,8 @@ class ApprovalsSetup {
   }
 
   /**
-   * Handles the case that a policy with approvers is already installed, and keeps that policy. If the daemon
-   * does not yet use it to decide on requests, the operator must confirm it first.
+   * Keeps the installed policy, which already has approvers. If the daemon does not yet decide on requests by
+   * that policy, the operator must confirm the policy first.
    */
   async #keepInstalledPolicy({ text = '' }: ApprovalPolicyReport): Promise<ApprovalPolicy> {
     const policy = parseAcceptedPolicy(text, APPROVALS_FILE);
@@ -114,8 +116,8 @@ class ApprovalsSetup {
   }
 
   /**
-   * Writes the first policy with approvers, or receives it from a peer. Installs it after the operator has
-   * confirmed it.
+   * Writes the first policy with approvers, or receives that policy from a peer. Installs the policy after
+   * the operator has confirmed it.
    */
   async #adopt(known: ApprovalPolicyReport): Promise<ApprovalPolicy> {
     const { names, options } = this;
@@ -123,8 +125,8 @@ class ApprovalsSetup {
     const file = options.file ?? (exists(usual) ? usual : undefined);
     const draft = file === undefined ? undefined : readPolicyFile(file);
     const isAuthor = names.length > 0 || options.file !== undefined || (draft?.people.size ?? 0) > 0;
-    // Leave the reported console addresses out of this draft. They are checked later, with clearer error
-    // messages.
+    // Pass no console addresses to `newDraft`, so that a bad address does not fail here. The addresses are
+    // checked later, with clearer error messages.
     if (isAuthor)
       this.#checkNames(
         draft ?? parseAcceptedPolicy(newDraft(options, { ...known, consoles: {} }), APPROVALS_FILE),
@@ -146,8 +148,9 @@ class ApprovalsSetup {
       await this.#withoutApprovers();
       await this.#ask('install-approvals', { text: policy.text });
     } finally {
-      // Withdraw the offer even after Ctrl-C, which needs a new signal. Errors are ignored, because a daemon
-      // that cannot be reached has already lost the offer.
+      // Withdraw the offer to the other parties, even after Ctrl-C. Ctrl-C has aborted the command's signal,
+      // so this call needs a new one. Ignore errors: if the daemon cannot be reached, the offer is gone
+      // anyway.
       const context = { ...this.context, signal: AbortSignal.timeout(2_000) };
       if (isAuthor) await askDaemon('offer-approvals', {}, options, context).catch(() => {});
     }
@@ -156,8 +159,8 @@ class ApprovalsSetup {
   }
 
   /**
-   * Checks the names, groups and number of the approvers up front, so that the command does not fail only
-   * after everybody has enrolled.
+   * Checks the names, the groups and the number of the approvers at the start. Otherwise a mistake would show
+   * only after everybody has enrolled.
    */
   #checkNames({ people, groups, rules }: ApprovalPolicy): void {
     const wrong = this.names.find((name) => !approverName.safeParse(name).success);
@@ -200,7 +203,8 @@ class ApprovalsSetup {
     const enrolled = names.flatMap((name) => passkeysOf(name, known.enrolments, chosen));
     checkChosen(chosen, enrolled);
     let text = setAt(draft?.text ?? newDraft(options, known), ['previous'], known.hash);
-    // Keep the domain and the consoles of the enrolment policy, because the passkeys were created for them.
+    // Keep the passkey domain (`rpId`) and the console addresses of the enrolment policy, because the
+    // passkeys were created for that domain and those addresses.
     text = setAt(text, ['rpId'], known.rpId);
     for (const [party, origin] of Object.entries(known.consoles))
       text = setAt(text, ['consoles', party], origin);
@@ -220,8 +224,8 @@ class ApprovalsSetup {
       const offers: PolicyOffer[] = [];
       for (const { peer, hash } of peers)
         offers.push({ peer, hash, text: (await this.#ask('offered-approvals', { peer })).text });
-      // Evaluate the offers again only if something has changed, because running the tests of a policy can
-      // take a second.
+      // Evaluate the offers again only if the offers or the enrolments have changed. An evaluation runs the
+      // tests that each policy contains, which can take a second.
       const now = JSON.stringify([offers, enrolments]);
       if (now !== last) [last, sorted] = [now, classifyOffers(offers, enrolments)];
       const { fit, doubts } = sorted;
@@ -252,8 +256,8 @@ class ApprovalsSetup {
   }
 
   /**
-   * Polls the daemon until `look` returns a value. Meanwhile it prepares enrolment, and invites approvers to
-   * confirm their new passkeys at this party.
+   * Polls the daemon until `look` returns a value. While polling, this method also installs the enrolment
+   * policy if necessary, and invites approvers to confirm their new passkeys at this party's console.
    */
   async #pollUntil<T>(look: (known: ApprovalPolicyReport) => Promise<T | undefined>): Promise<T> {
     const { signal } = this.context;
@@ -282,8 +286,10 @@ class ApprovalsSetup {
 
   /**
    * Checks the console addresses that the parties report, and installs an enrolment policy for these
-   * addresses, unless a peer already has a different policy. Returns whether it installed a policy. Throws
-   * `CONFIG` if passkeys cannot work at these addresses.
+   * addresses. Installs nothing if the active policy already has these addresses, or if a peer has a
+   * different policy.
+   *
+   * Returns whether a policy was installed. Throws `CONFIG` if passkeys cannot work at these addresses.
    */
   async #settleAddresses({
     hash,
@@ -369,8 +375,8 @@ class ApprovalsSetup {
   }
 
   /**
-   * Prints a line that contains text from a peer. Wrapped parts start with "> ", so that the text cannot
-   * imitate this command's own lines.
+   * Prints a line that may contain text from a peer. If the line is wrapped, each continuation line starts
+   * with "> ". Otherwise the peer's text could pass for a line of this command's own output.
    */
   #printFolded(line: string): void {
     const indent = /^ */.exec(line)![0];
@@ -390,8 +396,12 @@ class ApprovalsSetup {
 }
 
 /**
- * Yields a line for each definition that the rules depend on but do not show: the parties that approvers
- * operate, and the consoles, list entries, tokens, chains, contracts and wallets.
+ * Yields lines that show the definitions in a policy, because the summary of the rules leaves them out:
+ *
+ * - the parties that each approver operates (`asks`)
+ * - the console addresses
+ * - the entries of each list, such as the list of recipients
+ * - the tokens, chains, contracts and wallets
  */
 function* listsOf({
   people,

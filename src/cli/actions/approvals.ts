@@ -19,8 +19,8 @@ export async function showFile(options: SharedOptions, context: CommandContext):
   const found = await askDaemon('approval-policy', {}, options, context);
   if (options.json) return printJson(found);
   const { party, hash, text = '', peers, people } = found;
-  // Print the text unchanged, so that a copy has the same hash. This is safe for the terminal, because a
-  // policy is ASCII without control characters.
+  // Print the text without escaping it, so that a saved copy of the output has the same hash. This is safe
+  // for the terminal, because a policy is ASCII without control characters.
   process.stdout.write(text);
   if (text !== '' && !text.endsWith('\n')) process.stderr.write('\n');
   const tell = (line: string) => process.stderr.write(`${terminalSafe(line)}\n`);

@@ -177,7 +177,8 @@ export async function show(
     if (isOf(record, request)) json ? printJson(record) : printLine(lineOf(record));
   };
   if (named === undefined) return await eachRecord(paths, signal, print);
-  // Buffer the records, and print them only once it is certain that the id prefix matches a single request.
+  // `named` is the prefix of a request id. Buffer the records, and print them only once it is certain that
+  // the prefix matches a single request.
   const [records, ids] = [[] as AuditRecord[], new Set<string>()];
   try {
     await eachRecord(paths, signal, (record) => {
@@ -226,18 +227,20 @@ const JSON_ONLY_FIELDS: ReadonlySet<string> = new Set([
   'clientData',
 ]);
 
-/** Fields with free text. */
+/** The fields of a record that contain free text. */
 const FREE_TEXT_FIELDS: ReadonlySet<string> = new Set(['reason', 'note', 'rules']);
 
 /**
- * Returns `value` as JSON. A line break before a non-ASCII character is written as `\u{a}`, because the
- * letter of `\n` would look like a part of the next word.
+ * Returns `value` as JSON. A line break before a non-ASCII character is written as `\u{a}` instead of `\n`.
+ * Otherwise the Latin `n` would join the next word, and `withLetters` would escape that word for mixing
+ * scripts.
  */
 const textOf = (value: unknown): string =>
   JSON.stringify(value).replace(/\\\\|\\n(?=[^ -~])/g, (found) => (found === '\\n' ? '\\u{a}' : found));
 
 /**
- * Matches values that can be printed without quotes, because they cannot be mistaken for additional fields.
+ * Matches values that can be printed without quotes. Any other value, such as one with a space or `=`, could
+ * look like additional `name=value` fields.
  */
 const PLAIN = /^[\w.:*@/-]+$/;
 const factText = (value: unknown): string =>

@@ -1,4 +1,9 @@
-/** `ecdsa-mpc backup create`: backs up the share of a stored key, or of all keys. */
+/**
+ * `ecdsa-mpc backup create`: backs up this party's share of one key, or of all keys.
+ *
+ * A backup folder also holds a *manifest* for each key. This signed file records the key's current sharing
+ * and its attributes: name, message types and state.
+ */
 import { dirname, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { loadCluster } from '../../config/cluster.js';
@@ -37,8 +42,8 @@ interface BackupCreateOptions extends SharedOptions {
 }
 
 /**
- * The destination of backups: the recovery key as text (the form that API calls use), the key's fingerprint,
- * and the absolute path of the folder.
+ * The destination of backups. `to` is the public recovery key as text, which is how the daemon expects it.
+ * `recipient` is the fingerprint of that key. `folder` is an absolute path.
  */
 interface BackupFolderTarget {
   readonly to: string;
@@ -166,9 +171,12 @@ async function listKeys(party: PartyKeys): Promise<{ keys: KeyDescription[]; dam
 }
 
 /**
- * Whether the folder holds a readable backup of the key's current share for this recovery key. If the folder
- * has a valid manifest, it must name the same sharing, unless the key is still waiting for its attributes
- * after a recovery.
+ * Whether the target folder holds a readable backup of the current share of `key`, encrypted to the target's
+ * recovery key.
+ *
+ * If the folder has a valid manifest, the backup must also belong to the sharing that the manifest names.
+ * This check is skipped for a recovered key whose attributes the other holders have not verified yet
+ * (`awaitsTerms`).
  */
 function hasBackup(self: PartyName, key: KeyDescription, target: BackupFolderTarget): boolean {
   const { epoch, backups } = key;

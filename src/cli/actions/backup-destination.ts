@@ -7,16 +7,19 @@ import type { CommandParams, OperationResult } from '../../service/schemas.js';
 type BackupDestination = CommandParams<'backup'>['backup'];
 
 /**
- * Returns the destination in the form that the daemon needs. The recovery key is passed as text, because the
- * daemon may be unable to read the user's files. The path is absolute, because the daemon has a different
- * working folder.
+ * Returns the destination in the form that the daemon needs. The recovery key is passed as text, not as a
+ * path, because the daemon may be unable to read the user's files. The backup's path is absolute, because the
+ * daemon has a different working folder.
  */
 export const backupDestination = (to: string, out: string): BackupDestination => ({
   to: readRecipientText(to),
   file: resolve(out),
 });
 
-/** The options of commands that create a new share and back it up before it takes effect. */
+/**
+ * The options of commands that create a new share, such as `refresh`. The share is backed up before it takes
+ * effect.
+ */
 export interface NewShareOptions {
   readonly verbose?: boolean;
   readonly backupTo?: string;
@@ -33,8 +36,8 @@ export function backupOf({ backupTo, backupOut }: NewShareOptions): BackupDestin
 }
 
 /**
- * Returns the output line that says where the new share was backed up. It shows the path as the user typed
- * it, or else the path that the daemon chose from its settings.
+ * Returns the output line that says where the new share was backed up. The line shows the path as the user
+ * typed it. If the user gave no path, it shows the path that the daemon chose from its settings.
  */
 export const backupLines = (
   { epoch, backup }: OperationResult<'refresh' | 'reshare'>,

@@ -1,6 +1,9 @@
 /**
  * `ecdsa-mpc backup verify FOLDER...`, the restore drill: reports for each key whether a recovery from these
- * folders would rebuild it. The command needs no secret.
+ * folders would rebuild the key. The command needs no secret.
+ *
+ * Besides backups, the folders hold *manifests*. A manifest is a file in which one party records a key's
+ * current sharing and its attributes: name, message types and state.
  */
 import { setImmediate } from 'node:timers/promises';
 import { randomBytes, toHex } from '../../core/bytes.js';
@@ -34,7 +37,7 @@ interface FoundKey {
   readonly sharing: Sharing;
   readonly files: BackupFile[];
   readonly manifests: BackupManifest[];
-  /** For each party, the recovery keys that its backups are encrypted to. */
+  /** For each party, the recovery keys that the party's backups are encrypted to. */
   readonly uses: Map<PartyName, readonly RecoveryKeyUse[]>;
 }
 
@@ -44,13 +47,13 @@ interface DrillResult {
   readonly publicKey: string;
   readonly manifest: object | undefined;
   /**
-   * Whether the folders must be able to rebuild the key. False if the key is deleted, was never completed, or
-   * has moved to other parties.
+   * Whether the folders must be able to rebuild the key. False if the key is deleted, if its creation was
+   * never finished, or if it has been reshared to other parties.
    */
   readonly needed: boolean;
   readonly rebuilds: boolean;
   readonly epoch?: number;
-  /** The parties with a verified backup of that epoch. */
+  /** The parties that have a verified backup of `epoch`. */
   readonly parties?: readonly PartyName[];
   readonly reason?: string;
   readonly warnings: readonly string[];
@@ -129,8 +132,8 @@ function readFolders(folders: readonly string[], problems: Map<string, FileProbl
         { file: displayPath(folder), reason: 'it holds no valid backup' },
       ])
         problems.set(each.file, each);
-    // Also take party names from the names of skipped files, because a party whose files are all damaged is
-    // not in `parties`.
+    // `parties` lacks any party whose files are all damaged. To find those parties too, take party names from
+    // the names of the skipped files.
     for (const party of new Set([...parties, ...skipped.flatMap(({ file }) => ownerInName(file) ?? [])])) {
       const found = readBackupFolder(folder, party);
       for (const each of found.damaged) problems.set(each.file, each);
@@ -191,8 +194,9 @@ async function evaluateKey(
 }
 
 function whyUnused(newest: BackupManifest, { files, manifests }: FoundKey): string | undefined {
-  // Exempt a deleted key from the drill only if a quorum of manifests of the current sharing says so. One
-  // party's manifest is not enough, and manifests signed with old shares do not count.
+  // Skip a key as deleted only if the manifests of a quorum say that it is deleted. One party's manifest is
+  // not enough. Only manifests of the current sharing count, because a thief may have an old share and sign a
+  // manifest with it.
   const current = manifests.filter(({ sharing }) => isSameSharing(sharing, newest.sharing));
   const isDeleted = ({ attributes }: BackupManifest): boolean =>
     attributes !== null && isDeletionDue(attributes, new Date());
@@ -205,8 +209,8 @@ function whyUnused(newest: BackupManifest, { files, manifests }: FoundKey): stri
 }
 
 /**
- * Groups the backups that are not superseded by sharing. The manifest's sharing comes first, and the others
- * follow from newest to oldest.
+ * Returns the backups in groups, with one group for each sharing. Leaves out superseded backups. The group of
+ * the manifest's sharing comes first. The other groups follow from the highest epoch to the lowest.
  */
 function candidates(files: readonly BackupFile[], newest: BackupManifest | undefined): BackupFile[][] {
   const groups = new Map<string, BackupFile[]>(newest ? [[toHex(recordOf(newest.sharing)), []]] : []);
@@ -237,8 +241,8 @@ async function verified(
 }
 
 /**
- * Returns warnings about parties whose backups or manifests are missing or outdated, for a key that can be
- * rebuilt nevertheless.
+ * Returns the warnings for a key that can be rebuilt. Each warning names a party whose backup or manifest is
+ * missing or outdated.
  */
 function warningsOn(
   { files, manifests }: FoundKey,
@@ -259,8 +263,8 @@ function warningsOn(
 }
 
 /**
- * Returns a warning for each party that has changed its recovery key, because the off-site copy of that
- * party's settings may still name the old key.
+ * Returns a warning for each party that has changed its recovery key. The operator keeps a copy of the
+ * party's settings for a recovery, and that copy may still name the old recovery key.
  */
 function replacedKeysOf({ uses }: FoundKey): string[] {
   return [...uses].flatMap(([party, all]) => {
@@ -269,6 +273,8 @@ function replacedKeysOf({ uses }: FoundKey): string[] {
       .map(({ recipient }) => recipient);
     const other = earlier.find((each) => each !== last);
     if (other === undefined) return [];
+    // `earlier` is sorted newest first, so this is true if the keys were used in the order `last`, `other`,
+    // `last`.
     return earlier.lastIndexOf(last!) > earlier.indexOf(other)
       ? `${party} has gone back to the recovery key SHA-256 ${last}, which SHA-256 ${other} had replaced`
       : `${party} has replaced the recovery key SHA-256 ${other} with SHA-256 ${last}: check that your copy of its settings names the new one`;

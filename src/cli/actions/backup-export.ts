@@ -65,8 +65,8 @@ export async function exportKey(
 }
 
 /**
- * Decrypts the share in a backup, with the matching recovery key in `keys` or with the help of the backup's
- * trustees.
+ * Decrypts the share in a backup. Normally this uses the matching recovery key in `keys`. If the backup is
+ * encrypted to trustees (several people who open it together), the trustees are asked instead.
  */
 async function openBackup(
   file: string,

@@ -39,13 +39,13 @@ export function isFolder(path: string): boolean {
 }
 
 /**
- * Drops the manifests from a list of files, because a shell pattern such as `folder/*` matches them too. A
- * list that has only manifests is returned unchanged.
+ * Removes the manifests from a list of files. A manifest is not a backup, but is stored beside the backups,
+ * so a shell pattern such as `folder/*` matches it too. A list that has only manifests is returned unchanged.
  */
 export const withoutManifests = (files: readonly string[]): readonly string[] =>
   files.every(isManifestName) ? files : files.filter((file) => !isManifestName(file));
 
-/** Reads and parses a backup file, without verifying any of its proofs. */
+/** Reads and parses a backup file. Does not verify that the backup really contains the share. */
 export function readBackup(file: string): Backup {
   return parseBackup(readText(file));
 }
@@ -73,8 +73,8 @@ export async function inFile<T>(file: string, action: () => T | Promise<T>): Pro
 }
 
 /**
- * Reads the private recovery key from a PEM file. If `program` (the --decrypt-with command) is given, the
- * file holds only the public key, and that command does the decryption.
+ * Reads the private recovery key from a PEM file. If `program` is given (the value of --decrypt-with), the
+ * file holds only the public key, and `program` does the decryption.
  */
 export function readRecoveryKey(file: string, program?: string): RecipientPrivateKey {
   if (program !== undefined)
@@ -88,7 +88,7 @@ export function readRecoveryKey(file: string, program?: string): RecipientPrivat
 }
 
 /**
- * Runs `program` with `input` on standard input, and returns its standard output. The command may prompt the
+ * Runs `program` with `input` on standard input, and returns its standard output. The program may prompt the
  * user on the terminal.
  */
 function runWith(program: string, input: Uint8Array): Uint8Array {

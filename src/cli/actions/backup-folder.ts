@@ -1,4 +1,14 @@
-/** Reads a backup folder, and finds for each key the backups that may hold its current share. */
+/**
+ * Reads a backup folder, and finds for each key the backups that may hold the party's current share.
+ *
+ * Beside the backups, the folder holds *manifests*. A manifest is a file that names the current sharing of a
+ * key.
+ *
+ * - A manifest is *confirmed* if it proves that all holders have stored their shares of that sharing.
+ * - A key's newest manifest is *authoritative* unless other files contradict it (see `trustedManifest`).
+ * - A backup is *superseded* if the authoritative manifest proves that its sharing can never be current
+ *   again.
+ */
 import { basename, join } from 'node:path';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { isPartyName } from '../../crypto/access/policy.js';
@@ -25,8 +35,9 @@ import { isFolder, readBackup } from './backup-files.js';
 const MAX_FILES = 100_000;
 
 /**
- * The maximum number of backups of one key that are used in addition to those of the manifest's sharing. The
- * newest ones are chosen. The limit is above the 200 consecutive failed refreshes that a party allows.
+ * The maximum number of backups that are used for one key, not counting the backups of the manifest's
+ * sharing. The newest backups are chosen. Each failed refresh can leave a backup, and a party allows 200
+ * failed refreshes in a row, so this limit is above 200.
  */
 const MAX_TAKEN = 256;
 
@@ -47,9 +58,10 @@ export interface KeyBackups {
    */
   readonly newest: readonly BackupFile[];
   /**
-   * The remaining backups if there is no manifest, and otherwise empty. Any of them may hold the current
-   * share, because a share is backed up before it takes effect, so the highest epoch may belong to a failed
-   * refresh.
+   * If there is no manifest, the backups that are not in `newest`. Otherwise empty.
+   *
+   * Any of these backups may hold the current share. A new share is backed up before it takes effect, so the
+   * backup with the highest epoch may come from a refresh that then failed.
    */
   readonly earlier: readonly BackupFile[];
 }
@@ -69,13 +81,19 @@ export interface BackupFolder {
    * the key's backup is missing.
    */
   readonly manifests: readonly ManifestFile[];
-  /** For each key id (in hex), the recovery keys of all backups of that key, including superseded backups. */
+  /**
+   * For each key id (in hex), the recovery keys that the key's backups are encrypted to. Superseded backups
+   * are included.
+   */
   readonly uses: ReadonlyMap<string, readonly RecoveryKeyUse[]>;
-  /** Files that cannot be used, and may be needed. */
+  /** Files that may be needed for a recovery, but cannot be used. */
   readonly damaged: readonly FileProblem[];
   /**
-   * Files that are not needed, but are reported because the user may not expect them: damaged backups that
-   * are superseded, manifests that are not authoritative, and one file of each other party.
+   * Files that are not needed, but are reported because the user may not expect them:
+   *
+   * - damaged backups that are superseded
+   * - manifests that are not authoritative
+   * - for each other party with files in the folder, one of those files
    */
   readonly skipped: readonly FileProblem[];
   /** The other parties that have backups here. */
@@ -88,8 +106,8 @@ export interface BackupFolder {
 }
 
 /**
- * Lists the entries of `folder` and of its subfolder named `party`. If `party` is the empty string, includes
- * every subfolder whose name is a valid party name.
+ * Lists the entries of `folder`, and the entries of the subfolder whose name is the value of `party`. If
+ * `party` is the empty string, lists the entries of every subfolder whose name is a valid party name.
  */
 function filesIn(folder: string, party: PartyName): string[] {
   const files = listFolder(folder).flatMap((name) => {
@@ -141,8 +159,12 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     if (manifest !== undefined) manifests.set(keyId, manifest);
   }
   /**
-   * Drops the key's unconfirmed manifest if a file of any party names a different sharing in which `party` is
-   * a holder.
+   * Compares `sharing`, which comes from a file of any party, with the manifest of the same key. Drops the
+   * manifest if all of these are true:
+   *
+   * - The manifest is unconfirmed.
+   * - The manifest names a different sharing.
+   * - `party` is a holder in `sharing`.
    */
   const compare = (sharing: Sharing): void => {
     const keyId = printId(sharing.keyId);
@@ -167,6 +189,8 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     .toSorted()
     .map((id) => keyBackups(id, allBackups.get(id)!, manifests.get(id)));
   const confirmed = new Map(Array.from(manifests, ([id, each]) => [id.slice(0, 8), confirmedEpoch(each)]));
+  // Judge an unusable file by its name. It is not needed if the name shows another party, or an epoch below
+  // that of the key's confirmed manifest.
   const mayBeNeeded = ({ file }: FileProblem): boolean => {
     const [, owner = party, key = '', epoch = Infinity] = DAEMON_NAME.exec(basename(file)) ?? [];
     return owner === party && Number(epoch) >= (confirmed.get(key) ?? 0);
@@ -185,8 +209,8 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     for (const manifest of all) {
       const { file, sharing } = manifest;
       const hasBackup = allBackups.get(keyId)?.some(({ backup }) => isSameSharing(backup.subject, sharing));
-      // Report a missing backup for the authoritative manifest. If no manifest is authoritative, report it
-      // for each manifest, because any of them may name the current share.
+      // If the authoritative manifest (`counted`) has no matching backup, report that. If no manifest is
+      // authoritative, check every manifest in this way, because any of them may name the current share.
       if (!hasLeft(manifest) && !hasBackup && (counted ?? manifest) === manifest)
         damaged.push({ file, keyId, reason: `its backup of epoch ${sharing.epoch} is missing or damaged` });
       else if (counted === undefined || !(isConfirmed(manifest) || isSameSharing(sharing, counted.sharing)))
@@ -230,8 +254,9 @@ export function isSuperseded(sharing: Sharing, manifest: BackupManifest | undefi
 }
 
 /**
- * Sort key that prefers backups whose sharing has a history. A sharing without a history may have copied the
- * sharing id (`shid`) of a real sharing, and is never the successor of a sharing that has a history.
+ * A sort key that prefers backups whose sharing has a `history`, the record of how the sharing was created.
+ * Without a `history`, the sharing id (`shid`) cannot be verified, so a forger may have copied the id from a
+ * real sharing. Also, a sharing without a `history` never replaces a sharing that has one.
  */
 const hasHistory = ({ backup }: BackupFile): number => Number(backup.subject.history !== undefined);
 

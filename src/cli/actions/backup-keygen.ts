@@ -14,8 +14,8 @@ interface RecoveryKeygenOptions extends SharedOptions {
 export async function keygen({ type, out, json }: RecoveryKeygenOptions, signal: AbortSignal): Promise<void> {
   const publicKey = `${out}.pub.pem`;
   const privateKey = `${out}.key.pem`;
-  // Check both paths first, so that the command fails before it has generated a key or written one of the two
-  // files.
+  // Check both paths first. Otherwise the command could fail after it has generated a key, or after it has
+  // written only one of the two files.
   for (const path of [publicKey, privateKey])
     if (exists(path))
       throw new MpcError('FILE', `${path} exists already`, { hint: 'choose other names with --out PREFIX' });

@@ -1,6 +1,9 @@
 /**
- * Opens a backup that is encrypted to trustees. This file has both sides: `ecdsa-mpc backup open`, which each
- * trustee runs, and the code that collects the trustees' answers on the recovering machine.
+ * Opens a backup that is encrypted to *trustees*: several people, each with their own recovery key, of whom
+ * enough must help. The recovering machine prints a request, and each trustee sends back an answer.
+ *
+ * This file has both sides: `ecdsa-mpc backup open`, which each trustee runs, and the code that collects the
+ * answers on the recovering machine.
  */
 
 import { randomBytes, type Secret, toHex } from '../../core/bytes.js';
@@ -85,6 +88,7 @@ export async function openWithTrustees(
       say('That line is not an answer to this request. Copy the whole line that the trustee was shown.');
       continue;
     }
+    // A backup encrypts the share several times, in "rows". A request is about one row, so try the next row.
     if (!opening.nextRow())
       throw new MpcError('BACKUP', 'no row of the backup opens with the answers of the trustees', {
         hint: 'use another copy or an older backup; `ecdsa-mpc backup verify` finds a valid backup',
@@ -95,8 +99,8 @@ export async function openWithTrustees(
 }
 
 /**
- * Reads the next answer, which email may have wrapped into several lines. Returns undefined at the end of the
- * input.
+ * Reads the next answer. An answer may span several lines, because an email program may have wrapped it.
+ * Returns undefined at the end of the input.
  */
 async function nextAnswer(answers: Answers, opening: Opening): Promise<string | undefined> {
   let text = '';

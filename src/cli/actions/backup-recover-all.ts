@@ -1,5 +1,10 @@
 /**
- * `ecdsa-mpc backup recover FOLDER`: recovers all shares of a party. One bad file does not stop the others.
+ * `ecdsa-mpc backup recover FOLDER`: recovers all shares of a party. If one file is bad, the other files are
+ * still recovered.
+ *
+ * - A *manifest* is a file beside the backups that records a key's current sharing and its attributes: name,
+ *   message types and state.
+ * - *Trustees* are several people who open a backup together, each with their own recovery key.
  */
 import { setImmediate } from 'node:timers/promises';
 import { type ClusterConfig, clusterParty, loadCluster, partiesOf } from '../../config/cluster.js';
@@ -55,8 +60,9 @@ interface ShareDestination {
   /** Whether the store already has the backup's share, or a share that has replaced it. */
   readonly has: (backup: Backup) => boolean;
   /**
-   * Examines backups of shares that are already stored, and records if a later backup is for a new recovery
-   * key.
+   * Checks whether `files`, the backups of one key, show that the recovery key has changed. That is the case
+   * if a share that is already stored has a later backup for a recovery key that the store does not know.
+   * Records that recovery key in the store.
    */
   readonly note?: (files: readonly BackupFile[], compute?: Compute) => Promise<void>;
   readonly store: (opened: DecryptedBackup) => void;
@@ -96,7 +102,7 @@ export async function recoverFolder(
   const found = readBackupFolder(folder, party);
   if (found.keys.length === 0) throw noBackups(folder, party, found);
   const key = recoveryKey === undefined ? undefined : readRecoveryKey(recoveryKey, decryptWith);
-  // Fail early if no backup can be opened, before the command asks for a passphrase and creates a state
+  // If no backup can be opened, fail now, before the command asks for a passphrase and creates a state
   // folder.
   const reasons = found.keys.flatMap(allOf).map(({ backup }) => reasonCannotOpen(backup, key));
   if (!reasons.includes(undefined))
@@ -151,8 +157,11 @@ export async function recoverFolder(
 }
 
 /**
- * Recovers the shares of a backup folder into an open key store. `trust` lists the peers that the operator
- * has chosen to trust (--trust).
+ * Recovers the shares of a backup folder into an open key store.
+ *
+ * `trust` lists the peers that the operator has named with --trust. A backup may be outdated, so the daemon
+ * uses a recovered key only after it has heard from enough other holders. Hearing from the trusted peers is
+ * enough.
  */
 export async function recoverInto(
   store: Keystore,
@@ -167,8 +176,8 @@ export async function recoverInto(
 }
 
 /**
- * Warns if the recovery key in the settings differs from the key that the recovered backups are encrypted to.
- * Returns the warning, if there is one.
+ * Warns if the newest recovered backups are encrypted to a different recovery key than the one in the
+ * settings. Returns the warning, if there is one.
  */
 export function warnOfReplacedKey(
   store: Keystore,
@@ -181,7 +190,7 @@ export function warnOfReplacedKey(
   return warning;
 }
 
-/** Throws `USAGE` unless `trust` names other parties of the cluster. */
+/** Throws `USAGE` unless every name in `trust` is a peer of `self`. */
 export function checkTrusted(cluster: ClusterConfig, self: PartyName, trust: readonly string[] = []): void {
   const peers = partiesOf(cluster).filter((name) => name !== self);
   const unknownParty = trust.find((name) => !peers.includes(name));
@@ -234,8 +243,9 @@ async function recoverAll(
       return undefined;
     }
   };
-  // Track the opened shares, because several files may hold the same share. Compare the whole record of the
-  // sharing, because a forged backup may have the same sharing id (`shid`) as a real one.
+  // Remember which shares have been opened, because several files may hold the same share. Identify a share
+  // by all fields of its sharing (`recordOf`). The sharing id (`shid`) is not enough, because a forged backup
+  // may have the same id as a real one.
   const opened = new Set<string>();
   const isThere = ({ backup }: BackupFile): boolean =>
     opened.has(toHex(recordOf(backup.subject))) || attempt(backup, () => destination.has(backup)) === true;
@@ -249,7 +259,8 @@ async function recoverAll(
   );
   for (const backups of found.keys) {
     throwIfAborted(signal);
-    // Skip a key whose stored files are damaged. That error is reported below, for each of the key's backups.
+    // Skip a key if `destination.has` has failed for it, which means that the key's files in the store are
+    // damaged. That error is reported below, for each of the key's backups.
     if (!allOf(backups).some(({ backup }) => errors.has(backup)))
       await destination.note?.(allOf(backups), compute);
   }
@@ -264,7 +275,8 @@ async function recoverAll(
     if (!isThere(each))
       destination.store({ ...each, share, manifest: backups.manifest, newer: newer.get(backup) });
     opened.add(toHex(recordOf(backup.subject)));
-    // Count a key as recovered only once the share that is most likely the current one has been stored.
+    // A key may have backups of several epochs. Report the key as recovered only once the share that is most
+    // likely the current one has been stored.
     const { epoch } = backups.manifest?.sharing ?? backups.newest[0]!.backup.subject;
     const hasThatShare = backups.newest.some((file) => epochOf(file) === epoch && isThere(file));
     if (!hasThatShare || recovered.has(backups.keyId)) return;
@@ -300,8 +312,9 @@ async function recoverAll(
     for (const each of allOf(backups).filter((file) => !isThere(file))) {
       const [closed, error] = [reasonCannotOpen(each.backup, key), errors.get(each.backup)];
       const reason = error ? withHint(error) : closed;
-      // A folder with a long history contains backups for earlier recovery keys, and backups that name
-      // parties which have left the cluster. Report such earlier backups as skipped, not as failures.
+      // An old folder may contain backups that are encrypted to a former recovery key (`closed`), or that
+      // name parties which have left the cluster (`CONFIG`). If such a backup is not among the newest of its
+      // key, report it as skipped, not as a failure.
       const isOld = earlier.includes(each) && (closed !== undefined || error?.code === 'CONFIG');
       (isOld ? skipped : left).push({
         file: each.file,
@@ -314,8 +327,9 @@ async function recoverAll(
 }
 
 /**
- * Sorts keys by their priority for a name, because of two keys with the same name only the first gets it.
- * Keys in use come first, and then keys with newer manifests.
+ * A comparator for the order in which keys get their names back. If two keys have the same name, only the
+ * first key gets it. Keys in use come before deleted or unfinished keys. Within each group, the key with the
+ * newer manifest comes first.
  */
 function byClaimToName({ manifest: a }: KeyBackups, { manifest: b }: KeyBackups): number {
   const isUnused = (manifest: BackupManifest | undefined): number =>
@@ -324,8 +338,8 @@ function byClaimToName({ manifest: a }: KeyBackups, { manifest: b }: KeyBackups)
 }
 
 /**
- * Creates a TLS key and a CSR, which a new machine needs. Returns the path of the CSR, or undefined if the
- * party already has a TLS key.
+ * Creates a TLS key and a certificate signing request (CSR), because a new machine has no TLS certificate
+ * yet. Returns the path of the CSR, or undefined if the party already has a TLS key.
  */
 async function requestCertificate(cluster: ClusterConfig, self: PartyName): Promise<string | undefined> {
   if (exists(clusterParty(cluster, self).keyPath)) return undefined;

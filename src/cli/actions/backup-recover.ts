@@ -1,4 +1,9 @@
-/** `ecdsa-mpc backup recover`: opens a backup, and stores the share. */
+/**
+ * `ecdsa-mpc backup recover`: decrypts a backup, and stores the share.
+ *
+ * The command also applies the key's *manifest*, if there is one. That is a file beside the backup which
+ * records the key's current sharing and its attributes: name, message types and state.
+ */
 
 import { dirname, join } from 'node:path';
 import { loadCluster } from '../../config/cluster.js';
@@ -110,8 +115,8 @@ async function recoverIntoStore(
       if (!(trust && isRepeated))
         restoreShare(keystore, cluster, { file, backup, share, manifest: beside, isSingle: true, newer });
     } finally {
-      // Warn even after an error. A share that is already stored is refused, but its backup may still reveal
-      // a newer recovery key.
+      // Warn even if `restoreShare` throws. It refuses a share that is already stored, but the backup may
+      // still show that the recovery key in the settings has been replaced.
       warning = warnOfReplacedKey(keystore, options, self);
     }
     const overruled = beside && restoreManifest(new KeyRing(keystore, log), beside);
@@ -142,8 +147,9 @@ interface RelatedFiles {
 }
 
 /**
- * Reads the manifest and the other backups of the same key from the backup's folder. Returns neither if the
- * folder has no manifest of the key. Throws `BACKUP` if the manifest is damaged.
+ * Reads the key's manifest and the key's other backups from the folder that contains the backup. If the
+ * folder has no manifest of the key, returns no other backups either. Throws `BACKUP` if the manifest is
+ * damaged.
  */
 async function readRelatedFiles({ file, backup }: BackupFile): Promise<RelatedFiles> {
   const { party, keyId } = backup.subject;
@@ -179,6 +185,7 @@ function writeShare(file: string, share: Secret): void {
  * be wiped.
  */
 function hexLine({ bytes }: Secret): Uint8Array {
+  // 0x30 is "0" in ASCII, and 0x57 + 10 is "a".
   const digit = (value: number): number => value + (value < 10 ? 0x30 : 0x57);
   const text = new Uint8Array(2 * bytes.length + 1).fill(0x0a);
   bytes.forEach((byte, index) => {

@@ -1,7 +1,8 @@
 /**
- * Validates and writes the `backup` setting, for `backup setup` and `init --backup-to`. The public recovery
- * key is copied into the folder of the settings file, because the daemon does not start without it and the
- * original may be on a removable disk.
+ * Validates and writes the `backup` setting, for `backup setup` and `init --backup-to`.
+ *
+ * The public recovery key is copied into the folder of the settings file. The original may be on a removable
+ * disk, and the daemon does not start if the key is missing.
  */
 import { realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -33,20 +34,26 @@ export interface BackupSetupOptions extends SharedOptions {
 }
 
 interface RecoveryKey {
-  /** The public key as PEM, or the list of trustees with their PEM keys. */
+  /**
+   * The public key as PEM. If the backups are for trustees (several people who open a backup together), the
+   * list of the trustees with their PEM keys.
+   */
   readonly text: string;
   /** The fingerprint of the recovery key. */
   readonly recipient: string;
 }
 
-/** A validated change of the setting. */
+/** A change of the `backup` setting that has been validated, but not written yet. */
 export interface BackupPlan extends RecoveryKey {
   readonly state: string;
   readonly settingsFile: string;
   readonly control: string;
   readonly folder: string;
   readonly setsFolder: boolean;
-  /** True if the settings file cannot be written, but already names this recovery key and folder. */
+  /**
+   * True if the settings file cannot be written. The file then already names this recovery key and this
+   * folder, because `planBackups` throws otherwise.
+   */
   readonly isReadOnly: boolean;
 }
 
@@ -84,8 +91,8 @@ export async function planBackups(
 }
 
 /**
- * Creates the folder, and writes the copy of the key and the setting. Returns a function that restores the
- * settings.
+ * Creates the backup folder, copies the public recovery key, and writes the `backup` setting. Returns a
+ * function that restores the previous settings.
  */
 export function writeBackupSettings(plan: BackupPlan, created: (path: string) => void): () => void {
   const { folder, settingsFile } = plan;
@@ -135,8 +142,9 @@ async function readPublicKey(file: string): Promise<RecoveryKey> {
 }
 
 /**
- * Returns the files to write as copies of the public recovery key, and the file name for the `backup.to`
- * setting. The names contain the fingerprint, so that a new key never overwrites the key in use.
+ * Returns the copies of the public recovery key that must be written (`files`), and the file name for the
+ * `backup.to` setting (`to`). The file names contain the key's fingerprint, so that a new key never
+ * overwrites the key in use.
  */
 function copiesOf({ text, recipient }: RecoveryKey): {
   to: string;

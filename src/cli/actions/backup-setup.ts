@@ -1,6 +1,6 @@
 /**
- * `ecdsa-mpc backup setup`: turns on automatic backups for a running or stopped daemon, and backs up every
- * share.
+ * `ecdsa-mpc backup setup`: turns on automatic backups, and backs up every share. The command works whether
+ * or not the daemon is running.
  */
 import { clusterParty, loadCluster } from '../../config/cluster.js';
 import { systemClock } from '../../core/clock.js';
@@ -30,10 +30,10 @@ import {
 
 type BackupAllResult = CommandResult<'backup-all'>;
 
-/** Writes the settings, and returns a function that restores them. */
+/** Writes the new settings, and returns a function that restores the previous settings. */
 type SettingsWriter = () => () => void;
 
-/** The maximum number of keys that the error message names. */
+/** The maximum number of keys that are listed in the error message about failed backups. */
 const MAX_NAMED = 20;
 
 export async function setup(
@@ -97,8 +97,12 @@ function warnIfOverruled(event: PartyEvent): void {
 }
 
 /**
- * Writes the settings, reloads the running daemon, and has it back up all shares. Restores the old settings
- * if the daemon refuses the new ones, does not read them, or cannot write to the folder.
+ * Writes the settings, reloads the running daemon, and asks the daemon to back up all shares. Restores the
+ * old settings in these cases:
+ *
+ * - The daemon refuses the new settings.
+ * - The daemon reads a different settings file.
+ * - The daemon cannot write to the backup folder.
  */
 async function atDaemon(
   { control: socket, recipient, folder }: BackupPlan,
@@ -115,8 +119,8 @@ async function atDaemon(
     const { code, message, hint } = asMpcError(cause);
     if (isReloaded && code !== 'CONFIG') throw cause;
     undo();
-    // Ignore a failed reload: the old settings may name a recovery key that no longer exists, and the daemon
-    // logs that error itself.
+    // Make the daemon load the old settings again. That can fail, because they may name a recovery key that
+    // no longer exists. Ignore the error: the daemon logs it.
     if (isReloaded) await runCommand({ socket }, 'reload', {}).catch(() => {});
     throw new MpcError(code, `the settings were not changed: ${message}`, { hint, cause });
   }

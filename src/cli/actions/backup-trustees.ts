@@ -1,7 +1,9 @@
 /**
- * Lets trustees open a whole folder of backups in one round. Each trustee confirms once, and sends back one
- * line for each backup. A line consists of a tag that identifies the backup, followed by the trustee's answer
- * for that backup.
+ * Lets trustees open a whole folder of backups at once. *Trustees* are several people, each with their own
+ * recovery key, of whom enough must help to open a backup.
+ *
+ * The recovering machine prints one request. Each trustee confirms once, and sends back one line for each
+ * backup. A line has the form `TAG:ANSWER`, where the tag identifies the backup.
  */
 import { randomBytes, type Secret, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -80,8 +82,8 @@ export async function answerFolder(
 }
 
 /**
- * Returns the party whose backups are in the folder. Throws `USAGE` unless there is exactly one, because
- * opening the shares of several parties could rebuild whole keys.
+ * Returns the party whose backups are in the folder. Throws `USAGE` unless there is exactly one such party.
+ * Whoever gets the shares of several parties may be able to rebuild whole keys.
  */
 export function onlyParty(folder: string, flag = '--share-of'): PartyName {
   const { others } = readBackupFolder(folder, '');
@@ -98,7 +100,7 @@ const policiesOf = (backups: readonly TrusteeBackup[]): readonly string[] => [
 
 /**
  * Prints instructions for the trustees, and passes each share to `take` as soon as enough trustees have
- * answered. Returns when all backups are open or the input ends.
+ * answered. Returns when no backup is left to open, when the user types "done", or when the input ends.
  */
 export async function openAllWithTrustees(
   folder: string,
@@ -125,12 +127,14 @@ export async function openAllWithTrustees(
   const heard = new Set<PartyName>();
   try {
     showRequest();
-    // Collect each answer in `text`, because email may have wrapped it into several lines.
+    // Collect each answer in `text`, because an email program may have wrapped the answer into several lines.
     let [tag, text] = ['', ''];
     while (open.size > 0) {
       const line = await answers.ask(heard.size === 0 ? 'answers: ' : '');
       if (line === undefined || line === 'done') return;
       if (line === 'next') {
+        // A backup encrypts the share several times, in "rows". Try the next row, or give up a backup that
+        // has none left.
         for (const [each, { opening }] of open) if (!opening.nextRow()) open.delete(each);
         heard.clear();
         if (open.size > 0) showRequest();
@@ -143,7 +147,7 @@ export async function openAllWithTrustees(
         say('That line is not an answer to this request. Copy all lines that the trustee was shown.');
         continue;
       }
-      // The tag may be unknown here, because a trustee also answers for backups that are not needed.
+      // `open` may not have this tag, because a trustee also answers for backups that are not needed.
       const { backup, opening } = open.get(tag) ?? {};
       if (backup === undefined || opening === undefined || text === '' || opening.isBegun(text)) continue;
       const trustee = opening.take(text);

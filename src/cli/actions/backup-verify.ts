@@ -71,7 +71,10 @@ const AGAINST: Readonly<Record<VerifiedAgainst, string>> = {
   'public share': 'public share of the party',
 };
 
-/** Returns the public key, party and public share that the backup must match according to the options. */
+/**
+ * Returns the values from the options that the backup must match: the public key, the party, and the public
+ * share (the curve point that corresponds to the party's secret share).
+ */
 function expectation(curve: Curve, { publicKey, shareOf, publicShare }: BackupVerifyOptions): Expected {
   return {
     publicKey: publicKey === undefined ? undefined : readPublicKey(curve, publicKey),
@@ -81,8 +84,8 @@ function expectation(curve: Curve, { publicKey, shareOf, publicShare }: BackupVe
 }
 
 /**
- * Whether the sharing belongs to the given public key. A key that is not valid on the sharing's curve is not
- * an error, because folders may hold keys on several curves.
+ * Whether the sharing belongs to the public key in `fileOrHex`. If that public key is not valid on the
+ * sharing's curve, returns false instead of throwing, because the folders may hold keys on several curves.
  */
 function isKey({ curve, publicKey }: Sharing, fileOrHex: string): boolean {
   try {

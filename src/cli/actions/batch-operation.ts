@@ -68,8 +68,8 @@ class BatchProgress {
   readonly #self: PartyName;
   readonly #verb: string;
   /**
-   * The latest event of each key, indexed by the key id. A key whose id is unknown is indexed by its
-   * position.
+   * The latest event of each key, indexed by the key id. If a key's id is unknown, the index is the key's
+   * position in this map.
    */
   readonly #keys = new Map<string | number, BatchKeyEvent>();
   #total = 0;
@@ -142,7 +142,10 @@ class BatchProgress {
   }
 }
 
-/** Escapes and wraps a text for the terminal, because a reason may contain text from peers. */
+/**
+ * Escapes and wraps `text` for the terminal. This is needed because the reason for a failure may contain text
+ * from peers.
+ */
 const lines = (text: string): string[] => folded(terminalSafe(text), '', '  > ');
 
 function byReason(events: readonly BatchKeyEvent[]): (readonly [BatchKeyEvent, readonly BatchKeyEvent[]])[] {

@@ -1,4 +1,9 @@
-/** `ecdsa-mpc certs`: creates, signs, installs and checks the TLS certificates of the cluster. */
+/**
+ * `ecdsa-mpc certs`: creates, signs, installs and checks the TLS certificates of the cluster.
+ *
+ * A *bundle* is a file for one party that contains the cluster file and the certificates that the party
+ * needs.
+ */
 
 import {
   checkBundle,
@@ -74,8 +79,8 @@ export async function request(options: CsrOptions): Promise<void> {
 }
 
 /**
- * Returns the party that --self names. If there is none, throws an error whose hint shows the subcommand
- * `name`.
+ * Returns the party that --self names. If --self is missing, throws an error. `name` is the subcommand to
+ * show in the error's hint.
  */
 function partyOf({ self, selfDoubt }: SharedOptions, name: string): PartyName {
   if (self !== undefined) return self;
@@ -101,8 +106,8 @@ export async function sign(files: readonly string[], options: CertsSignOptions):
     });
   const cluster = loadCluster(options.config);
   const signed = await signCsrs(cluster, files, { out, days, publicKey });
-  // Create no bundles with --out. Bundles hold the certificates at the paths in the cluster file, so they
-  // would not contain the new one.
+  // With --out, create no bundles. A bundle takes its certificates from the paths in the cluster file, so it
+  // would not contain a new certificate that was written elsewhere.
   const { bundles = [], missing = [], clusterHash = '' } = out === undefined ? makeBundles(cluster) : {};
   if (options.json) {
     for (const each of signed) printJson({ event: 'certs-sign', ...each });
@@ -147,7 +152,8 @@ export async function install(file: string, options: InstallOptions): Promise<vo
 
 /** Installs a certificate or a bundle. Returns the party that the certificate belongs to. */
 function installFile(file: string, options: SharedOptions): PartyName {
-  // A bundle names its own party, so only an explicit --self is checked against it.
+  // A bundle says which party it is for. Compare that party with --self only if the user has typed --self,
+  // not if the value was inferred.
   const named = options.isSelfImplied ? undefined : options.self;
   const bundle = isBundle(file) ? installBundle(options.config, file, named) : undefined;
   const installed =

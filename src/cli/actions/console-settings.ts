@@ -28,7 +28,7 @@ export interface ConsoleOptions extends SharedOptions {
 
 /**
  * Returns the console settings that the flags describe, without writing anything. Throws `USAGE`, `CONFIG` or
- * `FILE` if such a console could not work.
+ * `FILE` if a console with these settings could not work.
  */
 export function planConsole(
   url: string | undefined,

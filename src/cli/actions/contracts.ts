@@ -1,6 +1,7 @@
 /**
- * `ecdsa-mpc contracts entry`: prints a contract's entry for the catalog. The command needs no daemon and no
- * cluster file.
+ * `ecdsa-mpc contracts entry`: reads the ABI of an Ethereum contract, and prints an entry for the `contracts`
+ * list of the cluster file or the approval policy. That list lets the parties decode calls to the contract.
+ * The command needs no daemon and no cluster file.
  */
 
 import { declarationsIn } from '../../config/abi-file.js';
@@ -19,7 +20,10 @@ interface EntryOptions extends SharedOptions {
   readonly name: string;
 }
 
-/** The size limit is high, because a compiler artifact may contain the whole syntax tree of its source. */
+/**
+ * The maximum size of the input file. The limit is high, because the file may be compiler output that
+ * contains the whole syntax tree of the contract.
+ */
 const MAX_ARTIFACT_MIB = 64;
 
 const LIMITS_NOTE =
@@ -38,7 +42,7 @@ export function printEntry(file: string, { chain, address, name, json }: EntryOp
   else for (const line of JSON.stringify(entry, undefined, 2).split('\n')) printLine(line);
 }
 
-/** Throws `USAGE` unless these values would be valid in a catalog entry. */
+/** Throws `USAGE` unless these values would be valid in an entry of the `contracts` list. */
 function checkFlags(flags: Pick<EntryOptions, 'chain' | 'address' | 'name'>): void {
   const parsed = contractSchema.safeParse(flags, { reportInput: true });
   if (!parsed.success) {

@@ -26,8 +26,8 @@ import { printLine } from '../ui.js';
 const GRACE_MILLIS = 2_000;
 
 /**
- * An interrupted party is killed after this many milliseconds. The time is shorter than the time that
- * `main.ts` allows this process for stopping.
+ * An interrupted party is killed after this many milliseconds. This is less than the time that `main.ts`
+ * gives the `demo` process itself to stop.
  */
 const STOP_MILLIS = 400;
 
@@ -54,8 +54,8 @@ export async function demo(
 }
 
 /**
- * Creates a temporary example cluster to use instead of the `missing` cluster file, and returns the path of
- * its cluster file.
+ * Creates a temporary example cluster, and returns the path of its cluster file. `missing` is the path of the
+ * cluster file that was not found.
  */
 async function exampleInstead(missing: string): Promise<string> {
   printToStandardError(
@@ -80,8 +80,8 @@ async function loadChecked(
 }
 
 /**
- * Waits until all party processes have exited. Throws the abort reason after an interruption, or the error of
- * the party that caused a failure.
+ * Waits until all party processes have exited. If the user has interrupted the demo, throws the signal's
+ * abort reason. If parties have failed, throws the error of the party that most likely caused the failures.
  */
 async function finish(members: readonly PartyProcess[], signal: AbortSignal): Promise<DoneEvent[]> {
   const stopAll = () => {
@@ -117,8 +117,8 @@ export interface PartyFailure {
 }
 
 /**
- * Error codes that can be a consequence of another party's failure, ordered from the least to the most likely
- * to be one.
+ * Error codes that a party may report only because another party has failed first. The later a code is in
+ * this list, the more likely it is such a consequence.
  */
 const CONSEQUENCE_CODES: readonly ErrorCode[] = [
   'INTERRUPTED',
@@ -133,6 +133,7 @@ const CONSEQUENCE_CODES: readonly ErrorCode[] = [
  * earliest.
  */
 export function causeOf(failures: readonly PartyFailure[]): PartyFailure | undefined {
+  // The exception is a party that the demo has stopped, which always gets the highest rank.
   const rank = ({ party, code, culprits, stopped }: PartyFailure) =>
     stopped ? CONSEQUENCE_CODES.length : culprits.includes(party) ? -1 : CONSEQUENCE_CODES.indexOf(code);
   return [...failures].sort((a, b) => rank(a) - rank(b) || a.at - b.at)[0];
@@ -155,8 +156,8 @@ class PartyProcess {
     private readonly display: DemoDisplay,
   ) {
     const main = fileURLToPath(new URL('../main.js', import.meta.url));
-    // The IPC channel closes when this process exits, even if it is killed. That lets the party notice the
-    // exit.
+    // The IPC channel lets the child notice that this process has exited: the channel closes then, even if
+    // this process was killed.
     this.#child = spawn(process.execPath, [main, ...partyArguments(name, options, cluster)], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     });
@@ -193,8 +194,8 @@ class PartyProcess {
   }
 
   /**
-   * Handles a line of standard error, which is either a log line or part of an error that has already arrived
-   * as an event.
+   * Handles a line of standard error. The line is either a log line, or part of an error message. The party
+   * also reports such an error as an event on standard output.
    */
   #onStderrLine(line: string, debug: boolean): void {
     if (line.startsWith('{') || debug) this.display.log(line);

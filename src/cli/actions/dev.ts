@@ -20,8 +20,9 @@ export async function dev(
 ): Promise<void> {
   const say = (text: string): void =>
     json ? printToStandardError('info', text) : text.split('\n').forEach(printLine);
-  // Become a service only when interrupted, so that the cleanup gets a service's longer time to stop. Until
-  // then the process is an ordinary command, which exits on SIGHUP or when its output is closed.
+  // `becomeService` gives the process more time to stop after an interruption, and the cleanup needs that
+  // time. But it also keeps the process running after SIGHUP or after its output is closed. This command
+  // should exit in those cases, so call `becomeService` only once the interruption has come.
   whenAborted(signal, () => becomeService({ stopMillis: 10_000, reload: () => {} }));
   printToStandardError('warn', WARNING);
   if (!json) say('Starting alice, bob and charlie. Any two of them can sign.');

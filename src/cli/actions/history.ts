@@ -44,8 +44,8 @@ async function write(text: string): Promise<void> {
 }
 
 /**
- * Returns the state folder to search. Throws `FILE` if no daemon has ever run in it, because an empty result
- * would hide a mistyped folder name.
+ * Returns the state folder to search. Throws `FILE` if no daemon has ever run in that folder. Otherwise a
+ * mistyped folder name would just give an empty result.
  */
 function folderOf(options: SharedOptions): string {
   let folder = options.state;
@@ -89,8 +89,9 @@ export async function history(
       `this is the history of ${party} only, and may be partial: --merge combines the logs of all parties`,
     );
   }
-  // --state is either a request state or a state folder. Validate it here too: a misspelled request state
-  // would otherwise be taken for a folder, and silently filter nothing.
+  // --state names either the state of a request or a state folder. A value that is not a request state is
+  // taken as a folder. A merge needs no folder, but check the folder anyway: otherwise a misspelled request
+  // state would be silently ignored.
   if (options.state !== undefined) folderOf(options);
   using ledger = new MergedHistory();
   const { readLedger } = await import('../history-merge.js');
@@ -159,8 +160,8 @@ async function onlyOne(
 }
 
 /**
- * Returns the error for a request that was not found. `hidden` is the request with that id, if it exists but
- * the filters exclude it.
+ * Returns the error for a request that was not found. If a request with that id exists but the filters
+ * exclude it, `hidden` is that request.
  */
 function notFound(id: string, hidden: StoredHistoryEntry | undefined): MpcError {
   if (hidden !== undefined)

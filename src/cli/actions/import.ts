@@ -63,8 +63,10 @@ export async function importKey(
 }
 
 /**
- * Returns the scalar of the private key, which the caller must dispose. On Ed25519, the same hex digits give
- * different keys as a seed and as a scalar, so the user must say which is meant.
+ * Returns the private key as a scalar. The caller must dispose the result.
+ *
+ * An Ed25519 key in plain hex can be either the scalar itself, or a seed from which the scalar is derived.
+ * The two readings give different keys, so the user must choose with --seed or --scalar.
  */
 function scalarOf(
   file: string,
@@ -87,8 +89,8 @@ function scalarOf(
 }
 
 /**
- * Returns the curve that the file or the user names. Throws `USAGE` if they conflict, or if neither names
- * one.
+ * Returns the curve that the key file (`read`) or the user (`named`) specifies. Throws `USAGE` if the two
+ * conflict, or if both are undefined.
  */
 function curveOf(file: string, read: CurveName | undefined, named: CurveName | undefined): CurveName {
   if (read !== undefined && named !== undefined && read !== groupNameOf(named))
@@ -103,8 +105,8 @@ function curveOf(file: string, read: CurveName | undefined, named: CurveName | u
 }
 
 /**
- * Returns the network that the file or the user names. Keys of all test networks have the same format, so the
- * user may name any test network for a test key.
+ * Returns the Bitcoin network that the key file (`read`) or the user (`named`) specifies. Keys of all test
+ * networks have the same format, so the user may name any test network for a test key.
  */
 function networkOf(
   file: string,

@@ -120,7 +120,8 @@ export async function init(options: InitOptions, context: CommandContext): Promi
 type FileCreatedCallback = (path: string) => void;
 
 /**
- * Loads the existing cluster file. Throws `USAGE` if --parties or --threshold would require a change to it.
+ * Loads the existing cluster file. Throws `USAGE` if --parties is given, or if --threshold differs from the
+ * threshold in the file.
  */
 function existingCluster({ config, parties, threshold }: InitOptions): ClusterConfig {
   if (parties !== undefined)
@@ -151,7 +152,7 @@ function parseThreshold(text: string, parties: number): number {
   );
 }
 
-/** Returns the threshold of a signing policy, or undefined if the policy has groups. */
+/** Returns the threshold of a signing policy, or undefined if the policy has nested groups of parties. */
 const thresholdOf = ({ threshold, children }: Policy): number | undefined =>
   children.every(({ kind }) => kind === 'leaf') ? threshold : undefined;
 
@@ -188,9 +189,11 @@ function clusterText(
       cert: `certs/${name}-cert.pem`,
       key: `certs/${name}-key.pem`,
     })),
-    // Always write this field, because a file without it selects Paillier.
+    // Always write this field. If it is missing, ECDSA signing uses Paillier encryption instead of oblivious
+    // transfer (`ot`).
     multiplication,
-    // By default, choose a threshold that lets keys still sign after the loss of one machine, but at least 2.
+    // The default threshold is one less than the number of parties, so that keys can still sign after the
+    // loss of one machine. But it is never less than 2.
     policy: {
       threshold:
         threshold === undefined ? Math.max(2, names.length - 1) : parseThreshold(threshold, names.length),
@@ -212,8 +215,8 @@ async function makeKey(
 }
 
 /**
- * Writes the initial settings file, unless one exists. Each party's console gets a different port, because a
- * user may open the consoles of several parties through tunnels at the same time.
+ * Writes the initial settings file, unless one exists. Each party's console gets a different port. This lets
+ * a user forward the consoles of several parties to one computer at the same time, for example over SSH.
  */
 function makeSettings(
   folder: string,

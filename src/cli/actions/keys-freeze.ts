@@ -31,8 +31,11 @@ export async function freeze(key: string, options: SharedOptions, context: Comma
 }
 
 /**
- * Lifts the freeze that this party's operator has set. If only approvers have frozen the key, or if --id,
- * --detach or --idempotency-key is given, submits a request to lift an approver's freeze instead.
+ * Lifts a freeze. The operator's own freeze at this party is lifted at once. Lifting an approver's freeze
+ * needs a request. The command submits that request instead in two cases:
+ *
+ * - Only approvers have frozen the key.
+ * - --id, --detach or --idempotency-key is given.
  */
 export async function unfreeze(
   key: string,

@@ -28,14 +28,14 @@ interface KeyListOptions extends SharedOptions {
   readonly all?: boolean;
 }
 
-/** Lists the keys, or shows one if --key or --derive is given. */
+/** Lists the keys, or shows a single key if --key or --derive is given. */
 export async function keys(options: KeyListOptions, context: CommandContext): Promise<void> {
   if (options.key !== undefined || options.derive !== undefined) return await showKey(options, context);
   const self = requireSelf(options);
   await withDaemonOrStore({ self, options, context }, (party) => printAll(self, options, party));
 }
 
-/** Prints all keys. They are fetched page by page with the API call `keys`. */
+/** Prints all keys. They are fetched page by page with the `keys` call of the daemon's API. */
 async function printAll(
   self: PartyName,
   { json, all, verbose = false }: KeyListOptions,
@@ -50,8 +50,8 @@ async function printAll(
   const { damagedKeys = [] } = list;
   const listed: ListedKey[] = [];
   const wanted = keys.filter(({ state }) => all || state !== 'archived');
-  // Use the compact table only on a terminal. Scripts parse the lines with the key id and the public key, so
-  // they get those lines however many keys there are.
+  // Use the compact table only on a terminal. Scripts parse the "Key ID" and "Public key" lines of the long
+  // format, so they must get that format even if there are many keys.
   const isTable = process.stdout.isTTY && !json && !verbose && wanted.length > FEW_KEYS;
   for (const key of wanted) listed.push(isTable ? key : await withWallet(key, party));
   if (json) return printJson({ event: 'keys', party: self, keys: listed, damagedKeys: list.damagedKeys });
@@ -70,8 +70,8 @@ type TaprootDetails = Pick<CommandResult<'public-key'>, 'bitcoin' | 'internalKey
 type ListedKey = KeyDescription & WalletDetails & TaprootDetails;
 
 /**
- * Adds the wallet descriptors to a key that may sign Bitcoin transactions. For a BIP-340 key it also adds the
- * Taproot address, because such a key has no other use.
+ * Adds the Bitcoin wallet descriptors to the description of a key, if the key may sign Bitcoin transactions.
+ * For a BIP-340 key, also adds the Taproot address, because such a key is used only for Taproot.
  */
 async function withWallet(key: KeyDescription, party: PartyKeys): Promise<ListedKey> {
   if (!key.kinds.includes('bitcoin') || key.share === 'pending') return key;
@@ -88,8 +88,8 @@ const textOf = (lines: readonly LabelledLine[]): string[] =>
   lines.flatMap(([name, value]) => (value === undefined ? [] : `${`${name}:`.padEnd(14)} ${value}`));
 
 /**
- * Shows the network only if it is a test network, because most secp256k1 keys have nothing to do with
- * Bitcoin.
+ * Returns the line with the key's Bitcoin network. The line is shown only for a test network, because most
+ * secp256k1 keys have nothing to do with Bitcoin.
  */
 const networkLine = ({ network }: Pick<KeyDescription, 'network'>): LabelledLine => [
   'Network',

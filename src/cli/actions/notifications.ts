@@ -1,6 +1,6 @@
 /**
- * `ecdsa-mpc notifications`: sets up and tests the notification webhook. Its URL is a secret, so it is never
- * taken as an argument and never printed.
+ * `ecdsa-mpc notifications`: sets up and tests the webhook that receives notifications. The webhook's URL is
+ * a secret, so it is never accepted as a command-line argument and never printed.
  */
 import { randomUUID } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
@@ -43,8 +43,8 @@ export async function askForWebhook(file: string, signal: AbortSignal, ca?: stri
 }
 
 /**
- * Writes the webhook URL to a file next to the settings file `path`, and adds that file's name to the
- * settings. Returns the path of the URL file.
+ * Writes the webhook URL to a file next to the settings file `path`. Adds the name of the URL file to the
+ * settings, and returns the path of the URL file.
  */
 export function saveWebhook(
   { url, ca }: ChatWebhook,

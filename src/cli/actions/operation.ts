@@ -1,7 +1,7 @@
 /**
- * The generic action for commands that only run one operation and report its result.
+ * The shared implementation of commands that only run one operation and report its result.
  *
- * This folder implements the commands, and `src/cli/commands` declares their flags and help. An action is
+ * This folder implements the commands, and `src/cli/commands` declares their flags and help. A file here is
  * imported only when its command runs, which keeps start-up fast. Most files are named after their command.
  * Larger commands are split into several files with a common prefix, such as `approvals-`, `backup-`, `keys-`
  * and `requests-`.
@@ -13,8 +13,8 @@ import { asParty, requireSelf } from '../party-command.js';
 import { printResult } from '../ui.js';
 
 /**
- * Runs the operation as the party that `--self` names. Prints the text `done` on success, or the result if
- * `--json` is given.
+ * Runs the operation as the party that `--self` names. On success, prints the message in `done`. With
+ * `--json`, prints the operation's result instead.
  */
 export async function perform<N extends OperationName>(
   operation: N,

@@ -48,15 +48,16 @@ export async function change(options: PassphraseChangeOptions, context: CommandC
       hint: 'give --new-passphrase-file',
     });
   using access = await readAccess(options, context);
-  // Do not treat --new-passphrase-file as new: if its name were mistyped, a file with a random passphrase
-  // would be created.
+  // Pass `isNew: false` if the passphrase comes from a file. With `isNew: true`, `readPassphrase` creates a
+  // missing file with a random passphrase, so a mistyped file name would go unnoticed.
   using next = await readPassphrase({ environment: {}, isNew: file === undefined, file, prompt });
   checkNewPassphrase(next);
-  // Sync the passphrase file first. Otherwise a power cut could lose the new passphrase after the state
-  // folder has been encrypted with it.
+  // Flush the passphrase file to disk first. Otherwise a power cut could lose the new passphrase after the
+  // state folder has been encrypted with it.
   if (file !== undefined && isPlainFile(file))
     withFile(file, READ_HINT, () => [file, dirname(file)].forEach(syncFolder));
-  // Try the new passphrase first, because an interrupted earlier run may have committed the change already.
+  // Try the new passphrase first, because an earlier run may have changed the passphrase before it was
+  // interrupted.
   using known = await unlockFolder({ ...access, passphrase: next }).catch(() => undefined);
   await changePassphrase(known ? { ...access, passphrase: next } : access, next, context.signal);
   if (options.json)

@@ -94,10 +94,11 @@ async function shortened(
 ): Promise<readonly DurableDescription[]> {
   if (options.verbose) return requests;
   const names = new Map<string | undefined, string | undefined>();
-  // The daemon lists keys in the order of their ids. Going through the requests in the same order lets one
-  // page of keys cover many requests.
+  // Fetch the key names. The daemon lists keys in pages, sorted by key id. Sorting the requests by key id too
+  // lets one page supply the names for many requests.
   for (const { key } of requests.toSorted((a, b) => ((a.key ?? '') < (b.key ?? '') ? -1 : 1))) {
     if (key === undefined || names.has(key)) continue;
+    // The id without its last digit sorts just before the id, so the page includes this key.
     const { keys } = await askDaemon('keys', { after: key.slice(0, -1) }, options, context);
     names.set(key, undefined);
     for (const { keyId, name } of keys) names.set(keyId, name);

@@ -1,6 +1,6 @@
 /**
- * `ecdsa-mpc requests ID --wait`: waits for a durable request, and prints its result in the same way as the
- * command that submitted it would have.
+ * `ecdsa-mpc requests ID --wait`: waits for a durable request, and prints its result. The output is the same
+ * as if the command that submitted the request had waited for the result itself.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -43,8 +43,8 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
         const client = { socket, signal: context.signal };
         const { id } = await findRequest(digits, options, context);
         const isDurable = (await findDurable(id, options, context)) !== undefined;
-        // If a full id is unknown, ask the daemon for it anyway, so that the user gets the daemon's error
-        // message.
+        // If the user typed a full id that is unknown, ask the daemon for that id anyway, so that the user
+        // gets the daemon's error message.
         const isKnown = isDurable || id !== digits || (await isOpenOrEnded(id, options, context));
         return {
           client,
@@ -94,8 +94,9 @@ const isOpenOrEnded = async (id: string, options: SharedOptions, context: Comman
 const PAUSE_MILLIS = 250;
 
 /**
- * Waits for a request whose result goes to another command or party. Prints its final state from the history,
- * or throws its error if it failed.
+ * Waits for a request that is not a durable request of this party. The result of such a request goes to
+ * another command or party, so this function prints only the final state, from the history. If the request
+ * failed, throws its error.
  */
 async function watch(id: string, options: WaitOptions, { self, context }: PartyAccess): Promise<void> {
   const { format, out, timeout = Number.POSITIVE_INFINITY } = options;
@@ -127,8 +128,8 @@ async function watch(id: string, options: WaitOptions, { self, context }: PartyA
 }
 
 /**
- * Returns the writer for `--format signed`. Throws `USAGE` unless the messages of the request have a signed
- * form.
+ * Returns the writer for `--format signed`, which outputs each message combined with its signature, for
+ * example as a signed transaction. Throws `USAGE` if the request's messages have no such form.
  */
 async function writerOf({ key, items = [] }: RequestStateResult, findKey: FindKey): Promise<SignatureWriter> {
   const refusal = (message: string): MpcError =>

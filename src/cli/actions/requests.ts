@@ -61,9 +61,12 @@ function unknownPartyText(name: string, { config }: SharedOptions): string {
 }
 
 /**
- * Prints the list as one line of JSON. First fetches the full form of each request that the daemon has
- * shortened to fit the list, because a script that searches for forbidden words must see all messages. The
- * line is written in parts, because it may be too long for one string.
+ * Prints the list of requests as one line of JSON.
+ *
+ * The daemon shortens large requests in the list, so this function first fetches the full form of each
+ * shortened request. A script that checks the output, for example for forbidden words, must see all messages.
+ *
+ * The line is written in parts, because it may be too long for one string.
  */
 async function printUnshortened(
   { requests, ...head }: CommandResult<'requests'>,
@@ -98,8 +101,9 @@ export async function show(digits: string, options: SharedOptions, context: Comm
     throw new MpcError('USAGE', 'there is no open request with that id, and no durable one of this party', {
       hint: `list the open requests: ecdsa-mpc requests; or see what became of it: ecdsa-mpc audit show --request ${id.slice(0, 16)}`,
     });
-  // Add `state` at the top level, so that a script that polls a durable request finds it in the same place
-  // before and after the request finishes.
+  // A script may poll a durable request with --json. Once the request has finished, `state` is a top-level
+  // field of the output. Put `state` there for an open request too, so that the script always finds it in the
+  // same place.
   if (options.json)
     return printJson({ ...found, state: durable?.state, idempotencyKey: durable?.idempotencyKey });
   requestLines({ ...found.request, contents: [], more: undefined, cut: undefined }, options).forEach(
@@ -121,7 +125,10 @@ export async function approve(id: string, options: SharedOptions, context: Comma
   if (request !== undefined) [...askedLines(request, options), ...contentLines(request)].forEach(printLine);
 }
 
-/** Shows the only request that waits for this party's decision, and approves it if the user confirms. */
+/**
+ * If exactly one request waits for this party's decision, shows that request and approves it once the user
+ * confirms.
+ */
 export async function askToApprove(options: SharedOptions, context: CommandContext): Promise<void> {
   if (options.json)
     throw new MpcError('USAGE', 'approve --json needs the id of a request', {
@@ -186,8 +193,8 @@ const askedLines = (
 ];
 
 /**
- * Formats the summaries of a request's messages. They can contain text from peers, which the daemon has
- * already made printable.
+ * Formats the summaries of a request's messages. The summaries can contain text from peers, but the daemon
+ * has already escaped that text for printing.
  */
 const contentLines = ({ contents, more, cut }: RequestDescription): string[] => [
   ...contents.flatMap((content) => folded(content, '  - ', '  > ')),

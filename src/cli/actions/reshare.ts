@@ -37,8 +37,8 @@ const changesOf = ({ policy, lost, replace, add, remove }: ReshareOptions): Hold
 });
 
 /**
- * Parses `OLD=NEW` of --replace. A single name means that the party is replaced by a new machine with the
- * same name.
+ * Parses a value of --replace, which has the form `OLD=NEW`. A single name means that the party is replaced
+ * by a new machine with the same name.
  */
 function pairOf(text: string): [string, string] {
   const [old = '', next = old, ...rest] = text.split(/[=:]/);

@@ -1,4 +1,7 @@
-/** `ecdsa-mpc run`: runs the whole ceremony as one party of the cluster, together with the other parties. */
+/**
+ * `ecdsa-mpc run`: runs the demo ceremony as one party of the cluster. Together, the parties create a key,
+ * sign, back up their shares and refresh them.
+ */
 
 import { loadCluster } from '../../config/cluster.js';
 import type { PartyName } from '../../core/errors.js';
@@ -54,9 +57,11 @@ async function takePart(
 const isSet = (variable: string | undefined): boolean => ![undefined, '', '0'].includes(variable);
 
 /**
- * Writes `backup-NAME.hex`, and also `backup-NAME.key.pem` if the recovery key was created in this run.
- * Existing files of these names are renamed, not overwritten, because they may be the only remaining copy of
- * another key's share. Also erases temporary files that a killed process has left behind.
+ * Writes the backup to `backup-NAME.hex`. If the recovery key was created in this run, also writes that key
+ * to `backup-NAME.key.pem`.
+ *
+ * Existing files with these names are renamed, not overwritten, because they may hold the only copy of
+ * another key's share. Temporary files that a killed process has left behind are erased.
  */
 export function saveBackup(
   self: PartyName,

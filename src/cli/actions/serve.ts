@@ -21,7 +21,7 @@ export async function serve(options: ServeOptions, context: CommandContext): Pro
   if (options.bundle !== undefined) await (await import('./certs.js')).install(options.bundle, options);
   await asParty(self, options, async (emit, nameKeys) => {
     const read = () => readFiles(options, self);
-    // The files are checked before the user is asked for a passphrase.
+    // Check the configuration files before the user is asked for a passphrase.
     const { settings } = read();
     // Flush standard output on exit. Otherwise a forced exit would lose the lines that `writeTogether` has
     // buffered.

@@ -1,4 +1,4 @@
-/** `ecdsa-mpc sign`: has a quorum sign messages with a stored key. */
+/** `ecdsa-mpc sign`: asks a quorum to sign messages with a stored key. */
 
 import { MpcError } from '../../core/errors.js';
 import { SignatureEventBuilder } from '../../party/one-message.js';
@@ -25,8 +25,8 @@ export async function sign(options: SignCommandOptions, context: CommandContext)
       throw new MpcError('USAGE', '--detach ends before there is a signature for --out', {
         hint: 'name the file when you fetch the result: ecdsa-mpc requests ID --wait --out FILE',
       });
-    // Ignore an error in finding the daemon here. It is reported later, so that errors in the messages come
-    // first.
+    // If looking for the daemon fails, ignore the error here. The same error is reported later, after the
+    // messages to sign have been checked, so that the user first sees any mistake in the messages.
     const isForDaemon = async (): Promise<boolean> =>
       (givenSubmitFlag(options) ?? (await findDaemon(options, self).catch(() => undefined))) !== undefined;
     const { params, complete, write } = await SignCommandRequest.of(options, context.signal, isForDaemon);

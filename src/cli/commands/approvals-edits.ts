@@ -142,7 +142,8 @@ function payeeCommands(context: CommandContext): Command[] {
     .option('--list <list>', 'name of the allowlist; required if the policy has several')
     .action(async (first: string | undefined, second: string | undefined, own, self: Command) => {
       const { normalizedAddress } = await import('../../content/addresses.js');
-      // The user may give the name before the address.
+      // The user may give the name before the address. `isAddress` is true if the first argument is the
+      // address.
       const isAddress = own.address === undefined && normalizedAddress(second ?? '') === undefined;
       const [address, name] = isAddress ? [first, second] : [second, first];
       const payee = {

@@ -20,7 +20,10 @@ function limitOption(text: string): number {
   return Number(text);
 }
 
-/** Rejects a filter that is given twice, because the second value would silently replace the first. */
+/**
+ * An option parser that rejects a filter that is given twice. Otherwise the second value would silently
+ * replace the first.
+ */
 function once(text: string, before: string | undefined): string {
   if (before !== undefined) throw new InvalidArgumentError('give each filter once');
   return text;

@@ -65,8 +65,8 @@ export function signCommand(context: CommandContext): Command {
     .addOption(formatOption().default('der'))
     .addOption(outOption())
     .action(async (_options, self: Command) => {
-      // If the user gave no --format, pass none, so that the default format of the key's signature scheme is
-      // used.
+      // If the user gave no --format, pass undefined instead of the flag's default, `der`. The format then
+      // depends on the key's signature scheme: Schnorr signatures have no DER form.
       const format = self.getOptionValueSource('format') === 'default' ? undefined : self.opts().format;
       await (await import('../actions/sign.js')).sign({ ...self.optsWithGlobals(), format }, context);
     });
