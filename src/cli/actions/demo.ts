@@ -133,7 +133,8 @@ const CONSEQUENCE_CODES: readonly ErrorCode[] = [
  * earliest.
  */
 export function causeOf(failures: readonly PartyFailure[]): PartyFailure | undefined {
-  // The exception is a party that the demo has stopped, which always gets the highest rank.
+  // A lower rank is a more likely cause. A party that the demo has stopped gets the highest rank. Any other
+  // party gets -1 if it blames itself, or if its error code is not in `CONSEQUENCE_CODES`.
   const rank = ({ party, code, culprits, stopped }: PartyFailure) =>
     stopped ? CONSEQUENCE_CODES.length : culprits.includes(party) ? -1 : CONSEQUENCE_CODES.indexOf(code);
   return [...failures].sort((a, b) => rank(a) - rank(b) || a.at - b.at)[0];
