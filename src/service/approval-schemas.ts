@@ -24,14 +24,14 @@ const enrolments = z.array(
     offeredAt: party,
     confirmedAt: parties,
     /**
-     * True if the operators of all these parties invited the enrolment, and no proposal that contains the
-     * passkey has been rejected.
+     * True if an operator invited the approver at each party in `offeredAt` and `confirmedAt`. It becomes
+     * false if a proposal to add the passkey is rejected.
      */
     invited: z.boolean().optional(),
   }),
 );
 
-/** The peers that are not connected. They may have suspended further approvers. */
+/** The peers that are not connected. They may have suspended approvers without this party knowing it. */
 const unreached = parties.optional();
 
 export const APPROVAL_COMMANDS = {
@@ -59,19 +59,20 @@ export const APPROVAL_COMMANDS = {
           /** True if the approver is suspended, so that their approvals do not count. */
           suspended: z.boolean(),
           /**
-           * The parties that have suspended the approver, or have relayed a suspension whose issuer cannot be
-           * verified.
+           * The parties that have suspended the approver. If the issuer's signature on a suspension cannot be
+           * verified, the peer that passed the suspension on is listed instead.
            */
           suspendedBy: z.array(party).optional(),
-          /** The parties in `suspendedBy` that have only relayed a suspension. */
+          /** The parties in `suspendedBy` that have only passed on another party's suspension. */
           relayedBy: parties.optional(),
           /** The connected peers that report the approver as suspended. */
           suspendedAt: parties.optional(),
           /** The parties whose suspensions of this approver are ignored at this party. */
           ignored: z.array(party).optional(),
           /**
-           * The ids (hex) of the liftings of this approver's suspensions. The challenge that the approver
-           * signs for an approval must include them.
+           * Each time a suspension of this approver is lifted, the lifting gets a random id. These are the
+           * ids, in hex. The challenge for an approval must include them, which proves that the approver
+           * signed after the lifting.
            */
           liftings: z.array(z.string()).optional(),
         }),
@@ -84,7 +85,9 @@ export const APPROVAL_COMMANDS = {
       unreached,
       /** The names of the rules. */
       rules: z.array(z.string()),
-      /** Warnings about the policy: its tests that fail, and addresses with a wrong checksum. */
+      /**
+       * Warnings about the policy: tests in the policy file that fail, and addresses with a wrong checksum.
+       */
       warnings: z.array(z.string()).optional(),
       /**
        * Each peer's policy hash. `hash` is missing if the peer has no policy, or has not reported its hash.
@@ -92,7 +95,7 @@ export const APPROVAL_COMMANDS = {
       peers: z.array(z.strictObject({ peer: party, hash: z.string().optional() })),
       /** The newly enrolled passkeys that are not in the approval policy yet. */
       enrolments,
-      /** Like `enrolments`, but for the domain to which the consoles are moving. */
+      /** Like `enrolments`, but for the new domain while the consoles are moving to another domain. */
       nextEnrolments: enrolments.optional(),
     }),
   },
@@ -150,8 +153,8 @@ export const APPROVAL_COMMANDS = {
     }),
   },
   /**
-   * Reports to all parties that an approver has used a new passkey at this party's console. The first party
-   * to report a passkey offers it, and the second party confirms it.
+   * Reports to all parties that an approver has used a new passkey at this party's console. Two parties must
+   * report a passkey before it can be added to the approval policy.
    */
   enrol: {
     params: firstUse,
@@ -188,8 +191,8 @@ export const APPROVAL_COMMANDS = {
       person: approverField,
       on: z.boolean(),
       /**
-       * Only with `on: false`: the peers whose future suspensions of this approver are also ignored at this
-       * party.
+       * The peers to distrust: this party will also ignore their future suspensions of this approver. Allowed
+       * only with `on: false`.
        */
       ignore: z.array(z.string()).optional(),
     }),
@@ -198,7 +201,10 @@ export const APPROVAL_COMMANDS = {
       party,
       person: z.string(),
       suspended: z.boolean(),
-      /** After a lifting: the connected peers at which another party's suspension still applies. */
+      /**
+       * Only with `on: false`: the connected peers at which the approver is still suspended, because another
+       * party has suspended them too.
+       */
       suspendedAt: parties.optional(),
       unreached,
     }),

@@ -65,8 +65,8 @@ export function describeApprovalPolicy({
 }
 
 /**
- * Returns the console origin that each party has reported. A party is omitted if it has reported no valid
- * origin.
+ * Returns the origin (scheme, host and port) that each party has reported for its console. A party is omitted
+ * if it has reported no valid origin.
  */
 const consolesOf = ({ exchange }: Daemon, parties: readonly PartyName[]): [PartyName, string][] =>
   parties.flatMap((party) => {
@@ -122,8 +122,9 @@ export function giveApproval(
   { context: { self, policyApprovals, statements }, daemon }: ApprovalCommandParts,
   { id, approval }: CommandParams<'give-approval'>,
 ): CommandResult<'give-approval'> {
-  // A rejection needs no open request. An approver can also reject a request that this party has not decoded
-  // yet, or has replaced with a request to another quorum.
+  // A rejection does not need an open request. An approver can reject a request that this party has not
+  // decoded yet. They can also reject one that this party has already replaced with a request to another
+  // quorum.
   const request = approval.decision === 'rejected' ? undefined : openRequest(daemon, self, id);
   const { policy } = policyApprovals.file;
   // The approval of a suspended approver can never count, so it is verified but not stored. The command still
@@ -140,7 +141,7 @@ export function giveApproval(
 
 /**
  * Records that an approver has used a new passkey at this party's console. Only the operator can run this
- * command, so the enrolment counts as invited.
+ * command, so the passkey is recorded as invited by the operator.
  */
 export function enrol(
   { context: { self }, daemon }: ApprovalCommandParts,

@@ -1,6 +1,9 @@
 /**
- * Handles the calls that have `idempotencyKey` or `detach`, whose requests are durable from the start. A
- * repeated call joins the request of the first call.
+ * Handles the calls that have the field `idempotencyKey` or `detach`. Their requests are durable from the
+ * start. `detach` means that the caller does not wait for the result.
+ *
+ * A call is repeated if an earlier call had the same idempotency key. A repeated call creates no new request,
+ * and gets the result of the first call's request.
  */
 
 import { isBatchOperation } from '../config/operations.js';
@@ -15,17 +18,20 @@ import { recognise } from './idempotency.js';
 import type { Requester, ServiceParts, SubmittedRequest } from './parts.js';
 import type { OperationResult } from './schemas.js';
 
-/** Whether the call asks for a durable request. The two fields are validated later. */
+/**
+ * Whether the call asks for a durable request. The values of `idempotencyKey` and `detach` are validated
+ * later.
+ */
 export const wantsDurableRequest = (params: object): boolean =>
   ('idempotencyKey' in params && params.idempotencyKey !== undefined) ||
   ('detach' in params && params.detach === true);
 
 /**
- * Returns the durable request for a call. For a repeated call this is the existing request, which is found
- * even while no peer is connected. For a new call, `ask` creates the request.
+ * Returns the durable request for a call. For a new call, `ask` creates the request. For a repeated call, the
+ * existing request is returned, even while no peer is connected.
  *
- * Throws `USAGE` for an import or a batch operation, and `DISAGREEMENT` if the idempotency key was used for a
- * different call. Errors of `ask` are passed on.
+ * Throws `USAGE` for a key import or a batch operation, because they cannot be durable. Throws `DISAGREEMENT`
+ * if the idempotency key was used for a different call. Errors of `ask` are passed on.
  */
 export async function askDurable<N extends OperationName>(
   parts: ServiceParts,
@@ -42,6 +48,8 @@ export async function askDurable<N extends OperationName>(
   const key = asking.idempotencyKey;
   const repetition = key === undefined ? requester.repetition : { idempotencyKey: key };
 
+  // Calls with the same idempotency key take turns, so that two simultaneous calls cannot both create a
+  // request.
   using _turn = repetition && (await daemon.durable.turnOf(owner, repetition, signal));
   const found =
     key === undefined
@@ -67,8 +75,9 @@ export async function askDurable<N extends OperationName>(
 }
 
 /**
- * Forwards events to `sink` until `close` is called. Closing drops the reference to `sink`, which could
- * otherwise keep a connection in memory.
+ * Forwards events to `sink` until `close` is called. `sink` may refer to the caller's connection, and a
+ * durable request may stay open for days. `close` drops the reference to `sink`, so that the request does not
+ * keep the connection in memory.
  */
 function relayTo(sink: EventSink): { readonly emit: EventSink; readonly close: () => void } {
   let to: EventSink | undefined = sink;

@@ -1,5 +1,5 @@
 /**
- * Implements the command `backup-all`, which creates all backups that are missing in the configured folder,
+ * Implements the command `backup-all`. It creates all backups that are missing from the configured folder,
  * and reports the result for each key.
  */
 import { setImmediate } from 'node:timers/promises';
@@ -42,8 +42,8 @@ export async function backUpAllAtDaemon(
   const result = await backUpAll(auto, { ...context, signal, beforeBackup }, emit, (keyId) =>
     daemon.coverage.changed(keyId),
   );
-  // Check the folder again, because the peers may have received an earlier report that this party cannot
-  // create backups.
+  // Check the folder again, so that the peers learn its current state. This party may have told them earlier
+  // that it cannot create backups.
   await daemon.backups.checkFolder();
   return result;
 }
@@ -52,8 +52,9 @@ export async function backUpAllAtDaemon(
  * Backs up every key. A failure for one key does not stop the other keys. `done` is called for each key that
  * has a backup.
  *
- * The operator has explicitly named the recovery key of `auto`, so that key is accepted even if a recovery
- * has recorded a different one. In that case an event is sent to `emit`.
+ * A party that was restored from backups remembers the recovery key of those backups, and normally refuses to
+ * use a different one. Here the operator has explicitly named the recovery key of `auto`, so it is accepted.
+ * If it differs from the remembered key, an event is sent to `emit`.
  */
 export async function backUpAll(
   auto: AutoBackup,
@@ -70,14 +71,14 @@ export async function backUpAll(
   const backedUp: BackupAllReport['backedUp'] = [];
   const left: BackupAllReport['left'] = store.faults.map((problem) => ({ reason: withHint(problem) }));
   for (const { keyId, terms: attributes } of keys) {
-    // Yield to the event loop, so that a daemon can handle requests even while it goes through keys that need
-    // no new backup.
+    // Yield to the event loop for each key. A key that needs no new backup causes no waiting, so a long run
+    // of such keys would otherwise block the daemon.
     await setImmediate();
     throwIfAborted(signal);
     const key = { keyId: printId(keyId), name: attributes.name ?? undefined };
     try {
-      // Retry once. A backup that started before the settings were reloaded can take the same file name and
-      // make the first attempt fail. The second attempt finds that file.
+      // Retry once. Another backup, which started before the settings were reloaded, may be writing a file of
+      // the same name. The first attempt then fails, and the second attempt finds the finished file.
       const file = await backUpKey(auto, keyId, context).catch(() => backUpKey(auto, keyId, context));
       if (file === undefined) continue;
       done?.(keyId);
@@ -102,8 +103,8 @@ async function backUpKey(
   context: BackupContext,
 ): Promise<string | undefined> {
   const { store } = context;
-  // Back up recovered shares explicitly. `AutoBackup` skips them, but their existing backups may be in
-  // another folder or for another recovery key.
+  // Explicitly back up the shares that were restored from a backup. `AutoBackup` skips such shares, but their
+  // old backups may be in another folder, or encrypted to another recovery key.
   for (const { sharing, origin } of store.key(keyId)?.sharings ?? []) {
     if (origin !== 'backup') continue;
     using share = store.loadShare(keyId, sharing.shid);

@@ -34,8 +34,9 @@ export function backupHints(
 const MAX_NAMED = 10;
 
 /**
- * Returns a hint to refresh the keys whose shares were created by version 0.1.0, because the manifests of
- * such keys are unconfirmed.
+ * Returns a hint to refresh the keys whose shares were created by version 0.1.0. A key's attributes, such as
+ * its name, are backed up in a manifest file. For such old shares, the manifest cannot prove that all holders
+ * have stored their shares, so a recovery may ignore it.
  */
 export function refreshHints(store: PublicStore, keys: readonly ListedKey[]): string[] {
   const names = keys.filter((key) => lacksHistory(store, key)).map(nameOf);
@@ -48,8 +49,9 @@ export function refreshHints(store: PublicStore, keys: readonly ListedKey[]): st
 
 function lacksHistory(store: PublicStore, key: ListedKey): boolean {
   const { madeAt, origin } = inForce(key);
-  // Reading a key is slow, so rule keys out first. Version 0.1.0 stored no date with a share, so a dated
-  // share is from a later version, unless it was restored from a backup.
+  // Reading a whole key is slow, so first exclude keys by the data in the list. Version 0.1.0 stored no date
+  // with a share. A share with a date is therefore from a later version, unless it was restored from a
+  // backup.
   if (key.terms.deletedAt !== null || (madeAt !== undefined && origin !== 'backup')) return false;
   try {
     return inForce(store.key(key.keyId)!).sharing.history === undefined;

@@ -1,6 +1,6 @@
 /**
- * Implements the command `backup-status`, which runs right after an operation. It lists the holders that have
- * no backup, for one key or for all keys.
+ * Implements the command `backup-status`. It lists the holders that have no backup, for one key or for all
+ * keys. The command line calls it right after an operation that creates shares.
  */
 import { pause } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';
@@ -15,8 +15,8 @@ type BackupStatusParams = CommandParams<'backup-status'>;
 type BackupStatusResult = CommandResult<'backup-status'>;
 
 /**
- * The polling interval and the longest wait for the backup reports of peers. A peer reports its backup when
- * it has finished the operation, which may be later than this party.
+ * The command waits for the peers to report their backups, because a peer may finish the operation later than
+ * this party. `pause` is the polling interval, and `most` is the longest wait.
  */
 const REPORT_MILLIS = { pause: 50, most: 3_000 } as const;
 

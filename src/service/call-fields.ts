@@ -1,4 +1,8 @@
-/** Parses the fields that all calls of operations share: time limits, note, idempotency key and `detach`. */
+/**
+ * Handles the fields that the call of any operation may have: the time limits, the note, the idempotency key
+ * and `detach` (do not wait for the result). Also collects the options that are stored with a durable
+ * request.
+ */
 import type { z } from 'zod';
 import { compiled } from '../core/codec.js';
 import { type CallParams, paramsSchema } from './clients/clients.js';

@@ -70,8 +70,8 @@ export const describeBackup = (
 });
 
 /**
- * Describes the public key, or the key derived from it at `path`. Throws `USAGE` if the key is pending,
- * because nobody may use such a key yet.
+ * Describes the public key, or the key derived from it at `path`. Throws `USAGE` if the key is pending, that
+ * is, if not all holders have confirmed their shares. Nobody may use such a key yet.
  */
 export async function describePublicKey(
   party: PartyName,
@@ -105,7 +105,10 @@ export async function describePublicKey(
 
 const isOf = (shid: Uint8Array, { sharing }: ListedSharing): boolean => equalBytes(sharing.shid, shid);
 
-/** The fields of a key description that are available without decoding the key's curve points. */
+/**
+ * The fields of a key description that are cheap to get, because they do not need the key's curve points to
+ * be decoded.
+ */
 export type KeyState = Pick<KeyDescription, 'keyId' | 'epoch' | 'share' | 'backedUp'>;
 
 export function stateOfKey({ keyId, sharings, backups }: ListedKey): KeyState {
@@ -186,13 +189,13 @@ export function describeKeys(
  */
 const MAX_LISTED_MESSAGES = 3;
 /**
- * The maximum length of a message's summary, in characters. The summary of a batch of contract calls with
- * every type of risk is about half as long.
+ * The maximum length of a message's summary, in characters. For comparison, the summary of a batch of
+ * contract calls that raises every risk flag is about half this length.
  */
 export const MAX_SUMMARY = 4000;
 /**
- * The total number of characters that one list may use for summaries that are longer than
- * {@link SHORT_SUMMARY}.
+ * The total number of characters that all long summaries in one list of requests may use. A summary is long
+ * if it exceeds {@link SHORT_SUMMARY}.
  */
 export const SUMMARY_BUDGET = 256 * 1024;
 
@@ -203,6 +206,7 @@ export const SUMMARY_BUDGET = 256 * 1024;
 function contentsOf({ valid }: ListedRequest, max: number): Pick<RequestDescription, 'contents' | 'cut'> {
   const messages = valid?.messages.slice(0, MAX_LISTED_MESSAGES) ?? [];
   const isCut = ({ summary }: SummaryWithGist): boolean => legible(summary, 2 * max).length > max;
+  // If the summary will be truncated, put its `gist` first: the warnings and the largest payments.
   const textOf = (read: SummaryWithGist): string =>
     read.gist && isCut(read) ? `${read.gist}in ${read.summary}` : read.summary;
   return {
@@ -382,10 +386,10 @@ export function describeStatus({
   };
 }
 
-/** The maximum number of stale shares, and of similar problems, that the status lists. */
+/** The maximum number of entries in each list of problems in the status, such as the list of stale shares. */
 const MAX_STALE = 100;
 
-/** Lists the stale shares of the keys whose ids `isWanted` accepts. */
+/** Lists the stale (missing or outdated) shares of the parties. `isWanted` selects the keys by id. */
 export function describeStale(
   { epochs }: Daemon,
   isWanted?: (key: string) => boolean,
@@ -408,13 +412,15 @@ export function describeBackupStatus(
   const { coverage, epochs } = daemon;
   const missing = coverage.missing(keys);
   const problems = daemon.backups.problems();
-  // Give no backup hint for a party whose folder is ready but whose share is not current, because it has
-  // nothing to back up. The report on stale shares says what to do.
+  // Give no backup hint for a party that has a working backup folder but lacks the current share. That party
+  // has nothing to back up, and the status field `staleShares` says what to do.
   const concerned = missing.flatMap(({ key, parties }) =>
     parties.filter(
       (party) => coverage.folderOf(party) !== 'ready' || !epochs.differs(party, printId(key.keyId)),
     ),
   );
+  // Give a hint for this party's own folder even if no backup is missing. The exception is a replaced
+  // recovery key in the settings, which has its own message.
   if (coverage.folderOf(self) !== 'ready' && daemon.backups.whyReplaced() === undefined) concerned.push(self);
   const hints = [
     ...backupHints(self, concerned, (party) => coverage.folderOf(party)),

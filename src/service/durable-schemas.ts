@@ -5,7 +5,10 @@ import { REQUEST_STATES } from '../daemon/requests/states.js';
 import { noteField } from '../party/request-fields.js';
 import { transactionField } from '../storage/audit/fields.js';
 
-/** Require the full id: an attacker can craft two requests whose ids share a prefix. */
+/**
+ * A request id. All digits are required, because an attacker can craft two requests whose ids begin with the
+ * same digits.
+ */
 export const requestIdField = z
   .string()
   .regex(/^[0-9a-f]{64}$/, 'is not the id of a request: give all of its 64 hex digits');
@@ -20,13 +23,13 @@ export const idempotencyKeyField = z
   .regex(/^[\x20-\x7e]{1,255}$/, 'cannot be used: take 1 to 255 printable ASCII characters, such as a UUID');
 
 /**
- * The time limits that a caller can add to the call of an operation, in milliseconds from the start of the
- * request.
+ * The time limits that a caller can set when it calls an operation. They are in milliseconds from the start
+ * of the request.
  */
 export const limitsSchema = z.strictObject({
   /** The time limit for the whole operation. */
   timeout: millisField.optional(),
-  /** The time limit for all participants to be connected. */
+  /** The time limit for connecting to all parties that take part. */
   connectTimeout: millisField.optional(),
 });
 
@@ -35,8 +38,8 @@ export const commonCallFieldsSchema = limitsSchema.extend({
   /** The requester's note for the approvers. */
   note: noteField.optional(),
   /**
-   * Makes the request durable. A call with the same idempotency key and the same content joins the same
-   * request.
+   * Makes the request durable. A later call with the same idempotency key and the same content creates no new
+   * request, and gets the result of this one.
    */
   idempotencyKey: idempotencyKeyField.optional(),
   /** Makes the request durable, and returns its id immediately instead of waiting for the result. */
@@ -48,7 +51,10 @@ const party = z.string();
 const time = z.iso.datetime();
 const state = z.enum(REQUEST_STATES);
 
-/** The control socket's response to a call with `detach`. */
+/**
+ * The response to a call with `detach` at the control socket, which is the daemon's local socket for its
+ * operator.
+ */
 export const detachedSchema = z.strictObject({ event: z.literal('detached'), party, id, state });
 export type DetachedResponse = z.output<typeof detachedSchema>;
 
@@ -85,7 +91,7 @@ export const DURABLE_COMMANDS = {
       id,
       /** How long to wait for the request to end, in milliseconds. */
       wait: millisField.or(z.literal(0)).optional(),
-      /** Whether the result should include `items`. */
+      /** Whether the result should include the request's messages, in the field `items`. */
       messages: z.boolean().optional(),
     }),
     result: z.strictObject({
@@ -106,8 +112,8 @@ export const DURABLE_COMMANDS = {
         })
         .optional(),
       /**
-       * The messages of a signing request, in the form in which they appear in a call. The messages of a
-       * client's request are not kept after the request has ended.
+       * The messages of a signing request, in the same form as in the call that made the request. If a client
+       * made the request, the messages are available only while the request is open.
        */
       items: z
         .array(z.strictObject({ kind: z.string(), message: z.string(), path: z.string().optional() }))
@@ -131,8 +137,9 @@ export const DURABLE_COMMANDS = {
       key: z.string().max(80).optional(),
       after: id.optional(),
       /**
-       * Whether the result should include the field `transaction`. The default is true for clients. It is
-       * false at the control socket, because the SDK of version 0.3 rejects unknown fields there.
+       * Whether each listed request should include the field `transaction`. The default is true for clients.
+       * It is false at the control socket, because the SDK of version 0.3 rejects unknown fields in responses
+       * from that socket.
        */
       transactions: z.boolean().optional(),
     }),

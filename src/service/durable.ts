@@ -27,8 +27,8 @@ type DurableRequestParts = Pick<PublicParts, 'context' | 'daemon'>;
 
 export interface DescribeDurableOptions {
   /**
-   * True if the caller is a client. Clients must not see the locations of backups, the rules for other keys,
-   * or the details of bugs.
+   * True if the caller is a client. Clients must not see the locations of backups, the approval rules for
+   * other keys, or the details of bugs.
    */
   readonly isForClient: boolean;
   /** Whether to include the messages of a signing request. */
@@ -36,8 +36,8 @@ export interface DescribeDurableOptions {
 }
 
 /**
- * Returns an error handler that rethrows its error. If `id` is given, a storage failure is rethrown as
- * `UNDECIDED`, because that request may still take effect.
+ * Returns a handler for `catch` that throws the error again. If `id` is given, the handler turns a storage
+ * failure into `UNDECIDED` (outcome unknown), because the request `id` may still take effect.
  */
 export const rethrowAsUndecided =
   (id: string | undefined) =>
@@ -102,7 +102,8 @@ function resultForCaller(
 
 /**
  * Returns the error that ended a request, in the form that the caller may see. `hasOwnKeys` is true if the
- * caller chooses its own idempotency keys, which a JSON-RPC client does not.
+ * caller chooses its own idempotency keys, so that the advice to use a new one makes sense. It is false for
+ * Ethereum JSON-RPC clients.
  */
 function errorForCaller(
   { end, facts, state }: DurableRequest,
@@ -155,9 +156,13 @@ export async function resultOfDurable(
 }
 
 /**
- * Returns the durable request that answers a repeated call without an idempotency key. That request must be
- * open, or must have ended recently with signatures or a rejection. A refusal by the rules is not reused, so
- * the rules evaluate the repeated call again.
+ * Finds the durable request of an earlier, identical call, for a call that has no idempotency key. The
+ * request is returned only in these cases:
+ *
+ * - It is still open.
+ * - It was signed recently.
+ * - It was rejected recently, but not by the approval rules. After a refusal by the rules, the new call gets
+ *   a request of its own, so that the rules are evaluated again.
  */
 export function recentDurable(
   { context, daemon }: DurableRequestParts,
@@ -210,8 +215,8 @@ export interface DurableListFilter {
 }
 
 /**
- * Returns one page of durable requests. Throws `USAGE` if `after` is not the id of a request in the owner's
- * list.
+ * Returns one page of durable requests. `after` is the id of the last request on the previous page. Throws
+ * `USAGE` if that request is unknown, or if `owner` is set and does not own it.
  */
 export function listDurable(
   { context, daemon: { durable } }: DurableRequestParts,

@@ -19,12 +19,12 @@ export const frozenDescription = z.strictObject({
    */
   people: z.array(z.strictObject({ person: z.string(), id: z.string(), since: z.iso.datetime() })),
   /**
-   * `at` lists the holders that release no partial signature because an operator or an approver has frozen
-   * the key. `others` lists the remaining holders.
+   * `at` lists the holders that refuse to sign, because an operator or an approver has frozen the key.
+   * `others` lists the remaining holders.
    */
   at: parties,
   others: parties,
-  /** Whether the other holders can sign together. */
+  /** Whether the holders in `others` form a quorum, so that the key can still sign. */
   othersCanSign: z.boolean(),
 });
 export type FrozenDescription = z.output<typeof frozenDescription>;

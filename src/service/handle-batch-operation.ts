@@ -1,6 +1,6 @@
 /**
- * Runs a batch operation from the call to the result. One request obtains the approval for the whole batch
- * operation, and then each key gets a request of its own.
+ * Runs a batch operation, which applies one operation to many keys, from the call to the result. One request
+ * obtains the approval for the whole batch. Then each key gets a request of its own.
  */
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import { type PlanningContext, planBatchOperation } from '../daemon/batch-operations/plan.js';
@@ -24,8 +24,8 @@ import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
 
 /**
- * Calls `asked` with the id of the batch operation, or with an empty id if no key needs to be processed.
- * Throws if any key remains unprocessed.
+ * Runs the batch operation `name`. Calls `asked` with the id of the batch's request once that request is
+ * submitted, or with an empty id if no key needs the operation. Throws if any key remains unprocessed.
  */
 export async function handleBatchOperation(
   parts: ServiceParts,
@@ -48,8 +48,8 @@ export async function handleBatchOperation(
     requester: requesterContextOf(parts, requester.client, asking.note),
     connectMillis: asking.connectTimeout,
   };
-  // Create the nonce first, because it holds the creation time. The batch operation is then older than its
-  // requests for single keys, and so expires before them.
+  // Create the common fields before planning, because their nonce holds the creation time. The batch's
+  // request is then older than the requests for its single keys, and so expires before them.
   const head = commonFieldsFor(planning.requester);
   const { planned, unfinished, removal, omitted } = await planBatchOperation(planning);
   if (params.keys === undefined) reportKeysWithoutLocalShare(planning, removal);
@@ -79,7 +79,8 @@ export async function handleBatchOperation(
       throw error;
     }
   if (params.keys === undefined) {
-    // Fetch the holders again, because the batch operation may have waited hours for approvers.
+    // Ask again which keys the removed parties still hold. The first answer may be outdated, because the
+    // batch operation may have waited hours for approvers.
     const latest = planned.length === 0 ? removal : await daemon.holdings.removalOf(removal.parties, signal);
     reportKeysStillHeld(planning, latest, omitted);
   }
@@ -90,8 +91,9 @@ export async function handleBatchOperation(
 }
 
 /**
- * Adds the hint to use `--lost` if the error was caused only by parties that are being removed. A connected
- * party takes part in its own removal in order to erase its shares, so its refusal can block the operation.
+ * Adds a hint to use `--lost`, if the error was caused only by parties that the operation removes. Such a
+ * party takes part in its own removal while it is connected, so that it erases its shares. It can therefore
+ * block the operation by refusing. `--lost` leaves it out.
  */
 function withLostHint(error: MpcError, removed: readonly PartyName[]): MpcError {
   const { code, message, culprits } = error;

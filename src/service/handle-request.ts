@@ -17,9 +17,12 @@ import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
 
 /**
- * Runs an operation on keys. Calls `asked` with the request id as soon as the request is submitted to the
- * other parties. If the request is durable from the start, it continues in the background and this function
- * returns undefined. The caller then gets the result from the journal.
+ * Runs an operation on keys, and returns its result. Calls `asked` with the request id as soon as the request
+ * is submitted to the other parties.
+ *
+ * If the request is durable from the start, this function returns undefined and the request continues in the
+ * background. Its result is stored in the journal (the daemon's database on disk), where the caller can fetch
+ * it.
  */
 export async function handleRequest<N extends OperationName>(
   parts: ServiceParts,
@@ -41,8 +44,8 @@ export async function handleRequest<N extends OperationName>(
   const params = parse(compiled(operation.params), requester.authorise(fields));
   using privateKey = operation.privateKey?.(params);
 
-  // 3. Decode. Build a request with a quorum from the call, and decode each message in the same way as the
-  //    peers will.
+  // 3. Decode. Choose a quorum and build the request. Then decode each message in the same way as the peers
+  //    will.
   const content = operation.requestOf(
     params,
     requesterContextOf(parts, client, asking.note, requester.predecessors),
@@ -66,7 +69,8 @@ export async function handleRequest<N extends OperationName>(
   const endLimits = limits.watch(own);
   asked(request.id, openCall(daemon, own, durableOptions));
 
-  // 5. Sign, or run the other operation, once all have approved. If a party fails, another quorum is asked.
+  // 5. Run. Once all parties have approved, sign or perform the operation. If a party fails, another quorum
+  //    is asked.
   const running = daemon.run(own).finally(endLimits);
   // The journal stores the outcome of a durable request, including an error, so the error can be ignored
   // here.
@@ -77,8 +81,9 @@ export async function handleRequest<N extends OperationName>(
     const result = describeOutcome(context.self, name, outcome);
     return client === undefined ? result : { ...result, voided: undefined };
   });
-  // Thousands of requests may wait for days, so return without `await` to free this call's variables. The
-  // exception is a private key, which `using` must not wipe before the request ends.
+  // Return the promise without `await`, so that this function's variables can be freed: thousands of requests
+  // may wait for days. A key import must use `await`, because `using` wipes the private key as soon as this
+  // function returns.
   return privateKey === undefined ? answer : await answer;
 }
 

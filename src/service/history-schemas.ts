@@ -5,8 +5,8 @@ import { entrySchema } from '../storage/history/entry.js';
 import { filterSchema } from '../storage/history/filter.js';
 
 /**
- * The rejections by approvers of other requests that had the same key and at least one message in common with
- * this request.
+ * Lists the cases in which an approver has rejected another request for the same key and the same message.
+ * One message in common is enough.
  */
 export const earlierRejections = z.array(earlierRejectionSchema).optional();
 
@@ -35,7 +35,8 @@ export const historyCommands = <M extends z.ZodType>(id: z.ZodString, message: M
       }),
     },
     /**
-     * Returns a stored request that approvers have decided on, with the messages as the approvers saw them.
+     * Returns the stored copy of a request, with its messages as the approvers saw them. Only requests that
+     * approvers have decided on are stored.
      */
     'kept-request': {
       params: z.strictObject({ id }),

@@ -14,17 +14,20 @@ import type { CallParams } from './clients/clients.js';
 import type { PublicParts, Requester } from './parts.js';
 
 /**
- * Either the id of the request that already has the idempotency key, or, for a new call, the hashes by which
- * its repetitions will be recognised.
+ * The result of {@link recognise}. For a repeated call, `id` is the id of the existing request. For a new
+ * call, `orders` holds the hashes of the call. They are stored with the new request, so that later calls can
+ * be compared with this one.
  */
 export type IdempotencyLookup = { readonly id: string } | { readonly orders: readonly string[] };
 
 /**
- * Looks up the request that has the idempotency key. `content` is the call without the fields that only
- * control waiting. Two calls are the same in either of these cases:
+ * Looks up the request that has the idempotency key, and checks that it was made by the same call. `content`
+ * is the call without its time limits, idempotency key and `detach`. Two calls are the same in either of
+ * these cases:
  *
  * - They are equal as they were sent. This holds even if their signing key has changed or was erased since.
- * - They refer to the same signing key, message types and messages, but spell them differently.
+ * - They mean the same, but are written differently. For example, one gives the signing key by name, and the
+ *   other by id.
  *
  * Throws `DISAGREEMENT` if the idempotency key was used for a different call. Also throws if the call is
  * invalid.
@@ -54,8 +57,8 @@ export function recognise(
 }
 
 /**
- * Returns the call in canonical form: with the full id of its key, and with the type and the plain bytes of
- * each message.
+ * Returns the call in canonical form. The signing key is given by its full id, and each message has an
+ * explicit type and its plain bytes.
  */
 function canonicalCall(name: OperationName, params: CallParams, store: PublicStore): CallParams {
   const schema = operationOf(name).params;
@@ -71,7 +74,7 @@ function canonicalCall(name: OperationName, params: CallParams, store: PublicSto
   return { ...params, key: printId(keyId), items };
 }
 
-/** The limit on nesting. No valid call of an operation comes close to it. */
+/** The maximum nesting depth of the objects and arrays in a call. No valid call comes close to it. */
 const MAX_DEPTH = 64;
 
 /** Hashes a call. The hash does not depend on the order of the fields. */

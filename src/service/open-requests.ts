@@ -1,4 +1,7 @@
-/** Presents all open requests at this party, both its own and those of its peers, in one common form. */
+/**
+ * Presents all open requests at this party in one common form. `daemon.initiator` holds the requests that
+ * this party has made, and `daemon.participant` holds the requests of its peers.
+ */
 
 import { MpcError, type PartyName } from '../core/errors.js';
 import { severalRequests } from '../core/several-requests.js';
@@ -19,7 +22,10 @@ export interface ListedRequest extends Pick<RequestDescription, 'state' | 'keyTa
   readonly waitingFor: readonly PartyName[];
   /** For a peer's request: the time when this party's approval expires. */
   readonly until: Date | undefined;
-  /** The parties that still need approvals, although other parties have already approved the request. */
+  /**
+   * The parties that still need approvals from approvers, although other parties have already approved the
+   * request.
+   */
   readonly approvalsWantedBy: readonly PartyName[];
   readonly commitState: CommitState;
 }
@@ -43,7 +49,7 @@ export function findRequest(
   return other && ofPeer(other, self);
 }
 
-/** The ids of the open and durable requests that begin with `digits`. */
+/** Returns the ids that begin with `digits`, among all open requests and all durable requests. */
 export function idsBeginningWith({ initiator, participant, durable }: Daemon, digits: string): string[] {
   const open = [...initiator.list(), ...participant.list()].map(({ request }) => request);
   const ids = new Set<string>();
@@ -53,8 +59,8 @@ export function idsBeginningWith({ initiator, participant, durable }: Daemon, di
 }
 
 /**
- * Returns the id of the open or durable request that begins with `digits`. Throws `USAGE` unless there is
- * exactly one.
+ * Returns the one id that begins with `digits`, among all open requests and all durable requests. Throws
+ * `USAGE` if no id or several ids match.
  */
 export function idBeginningWith(daemon: Daemon, digits: string): string {
   const ids = idsBeginningWith(daemon, digits);
@@ -68,8 +74,9 @@ export function idBeginningWith(daemon: Daemon, digits: string): string {
 }
 
 /**
- * Whether this party's console asks approvers to decide on the request, because this party's rules or another
- * party's rules still need approvals.
+ * Whether this party's console should ask approvers to decide on the request. That is so if this party's
+ * rules still need approvals. It is also so if another party needs approvals, provided that this party uses
+ * the approval policy for this operation.
  */
 export const awaitsApprovers = (
   { policyApprovals }: Pick<PublicContext, 'policyApprovals'>,

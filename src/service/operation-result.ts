@@ -1,6 +1,6 @@
 /**
- * Defines the `result` event of an operation. It has the fields that all results share, and the fields that
- * the operation declares.
+ * Defines the `result` event, which a caller gets when an operation has succeeded. The event has some fields
+ * that are common to all operations, and some that each operation declares itself.
  */
 
 import { z } from 'zod';
@@ -13,8 +13,8 @@ type CommonResultFields = z.output<z.ZodObject<typeof resultHead>>;
 type FieldName = { [N in OperationName]: keyof ResultFieldsOf<N> }[OperationName];
 
 /**
- * The fields that only other operations have. They are declared as undefined, so that code can access them on
- * the result of any operation.
+ * The result fields that other operations have, but the operation `N` does not. They are declared as
+ * undefined, so that code can read any field of a result without first narrowing its type.
  */
 type AbsentResultFields<N extends OperationName> = {
   [K in Exclude<FieldName, keyof ResultFieldsOf<N>>]?: undefined;
@@ -31,8 +31,8 @@ const allFields: z.ZodRawShape = Object.assign(
 );
 
 /**
- * The schema of the result of any operation. The OpenAPI document needs it for the route that returns
- * requests of all operations.
+ * The schema of the result of any operation. The OpenAPI document needs it, because one route returns the
+ * results of requests of every operation.
  */
 export const operationResult = z.strictObject({
   ...resultHead,

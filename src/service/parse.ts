@@ -11,8 +11,8 @@ export function parse<T>(schema: z.ZodType<T>, params: unknown): T {
   const field = printable(issue.path.join('.'));
   if (issue.code !== 'unrecognized_keys')
     throw invalidField(field ? `the field ${field}` : 'the call', problemOf(issue));
-  // An unknown field is the only error that may be caused by a caller of another version, so only this error
-  // gets the hint about versions.
+  // An unknown field may mean that the caller has another version than the daemon. The other errors do not
+  // suggest that, so only this error gets the hint about versions.
   const what = `${field && `${field} `}has no field ${quoted(issue.keys[0] ?? '', 80)}`;
   throw notUnderstood(field ? what : `it ${what}`);
 }

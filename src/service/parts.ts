@@ -1,5 +1,6 @@
 /**
- * The types that describe the service's dependencies, its callers, and the requests that it returns to them.
+ * The types that the files of the service layer share. They describe the service's dependencies, its callers,
+ * and the requests that callers have submitted.
  */
 import type { ManualApprovals } from '../daemon/approvals/manual-approvals.js';
 import type { DaemonContext, PublicContext } from '../daemon/context.js';
@@ -14,7 +15,7 @@ import type { OperationResult, Status } from './schemas.js';
 export interface ServiceParts {
   readonly context: DaemonContext;
   readonly daemon: Daemon;
-  /** The requests that wait for a manual decision. */
+  /** The requests that wait for a manual decision, which the commands `approve` and `reject` give. */
   readonly approvals: ManualApprovals;
   readonly clients: Clients;
   readonly status: () => Promise<Status>;
@@ -55,17 +56,21 @@ export interface Requester extends User, Pick<RequestCaller, 'maker'> {
    */
   readonly checkRead?: ((messages: readonly DecodedItem[]) => void) | undefined;
   /**
-   * The client's access key id. Missing for the operator. The name would not identify the owner, because a
-   * new client can reuse the name of a removed client.
+   * The client's access key id, which identifies the owner of a durable request. Missing for the operator.
+   * The client's name is not used for this, because a new client can take the name of a removed client.
    */
   readonly owner?: string | undefined;
   /** The ids of the requests that this request replaces. */
   readonly predecessors?: string[] | undefined;
   /**
-   * The idempotency key or call hash by which a repeated call finds the request, once the request is durable.
+   * Identifies the call, so that a retry of the same call finds this request once it is durable. It holds the
+   * call's idempotency key, or a hash of the call.
    */
   readonly repetition?: RepetitionKey | undefined;
-  /** Set if the request is durable from the start. `orders` holds the hashes of the call. */
+  /**
+   * Set if the request is durable from the start. `orders` holds hashes of the call. They show whether a
+   * later call with the same idempotency key has the same content.
+   */
   readonly durable?: { readonly orders: readonly string[] } | undefined;
 }
 
@@ -78,8 +83,8 @@ export interface SubmittedRequest<N extends OperationName> {
    */
   readonly outcome: Promise<OperationResult<N>>;
   /**
-   * The handle of the open request. Missing if the request is durable from the start, because
-   * `daemon.lasting` tracks such requests.
+   * The handle of the open request. Missing for a batch operation. Also missing if the request is durable
+   * from the start, because `daemon.durable` tracks such requests.
    */
   readonly open?: OpenCall | undefined;
 }
@@ -89,6 +94,16 @@ export interface SubmittedRequest<N extends OperationName> {
  */
 export interface OpenCall {
   readonly progress: Pick<OwnRequest, 'state' | 'isRefusedByRules' | 'commitState'>;
-  /** Makes the request durable. Returns whether the request is still open. */
+  /**
+   * Makes the request durable. Returns false if that is not possible, and the caller must then wait for the
+   * request to end. There are two such cases:
+   *
+   * - The request has ended, or is ending.
+   * - The owner's quota of durable requests is used up. The request is then ended, unless this party has
+   *   already committed to it, for example by releasing its partial signature. A committed request stays
+   *   open.
+   *
+   * A key import never becomes durable, but the result is true for it.
+   */
   makeDurable(): boolean;
 }

@@ -1,6 +1,6 @@
 /**
- * Connects the refresh schedule to the service. The schedule requests its refreshes in the same way as the
- * operator.
+ * Connects the schedule of automatic refreshes (the setting `refreshEvery`) to the service. A scheduled
+ * refresh is requested in the same way as a refresh that the operator asks for.
  */
 
 import { fromHex, toHex } from '../core/bytes.js';
@@ -37,8 +37,9 @@ export function scheduleOf(service: Service, warn: (reason: string) => void): Re
           : await service.ask('refresh-all', { keys, again: true, note: NOTE }, requester);
       await asked.outcome;
     },
-    // Returns the keys that are already getting new shares. Only requests from a holder of the key count,
-    // because any party can name any key in a batch operation.
+    // Returns the keys for which an open request would create new shares. A request counts only if it comes
+    // from a holder of the key. Any party can name any key in a batch operation, and could otherwise delay
+    // the scheduled refresh of a key that it does not hold.
     underWay: () =>
       new Set(
         listRequests(daemon, context.self).flatMap(({ request }) =>

@@ -1,6 +1,7 @@
 /**
  * The table of a daemon's commands, with the schemas of each command's input and result. All endpoints share
- * this table. Operations on keys are called like commands, but their schemas are in `party/operations`.
+ * this table. Operations on keys, such as signing, are called like commands, but their schemas are in
+ * `party/operations`.
  */
 
 import { z } from 'zod';
@@ -28,7 +29,10 @@ const time = z.iso.datetime();
 
 const key = z.string().max(80).optional();
 
-/** A descriptor for a range of derived keys. Missing for a key without a chain code. */
+/**
+ * A Bitcoin output descriptor (BIP-380) for a range of derived keys. Missing if the key has no chain code,
+ * because no keys can be derived from it then.
+ */
 const ranged = z.string().optional();
 
 const requestDescription = z.strictObject({
@@ -41,12 +45,13 @@ const requestDescription = z.strictObject({
   since: time,
   /**
    * A `waiting` request needs the decisions of the parties in `waitingFor`. An `approved` request waits for
-   * the initiator to start it.
+   * the party `from` to start it.
    */
   state: z.enum(['waiting', 'approved', 'running']),
   waitingFor: parties,
   /**
-   * For a peer's request: the time when this party's approval expires if the request has not started by then.
+   * Only for a peer's request: the time when this party's approval expires, unless the request has started by
+   * then.
    */
   until: time.optional(),
   /**
@@ -64,7 +69,7 @@ const requestDescription = z.strictObject({
   quorum: parties.optional(),
   receivers: parties.optional(),
   /**
-   * A one-line summary of each of the first messages, from this party's own decoder. `more` is the number of
+   * One-line summaries of the first few messages, as this party has decoded them. `more` is the number of
    * further messages.
    */
   contents: z.array(z.string()),
@@ -75,13 +80,14 @@ const requestDescription = z.strictObject({
   grave: z.array(z.string()).optional(),
   earlierRejections,
   /**
-   * The ids of the requests for the same payment with other nonces, according to the party `from`. A
-   * rejection of any of those requests also rejects this request.
+   * The ids of earlier requests for the same Ethereum payment, which had other nonces. The party `from`
+   * reports these ids. A rejection of any of those requests also rejects this request.
    */
   predecessors: z.array(z.string()).optional(),
   /**
-   * The fields from here on give the messages to the operator; see `party/one-message.ts`. `shortened` is
-   * true if `message` and `text` were omitted to keep the list within its size limit.
+   * The remaining fields describe the messages in the form that an approval hook gets: see
+   * `party/one-message.ts`. Only the operator gets them. `shortened` is true if `message` and `text` were
+   * omitted to keep the list within its size limit.
    */
   items: z.array(z.string()).optional(),
   messageHash: z.string().optional(),
@@ -106,7 +112,7 @@ const messageDescription = z.strictObject({
   facts: z.record(z.string(), z.unknown()),
   /** The risk flags of the message and of its calls. */
   grave: z.array(z.string()).optional(),
-  /** The innermost contract calls, if the message wraps other calls. */
+  /** If the message wraps other contract calls, such as a batch of calls: the innermost calls. */
   calls: z
     .array(z.strictObject({ facts: z.record(z.string(), z.unknown()), grave: z.array(z.string()) }))
     .optional(),
@@ -127,8 +133,9 @@ export const COMMANDS = {
     result: z.strictObject({ ...resultHead, ...sharingFields, backup: madeBackupField }),
   },
   /**
-   * Creates all missing backups and manifests. Fails unless the settings name this recovery key (its SHA-256)
-   * and folder.
+   * Creates all missing backups, and the manifest files that record each key's attributes. `recipient` is the
+   * SHA-256 of the recovery key. Fails unless the daemon's settings name the same recovery key and the same
+   * `folder`.
    */
   'backup-all': {
     params: z.strictObject({ recipient: z.string(), folder: z.string() }),
@@ -175,7 +182,7 @@ export const COMMANDS = {
       xpub: z.string().optional(),
       zpub: z.string().optional(),
       network,
-      /** The fields from here on let a Bitcoin wallet watch the key: see `content/descriptors.ts`. */
+      /** The remaining fields let a Bitcoin wallet watch the key: see `content/descriptors.ts`. */
       fingerprint: z.string().optional(),
       descriptors: z
         .strictObject({ receive: ranged, change: ranged, wallet: ranged, address: z.string() })
@@ -219,12 +226,12 @@ export const COMMANDS = {
         z.strictObject({
           name: z.string(),
           accessKeyId: z.string(),
-          /** Names of keys, or their ids. */
+          /** The keys that the client may use, by name or by id. */
           keys: z.array(z.string()),
           kinds: z.array(z.string()),
           /**
-           * Set if the client may use the keys that it creates for all of their message types, regardless of
-           * `kinds`.
+           * Set if `kinds` does not apply to the keys that the client itself creates. With such a key, the
+           * client may sign every message type that the key allows.
            */
           allKindsOfMade: z.literal(true).optional(),
           may: z.array(z.string()),
@@ -278,14 +285,14 @@ export const COMMANDS = {
   },
   ...APPROVAL_COMMANDS,
   /**
-   * Erases this party's share of a deleted key. The waiting period must be over according to this party's
-   * clock.
+   * Erases this party's share of a key that is scheduled for deletion. The deletion's waiting period must be
+   * over according to this party's clock.
    */
   erase: {
     params: z.strictObject({ key: keyField }),
     result: z.strictObject({ event: z.literal('erased'), party, keyId: z.string() }),
   },
-  /** Erases this party's share of a key that now has other holders. */
+  /** Erases this party's share of a key that was reshared to other holders. */
   forget: {
     params: z.strictObject({ key: keyField }),
     result: z.strictObject({ event: z.literal('forgotten'), party, keyId: z.string() }),

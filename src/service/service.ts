@@ -33,7 +33,8 @@ import type { CommandName, CommandResult } from './schemas.js';
 
 /**
  * The interface through which endpoints use a daemon. The audit log is synced to disk before any result,
- * error or event reaches a caller.
+ * error or event reaches a caller. So a crash cannot lose the record of something that a caller has already
+ * seen.
  */
 export class Service implements PublicParts {
   readonly #parts: ServiceParts;
@@ -64,8 +65,9 @@ export class Service implements PublicParts {
     const result = this.#afterRecordsSynced(
       runCommand(this.#parts, name, params, { ...user, emit: this.#afterSync(user.emit) }),
     );
-    // A caller would mistake an error of these two commands for the end of the request. So a storage failure
-    // is reported as `UNDECIDED`.
+    // If one of these two commands returned a plain storage error, the caller would think that the request
+    // itself has failed. The request may still take effect, so the error becomes `UNDECIDED` (outcome
+    // unknown).
     const isOfRequest = (name === 'request-state' || name === 'cancel') && 'id' in params;
     return isOfRequest
       ? result.catch(rethrowAsUndecided(this.daemon.durable.entry(String(params.id))?.id))
@@ -73,8 +75,8 @@ export class Service implements PublicParts {
   }
 
   /**
-   * Requests an operation on keys from the parties. Rejects only with errors that occur before the request is
-   * submitted. Later errors are reported through `outcome`.
+   * Submits a request for an operation on keys, such as signing. The returned promise rejects only for errors
+   * that occur before the request is submitted. Later errors reject the promise in the field `outcome`.
    */
   ask<N extends OperationName>(name: N, params: object, requester: Requester): Promise<SubmittedRequest<N>> {
     if (!wantsDurableRequest(params)) return this.#ask(name, params, requester);
@@ -91,7 +93,10 @@ export class Service implements PublicParts {
     });
   }
 
-  /** Builds the response to a call with `detach`, whose request has the given id. */
+  /**
+   * Builds the response to a call with `detach`, which does not wait for the result. `id` is the id of the
+   * call's request.
+   */
   async detached(id: string): Promise<DetachedResponse> {
     const entry = this.daemon.durable.entry(id);
     const state = entry && this.daemon.durable.stateOf(entry);
@@ -105,7 +110,7 @@ export class Service implements PublicParts {
     return transactionsOf(this.context).describe(id);
   }
 
-  /** Decodes the signing request that `params` would create, without opening it. */
+  /** Builds and decodes the signing request that `params` would create, but does not submit it. */
   decode(params: object, client: string): Promise<ValidRequest> {
     return this.daemon.initiator.validate(
       sign.requestOf(parse(sign.params, params), requesterContextOf(this.#parts, client)),
@@ -120,15 +125,16 @@ export class Service implements PublicParts {
   }
 
   /**
-   * Starts the request, and resolves once it is recorded on disk. If `requester.durable` is set, only the
-   * `id` of the return value is meaningful.
+   * Starts the request, and resolves once the request is recorded on disk. If `requester.durable` is set,
+   * only the `id` in the return value is meaningful.
    */
   #ask<N extends OperationName>(name: N, params: object, requester: Requester): Promise<SubmittedRequest<N>> {
     return new Promise((resolve, reject) => {
       let idIfMayTakeEffect = (): string | undefined => undefined;
       const asked = (id: string, open?: OpenCall): void => {
-        // A batch operation has no `open`. It may already have changed some keys, so it always counts as a
-        // request that may take effect.
+        // Decide whether the request may take effect even if the disk fails. It may if this party has
+        // committed to it, if it is done or its outcome is unknown, or if it is durable. A batch operation,
+        // for which `open` is undefined, always may: it can already have changed some keys.
         idIfMayTakeEffect = () =>
           open === undefined ||
           open.progress.commitState !== 'uncommitted' ||
@@ -153,9 +159,9 @@ export class Service implements PublicParts {
   }
 
   /**
-   * Waits for `result`, and then for the records to reach the disk. If they cannot be written,
-   * `idIfMayTakeEffect` is called. It returns the request id if the request may take effect anyway, and the
-   * error then becomes `UNDECIDED`.
+   * Waits for `result`, and then for the audit records to reach the disk. If the records cannot be written,
+   * this throws the storage error. But if the request may take effect anyway, it throws `UNDECIDED` instead.
+   * `idIfMayTakeEffect` returns the request's id in that case, and undefined otherwise.
    */
   async #afterRecordsSynced<T>(result: Promise<T>, idIfMayTakeEffect?: () => string | undefined): Promise<T> {
     let named: string | undefined;

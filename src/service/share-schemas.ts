@@ -6,8 +6,8 @@ import { z } from 'zod';
 
 export const sharesStatus = {
   /**
-   * The parties that cannot sign with a key, according to the epochs that the parties report. The list is
-   * limited in length, and is missing if it would be empty.
+   * The parties that cannot sign with a key, because their share is missing or outdated. This is judged from
+   * the epochs that the parties report. The list is limited in length, and is missing if it would be empty.
    */
   staleShares: z
     .array(
@@ -25,8 +25,8 @@ export const sharesStatus = {
     .optional(),
   moreStaleShares: z.int().optional(),
   /**
-   * The keys for which other holders report a different name, message types or state. The list is limited in
-   * length, and is missing if it would be empty.
+   * The keys whose attributes (name, message types or state) differ between this party and other holders. The
+   * list is limited in length, and is missing if it would be empty.
    */
   differentAttributes: z
     .array(

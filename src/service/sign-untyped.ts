@@ -1,6 +1,7 @@
 /**
- * Signs for an endpoint whose protocol has no field for the message type. Such an endpoint has no clients
- * with permissions: access is controlled only by the file permissions of its socket.
+ * Signs for an endpoint whose protocol has no field for the message type, such as PKCS#11. The type is
+ * detected from the message. No client permissions are checked, because such an endpoint controls access only
+ * through the file permissions of its socket.
  */
 
 import { isMessageTypeName, MESSAGE_TYPES, type MessageTypeName } from '../content/content.js';
@@ -30,8 +31,8 @@ export const signsSha256 = (key: ListedKey): boolean =>
     key.terms.kinds.some((kind) => isMessageTypeName(kind) && MESSAGE_TYPES[kind].hash === 'SHA-256'));
 
 /**
- * Makes one signing request, and returns r ‖ s. Throws `CONTENT`, without making a request, if the message
- * has no type that the key signs.
+ * Makes one signing request, and returns the signature as the bytes of `r` followed by the bytes of `s`. If
+ * the message is of no type that the key may sign, throws `CONTENT` and makes no request.
  */
 export async function signUntyped(
   service: Service,
@@ -57,8 +58,9 @@ const item = (kind: MessageTypeName, bytes: Uint8Array): TypedMessage => ({
 });
 
 /**
- * Returns the item to sign, with its detected message type. The types that one key can sign never overlap, so
- * at most one decoder accepts the message. The detection runs only at this party.
+ * Returns the message together with its detected type. The decoders of all the key's message types are tried.
+ * At most one of them accepts the message, because the types of one key never overlap. Only this party
+ * detects the type: the peers get it with the request.
  */
 async function itemOf({ context }: Service, key: ListedKey, signed: UntypedPayload): Promise<TypedMessage> {
   if ('digest' in signed) return item('digest', signed.digest);

@@ -26,7 +26,7 @@ const keyDescription = z.strictObject({
   kinds: z.array(z.string()),
   network,
   solana,
-  /** The public key. Missing while the key is pending, because nobody may use it yet. */
+  /** The public key. Missing while `share` is `pending`, because nobody may use the key yet. */
   publicKey: publicKey.optional(),
   /** The key can sign only in the state `enabled`. */
   state: z.enum(KEY_STATES),
@@ -41,7 +41,10 @@ const keyDescription = z.strictObject({
   parties,
   /** The time when the current shares were created, by key generation or by the last refresh or resharing. */
   sharesSince: time.optional(),
-  /** The key was recovered, and its attributes are missing or not yet verified by its other holders. */
+  /**
+   * Set if the key was restored from a backup, and its attributes (name, message types and state) are missing
+   * or not yet verified by the other holders.
+   */
   awaitsTerms: z.literal(true).optional(),
   /**
    * Whether the private key has ever existed in one piece. If so, anyone with a copy of it can sign alone.
@@ -53,8 +56,8 @@ const keyDescription = z.strictObject({
    */
   backedUp: time.optional(),
   /**
-   * The epoch of a refresh that was interrupted before this party learned that all holders had stored their
-   * new shares.
+   * Set if a refresh was interrupted before this party learned that all holders had stored their new shares.
+   * The value is the epoch of those new shares.
    */
   unfinished: z.int().optional(),
   backups: z.array(
@@ -153,8 +156,8 @@ export const status = z.strictObject({
    */
   outboxProblems: z.array(z.string()).optional(),
   /**
-   * `problem` says why the last post to the chat webhook failed, if it did. The field is missing without a
-   * chat webhook, and is never shown to clients.
+   * The state of chat notifications. Missing if no chat webhook is configured, and never shown to clients. If
+   * the last post to the webhook failed, `problem` says why.
    */
   notifications: z.strictObject({ problem: z.string().optional() }).optional(),
   /** The backups, as the parties report them. */
@@ -165,11 +168,14 @@ export const status = z.strictObject({
     /** The first few keys with missing backups, each with the parties that have no backup. */
     missing: z.array(z.strictObject({ key: z.string(), name: z.string().optional(), parties })),
     /**
-     * The folder in which this party backs up its shares. Missing without a recovery key. Clients get neither
-     * this field nor the next two.
+     * The folder in which this party backs up its shares. Missing if no recovery key is configured. Clients
+     * do not get `folder`, `problems` or `hints`.
      */
     folder: z.string().optional(),
-    /** The reasons why this party's backups or manifests are out of date. Missing if they are up to date. */
+    /**
+     * The reasons why this party's backups, or the manifest files beside them, are out of date. Missing if
+     * they are up to date.
+     */
     problems: z.array(z.string()).optional(),
     /** The commands that fix missing backups, and where to run them. */
     hints: z.array(z.string()).optional(),
@@ -177,7 +183,7 @@ export const status = z.strictObject({
   presignatures: z.array(
     z.strictObject({ key: z.string(), quorum: parties, ready: z.int(), wanted: z.int() }),
   ),
-  /** Last record of the audit log. */
+  /** The number and the hash of the last record in the audit log. */
   audit: z.strictObject({ n: z.int(), hash: z.string() }),
 });
 export type Status = z.output<typeof status>;

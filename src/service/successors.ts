@@ -1,7 +1,7 @@
 /**
- * The daemon can withdraw a client's request and replace it with a new one, its successor: see
- * `ethereum/transactions.ts`. Callers know only the id of the first request, so a cancellation must also
- * reach each successor.
+ * The daemon can withdraw a client's request and replace it with a new request, the successor. It does so to
+ * move an Ethereum transaction to another nonce: see `ethereum/transactions.ts`. Callers know only the id of
+ * the first request, so a cancellation must also reach each successor.
  */
 import { asMpcError, MpcError } from '../core/errors.js';
 import { accountOf, holdsNonce, isOpen, isPending, transactionsOf } from './ethereum/transaction-store.js';
@@ -19,8 +19,9 @@ export function successorOf({ daemon: { durable } }: SuccessorParts, id: string)
 }
 
 /**
- * Takes the lock for cancelling or replacing a client's durable request. Without the lock, a cancellation
- * could arrive after the request is withdrawn but before its successor exists, and would be lost.
+ * Takes the lock that is needed to cancel or replace a client's durable request. A replacement first
+ * withdraws the request, and then creates the successor. Without the lock, a cancellation between those two
+ * steps would miss the successor.
  */
 export const lockForEnding = (
   { context, daemon }: SuccessorParts,
@@ -46,9 +47,9 @@ export async function cancelWithSuccessors(
 }
 
 /**
- * Handles a cancellation that came too late to stop the signature: stops the daemon from sending the
- * transaction. Returns normally only if the signed transaction has never left this daemon, and throws
- * otherwise.
+ * Handles a cancellation that came too late to prevent the signature. If the daemon was going to send the
+ * signed transaction to an Ethereum node, it is told not to. The cancellation then still succeeds if the
+ * transaction has never left this daemon. In all other cases this throws.
  */
 function stopSending({ context, daemon }: SuccessorParts, id: string, tooLate: MpcError): void {
   const store = transactionsOf(context);

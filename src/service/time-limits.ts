@@ -34,7 +34,8 @@ export class TimeLimits implements Disposable {
       const giveUp = (): void => {
         const error = errorOf(formatDuration(millis), this.#own, context);
         if (error === undefined) return;
-        // A durable request ignores the caller's signal, so it must be ended through the initiator.
+        // Aborting `signal` would not end a durable request, because such a request ignores its caller's
+        // signal. So tell the daemon directly to end it.
         if (this.#own?.isDurable) daemon.initiator.giveUp(this.#own.request.id, error);
         else this.#ending?.abort(error);
       };
@@ -44,14 +45,14 @@ export class TimeLimits implements Disposable {
 
   /**
    * Attaches the limits to the request `own`, so that a timeout error can name the parties that the request
-   * waits for. After this call, disposing of this object has no effect, and only the returned function stops
-   * the timers.
+   * waits for. The timers must then run for as long as the request does. So disposing of this object stops
+   * them only before this call. Afterwards, call the returned function to stop them.
    */
   watch(own: OwnRequest): (() => void) | undefined {
     this.#own = own;
     if (own.isDurable) {
-      // Detach from the caller's signal, which could keep a connection in memory for as long as the request
-      // is open.
+      // Stop listening to the caller's signal. A durable request can outlive its caller by days. The link to
+      // the signal would keep the caller's closed connection in memory for all that time.
       this.#ending?.[Symbol.dispose]();
       this.#ending = undefined;
     }

@@ -12,8 +12,8 @@ export const MAX_IDS = 10;
 
 export const WAITING_COMMANDS = {
   /**
-   * Returns the full ids of the open and durable requests whose ids begin with `digits`, up to
-   * {@link MAX_IDS}.
+   * Returns the full ids that begin with `digits`, among all open requests and all durable requests. At most
+   * {@link MAX_IDS} ids are returned.
    */
   'request-ids': {
     params: z.strictObject({ digits: z.string().regex(/^[0-9a-f]{4,64}$/, 'is not 4 to 64 hex digits') }),
@@ -32,8 +32,8 @@ export const WAITING_COMMANDS = {
        */
       rules: z.array(z.strictObject({ rule: z.string(), reasons: z.array(z.string()) })),
       /**
-       * The parties that have not decided yet. `hasPolicy` is true if the party has an approval policy, so
-       * that it may be waiting for approvers.
+       * The parties that have not decided yet. `hasPolicy` is true if the party has an approval policy. Such
+       * a party may be waiting for approvers.
        */
       parties: z.array(z.strictObject({ name: party, up: z.boolean(), hasPolicy: z.boolean() })),
       /** The id of another request that has reserved or locked the key. */

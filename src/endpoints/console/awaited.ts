@@ -1,6 +1,6 @@
 /**
- * Computes the approvers that each request waits for at this console. Evaluating the approval policy is slow,
- * so each result is cached until its inputs change.
+ * Computes, for each open request, which approvers could help it by approving at this console. Evaluating the
+ * approval policy is slow, so each result is cached until its inputs change.
  */
 import { setImmediate } from 'node:timers/promises';
 import { approversOf } from '../../approvals/checks.js';
@@ -13,14 +13,18 @@ import type { ListedRequest } from '../../service/open-requests.js';
 import { awaitsApprovers } from '../../service/open-requests.js';
 
 /**
- * The maximum age of a cached result. A result can become outdated by itself, because approvals expire and
- * daily limits fill up.
+ * The maximum age of a cached result. Time alone can make a result outdated, because approvals expire and the
+ * amounts left under daily limits change.
  */
 const KEEP_MILLIS = 30_000;
-/** After evaluating for this long, the loop yields so that the daemon can do other work. */
+/**
+ * After this many milliseconds of evaluation, the loop yields to the event loop, so that the daemon can do
+ * other work.
+ */
 const TURN_MILLIS = 10;
 
 interface CachedApprovers {
+  /** The inputs of the evaluation, joined into one string. The result is outdated if they change. */
   readonly grounds: string;
   readonly until: number;
   readonly people: ReadonlySet<string>;
@@ -80,8 +84,9 @@ export class AwaitedApprovers {
 }
 
 /**
- * Returns the approvers that another party may still need for a request that this party already allows. These
- * are the approvers of the rules that still wait, or all approvers if no rule waits.
+ * Returns the approvers to ask when this party's rules already allow a request, but another party still needs
+ * approvals. If some rules still wait for approvals, returns the approvers of those rules. Otherwise returns
+ * all approvers.
  */
 function furtherApprovers(policy: ApprovalPolicy, { verdicts }: PolicyEvaluation): readonly string[] {
   const waiting = policy.rules.filter(({ name }) =>

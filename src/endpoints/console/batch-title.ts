@@ -1,6 +1,6 @@
 /**
- * Builds the title of a batch operation. The decoded summary is not suitable as a title, because it does not
- * name the operation and ends with up to a thousand key names.
+ * Builds the title of a batch operation, which is one operation on many keys. The request's summary would be
+ * a poor title: it does not name the operation, and it ends with up to a thousand key names.
  */
 
 import { isBatchOperation } from '../../config/operations.js';

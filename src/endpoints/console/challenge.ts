@@ -30,11 +30,14 @@ const schema = z.union([
 export interface Challenge extends Pick<PasskeyApproval, 'decision' | 'until' | 'policy' | 'reason'> {
   /** The challenge, in base64url. */
   readonly challenge: string;
-  /** The domain of the passkeys. */
+  /** The domain to which the passkeys belong (WebAuthn's relying party id). */
   readonly rpId: string;
 }
 
-/** Throws `FORBIDDEN` if `holder`, the approver who has signed in, wants to enrol under another name. */
+/**
+ * Throws `FORBIDDEN` if a signed-in approver tries to enrol a passkey under somebody else's name. `person` is
+ * the name for the new passkey. `holder` is the signed-in approver, if there is one.
+ */
 export function checkOwnName(person: string, holder: string | undefined): void {
   if (holder !== undefined && holder !== person)
     throw new MpcError('FORBIDDEN', `${holder} is signed in, and cannot enrol a passkey for ${person}`, {
@@ -43,11 +46,11 @@ export function checkOwnName(person: string, holder: string | undefined): void {
 }
 
 /**
- * Returns the challenge for a decision or an enrolment. The signed decision is valid for `requestTimeout`,
- * which is as long as a request can wait.
+ * Returns the challenge for a decision on a request, or for the enrolment of a passkey. A signed decision
+ * stays valid for as long as a request can wait (the setting `requestTimeout`).
  *
- * Throws `USAGE` if the input is invalid or there is no approval policy. Also throws like
- * {@link checkOwnName}, so that the browser does not prompt for a passkey that would then be refused.
+ * Throws `USAGE` if the input is invalid or there is no approval policy. For an enrolment, it also calls
+ * {@link checkOwnName}. Otherwise the browser would prompt for a passkey that the daemon refuses afterwards.
  */
 export function challengeFor(
   { policyApprovals, statements, settings, clock }: PublicContext,
@@ -64,6 +67,8 @@ export function challengeFor(
     reason: 'id' in input && input.decision === 'rejected' ? reasonOf(input.reason) : undefined,
   } as const;
   const id = 'id' in input ? input.id : enrolmentId(input.person, input.passkey);
+  // An approval must include a random id for each lifted suspension of its approver. That proves that the
+  // approval was signed after the suspension had been lifted.
   const liftings = 'id' in input && input.decision === 'approved' ? statements.prohibitions.liftings() : [];
   const challenge = Buffer.from(approvalChallenge(id, signed, liftings)).toString('base64url');
   return { ...signed, challenge, rpId: policy.rpId };
@@ -72,7 +77,10 @@ export function challengeFor(
 export type FreezeChallenge = Pick<Challenge, 'challenge' | 'rpId'> &
   Pick<ApproverFreeze, 'key' | 'policy' | 'id'>;
 
-/** The challenge for a new freeze of a key. Throws as {@link challengeFor} does. */
+/**
+ * Returns the challenge that an approver signs to freeze a key. Throws `USAGE` if the input is invalid or
+ * there is no approval policy.
+ */
 export function freezeChallengeFor(
   { policyApprovals, random }: PublicContext,
   asked: unknown,
@@ -98,8 +106,8 @@ export function policyOf({ file: { policy } }: PublicContext['policyApprovals'])
 }
 
 /**
- * Normalises the reason for a rejection. Other parties show and record the reason, so hidden characters are
- * escaped before the approver signs it.
+ * Normalises the reason that an approver has typed for a rejection. Other parties show and record the reason,
+ * so invisible characters are escaped before the approver signs it.
  */
 function reasonOf(typed = ''): string | undefined {
   const reason = withoutHidden(typed.trim().replaceAll(/\s+/g, ' ').replaceAll('\\u{', '\\u{5c}u{'));

@@ -1,6 +1,6 @@
 /**
- * The HTML skeleton of the console, which the page's scripts fill. It is a constant because the build does
- * not copy any files.
+ * The HTML skeleton of the console, which the page's scripts fill. It is a string constant, because the build
+ * would not copy an HTML file to its output.
  */
 export const DOCUMENT = `<!doctype html>
 <html lang="en">

@@ -1,4 +1,8 @@
-/** Handles escape sequences such as `\u{fc}` in the texts that the console shows and searches. */
+/**
+ * Handles escapes in the texts that the console shows and searches. The daemon replaces risky characters in
+ * untrusted text with escapes, such as `\u{fc}` for `ü`. The page normally turns harmless escapes back into
+ * letters.
+ */
 
 import type { DisplayField } from '../../content/message-type.js';
 import { memoized } from '../../core/memoized.js';
@@ -10,9 +14,11 @@ interface DecodedContent {
 }
 
 /**
- * Whether a message, or one of its encoded parts, literally contains the characters `\u{`. If so, the page
- * must not convert escapes to letters, because `M\u{fc}ller` in a summary could be exactly what the requester
- * typed.
+ * Whether the requester's message itself contains the characters `\u{`. If so, the page must not convert
+ * escapes to letters: `M\u{fc}ller` in a summary could be exactly what the requester typed.
+ *
+ * The characters may be inside an encoded part of the message, so the decoded fields are checked too. There,
+ * the decoder has replaced the backslash with `\u{5c}`.
  */
 export const hasOwnEscapes = memoized(
   ({ message, fields }: DecodedContent): boolean =>
@@ -30,8 +36,9 @@ const shown = (value: unknown): unknown =>
       : value;
 
 /**
- * Serialises `value` for the page, and escapes misleading characters in names, titles and reasons. A
- * challenge is left unchanged, because its reason must match the text that is signed.
+ * Serialises `value` as JSON for the page. Misleading characters are escaped in the fields that humans have
+ * written (`HUMAN_TEXT`). An object with a passkey challenge is not escaped, because its `reason` must stay
+ * exactly the text that the approver signs.
  */
 export function shownJson(value: object): string {
   const json = JSON.stringify(value);
@@ -40,8 +47,9 @@ export function shownJson(value: object): string {
 }
 
 /**
- * Normalises a text for searching. The result ignores escapes, Unicode normalisation forms and case,
- * including the special cases of Turkish, Greek and ß.
+ * Normalises a text for searching. Two texts get the same result if they differ only in escapes, Unicode
+ * normalisation form or letter case. The unusual upper-case forms in Turkish, Greek and German (ß) are
+ * covered too.
  */
 export const searchForm = (text: string): string =>
   text

@@ -1,7 +1,7 @@
 /**
- * An invitation is a link with which an approver enrols a passkey. Each party issues its own invitations, and
- * an approver needs two. If one invitation also worked at a second console, the issuing party alone could
- * enrol a passkey under any name.
+ * An invitation is a link with which an approver enrols a passkey. The approver needs invitations from two
+ * parties: one to create the passkey, and one to confirm it. An invitation works only at the console of the
+ * party that issued it. Otherwise that party alone could enrol a passkey under any name.
  */
 import { z } from 'zod';
 import { type Enrolment, enrolmentId, firstUse } from '../../approvals/enrolments.js';
@@ -17,15 +17,16 @@ import { challengeFor, checkOwnName, policyOf } from './challenge.js';
 import type { ConsoleSessions, Invitation } from './sessions.js';
 
 /**
- * Returns the domain and consoles at which new passkeys are created. While the consoles are moving to another
- * domain, these are the new ones.
+ * Returns the domain and the consoles at which new passkeys are created. While the consoles are moving to
+ * another domain (`policy.next`), returns the new domain and the new consoles.
  */
 const enrolmentSite = (policy: ApprovalPolicy): PasskeySite =>
   policy.next === undefined || policy.next.rpId === policy.rpId ? policy : policy.next;
 
 /**
- * Creates a sign-in link, or an invitation for the approver `invited`. Throws `USAGE` or `CONFIG` if the
- * invitation could not work.
+ * Creates an invitation for the approver `invited`, or a sign-in link if `invited` is undefined. An
+ * invitation needs an approval policy that lists this party's console at the address in the settings.
+ * Otherwise this throws `USAGE` or `CONFIG`.
  */
 export function consoleLink(
   settings: Settings,
@@ -50,19 +51,21 @@ export interface InvitationView extends Invitation {
   readonly otherParties: readonly PartyName[];
   readonly rpId: string;
   /**
-   * `passkeys` are the approver's passkeys in the policy. `enrolments` are the new passkeys that are not in
-   * the policy yet.
+   * `passkeys` are the approver's passkeys in the approval policy. `enrolments` are the approver's new
+   * passkeys, which are not in the policy yet.
    */
   readonly passkeys: readonly Passkey[];
   readonly enrolments: readonly Enrolment[];
-  /** Whether the policy contains the passkey that was enrolled with this invitation (`used`). */
+  /** Whether the passkey that was enrolled with this invitation is in the approval policy by now. */
   readonly isActive: boolean;
 }
 
 /**
- * Enrols a passkey from within a console session. `holder` is the approver who has signed in, or undefined if
- * an operator's sign-in link opened the session. The user of such a link can choose any name, so the
- * enrolment counts as invited only if no approver has that name yet.
+ * Enrols a passkey from a console session, without an invitation link. `holder` is the approver who has
+ * signed in, or undefined if an operator's sign-in link opened the session.
+ *
+ * The enrolment counts as invited by the operator only if no approver has that name yet. The user of a
+ * sign-in link can choose any name, and could otherwise pose as an existing approver.
  */
 export function enrolInSession(
   { context: { self, policyApprovals }, daemon }: Service,
@@ -79,11 +82,11 @@ export function enrolInSession(
 const stepSchema = firstUse.omit({ person: true }).partial().extend({ secret: z.string() });
 
 /**
- * Handles one step of an invitation. The step depends on the fields of the call:
+ * Handles one step of an invitation. The fields of `input` select the step:
  *
- * - With only the secret, returns an {@link InvitationView}.
- * - With a passkey, returns the challenge that the passkey must sign.
- * - With a passkey and its proof, enrols the passkey and returns the updated view.
+ * - With only the invitation's `secret`, returns an {@link InvitationView}.
+ * - With a `passkey` too, returns the challenge that the passkey must sign.
+ * - With a `passkey` and the signed challenge (`proof`), enrols the passkey and returns the updated view.
  */
 export function followInvitation(
   { context, daemon }: Service,

@@ -1,6 +1,6 @@
 /**
- * Selects the open requests for one page of the console. Requesters are interleaved, so that one requester
- * cannot hide the requests of another by making many.
+ * Selects the open requests for one page of the console. The requesters take turns in filling the pages.
+ * Otherwise one requester could make so many requests that those of the others are pushed off the first page.
  */
 
 import type { ReceivedRequest } from '../../daemon/validate-request.js';
@@ -28,8 +28,11 @@ export interface RequestListPage {
 }
 
 /**
- * The levels of interleaving. Requests alternate between parties, within a party between its clients and its
- * operator, and within those between operations and keys.
+ * The groups that take turns, from the outermost level to the innermost:
+ *
+ * - the parties that made the requests;
+ * - within one party, its clients and its operator;
+ * - within one client or operator, each combination of operation and key.
  */
 const LEVELS: readonly ((request: ReceivedRequest) => string | undefined)[] = [
   ({ from }) => from,
@@ -38,8 +41,9 @@ const LEVELS: readonly ((request: ReceivedRequest) => string | undefined)[] = [
 ];
 
 /**
- * Returns one page of `all`, which must be sorted oldest first. Pages are filled first with the requests that
- * wait for this approver, then with the other waiting requests, and then with the rest.
+ * Returns one page of the requests in `all`. The list must be sorted oldest first. The pages are filled in
+ * this order: the requests that wait for the signed-in approver, the other waiting requests, and then the
+ * rest.
  */
 export function pageOf(
   all: readonly ListedRequest[],
@@ -48,8 +52,8 @@ export function pageOf(
 ): RequestListPage {
   const wanted = searchForm(view.find);
   const isFound = (listed: ListedRequest): boolean => searchForm(textOf(listed)).includes(wanted);
-  // A link to a request searches for its full id. Show only that request, so that other requests cannot push
-  // it off the page by quoting the id.
+  // A link to a request is a search for its full id. Show only that request. Otherwise other requests could
+  // quote the id in their notes, match the search too, and push the linked request off the page.
   const linked = all.find(({ request }) => request.id === view.find);
   const found = linked ? [linked] : view.find === '' ? all : all.filter(isFound);
   const pages = Math.max(1, Math.ceil(found.length / PAGE_SIZE));

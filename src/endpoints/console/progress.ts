@@ -1,6 +1,6 @@
 /**
- * Computes how many approvals each waiting rule has for a request, and at which other consoles further
- * approvals would help.
+ * Computes a request's progress under each rule that still waits for approvals. A rule can require approvals
+ * at the consoles of several parties, so this also finds the other consoles at which an approval would help.
  */
 import { approversOf, consolesOf } from '../../approvals/checks.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
@@ -15,8 +15,8 @@ export interface RuleProgress {
   /** The approvers who can give the missing approvals. */
   readonly people: readonly string[];
   /**
-   * If an approval must come from another console: the consoles at which it can be given. The origins come
-   * from the approval policy in force.
+   * The other consoles at which an approval would help. Empty unless an approval must come from another
+   * console. The origins come from the approval policy in force.
    */
   readonly elsewhere: readonly { readonly party: PartyName; readonly origin: string }[];
 }
@@ -32,12 +32,17 @@ export function progressOf(
   const all = verdicts.flatMap(({ rule: name, state, missing }): RuleProgress[] => {
     const rule = state === 'waits' ? policy.rules.find((each) => each.name === name) : undefined;
     if (rule === undefined) return [];
+    // Count only the rule's own approvers. An approver who operates the requesting party (`asks`) does not
+    // count.
     const counted = given.filter(
       ({ person }) =>
         approversOf(rule, policy).includes(person) && !policy.people.get(person)?.asks.includes(from),
     );
     const used = new Set(counted.map((each) => each.console));
     const [needed, consoles] = [rule.approvals, consolesOf(rule)];
+    // Another console helps in two cases. Either too few consoles have been used, and this console is already
+    // one of them. Or enough approvers have approved, but too few approvals differ in both approver and
+    // console.
     const isWanted = (party: PartyName): boolean =>
       used.size < consoles
         ? used.has(self) && !used.has(party)

@@ -3,16 +3,17 @@
  * and decide on requests with their passkeys.
  *
  * - This file is the HTTP server.
- * - `sessions.ts`, `sign-in.ts` and `invitations.ts` control access. `challenge.ts` builds the challenges for
- *   decisions.
+ * - `sessions.ts`, `sign-in.ts` and `invitations.ts` control access. `challenge.ts` builds the challenges
+ *   that passkeys sign.
  * - `state.ts` builds the state that every window shows, and `state-poller.ts` delivers its changes.
  * - `sections/` has the routes of each page, and `page/` has the scripts that run in the browser.
  *
- * The static page and its scripts contain no data of the daemon. Reading data needs a session, whose secret
- * the page sends in a header. A cookie is not used, because servers at other ports of the same host would
- * receive it too. Another website can neither send that header nor read a response. The server still checks
- * `Host` and `Origin`, because a website can point its own domain name at this daemon's address (DNS
- * rebinding).
+ * The static page and its scripts contain no data of the daemon. Reading data needs a session. The page sends
+ * the session's secret in the `Authorization` header, and not in a cookie, because servers at other ports of
+ * the same host would receive a cookie too.
+ *
+ * Another website can neither send that header nor read a response. The server still checks `Host` and
+ * `Origin`, because a website can point its own domain name at this daemon's address (DNS rebinding).
  */
 
 import { fileURLToPath } from 'node:url';
@@ -42,12 +43,15 @@ import { StatePoller } from './state-poller.js';
 import { STYLE } from './style.js';
 
 const MAX_BODY_BYTES = 16 * 1024;
-/** Proposals have a higher size limit, because they may contain the ABI of a contract. */
+/**
+ * Proposals to change the approval policy have a higher size limit, because they may contain the ABI of a
+ * contract.
+ */
 const MAX_PROPOSAL_BYTES = 1024 * 1024;
 /**
- * The maximum number of unauthenticated connections. A connection counts as authenticated only while it
- * handles a call with a valid session. Beyond the limit, new connections evict older ones: see
- * `network/unauthenticated.ts`.
+ * The maximum number of unauthenticated connections. A connection counts as authenticated only while the
+ * server is handling a call with a valid session on it. At the limit, a new connection closes an older one:
+ * see `network/unauthenticated.ts`.
  */
 const MAX_UNAUTHENTICATED = 256;
 const UNAUTHENTICATED_MILLIS = 30_000;
@@ -128,7 +132,8 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
         trustedTypes: ["'none'"],
       },
       xFrameOptions: 'DENY',
-      // Do not send HSTS, because it would apply to all ports of the host.
+      // Do not send HSTS. The browser would then insist on HTTPS at every port of this host, including the
+      // ports of other servers.
       strictTransportSecurity: false,
     }),
   );
@@ -210,7 +215,8 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
     return answer(call, {});
   });
   app.get('/state', async (call) => {
-    // Validate only the known parameters, because a tool may add others, for example to bypass a cache.
+    // Validate only the known query parameters, and ignore the rest. A tool may add parameters of its own,
+    // for example to bypass a cache.
     const { seen, page, find } = call.req.query();
     const asked = parse(querySchema, { page, find });
     const view = { ...asked, person: checkSession(call) };
@@ -276,7 +282,8 @@ const refuse = (message: string): never => {
 async function inputIn(call: HttpContext): Promise<Readonly<Record<string, unknown>>> {
   const input = jsonOf(await call.req.text().catch(() => ''), 'the body', 'USAGE');
   if (typeof input !== 'object' || input === null) return refuse('the body is not a JSON object');
-  // Drop the field `do`, because only the path may select the command.
+  // Drop the field `do`, which names the command in calls to the daemon's control socket. At the console,
+  // only the URL path may select the command.
   const { do: _, ...fields }: Readonly<Record<string, unknown>> = { ...input };
   return fields;
 }

@@ -1,9 +1,9 @@
 /**
- * Manages the console's sessions, sign-in links and invitations. A user gets a session by opening a link that
- * `ecdsa-mpc console` has printed, or by signing in with a passkey (`sign-in.ts`).
+ * Manages the console's sessions, sign-in links and invitations. A user gets a session by opening a sign-in
+ * link that `ecdsa-mpc console` has printed, or by signing in with a passkey (`sign-in.ts`).
  *
- * A link opens only one session. A second use means that somebody else has seen the link, so the session of
- * the first use is ended.
+ * A sign-in link opens only one session. If the link is used a second time, two people have seen it, and the
+ * first may be an intruder. So the second use fails, and also ends the first session.
  *
  * A session alone cannot approve, reject, freeze or suspend. Each of these decisions needs a passkey
  * signature.
@@ -18,8 +18,8 @@ const LINK_MILLIS = 10 * 60_000;
 const INVITATION_MILLIS = 24 * 60 * 60_000;
 const SESSION_MILLIS = 12 * 60 * 60_000;
 /**
- * The limit that applies separately to sign-in links, to invitations, and to the sessions that links have
- * opened.
+ * The maximum number of sign-in links. The same limit applies to invitations, and to the sessions that were
+ * opened by sign-in links.
  */
 const MAX_LINKS = 256;
 /** The maximum number of sessions of one approver. */
@@ -31,12 +31,15 @@ export interface SignedInApprover {
   readonly passkey: Passkey;
 }
 
-/** A console session. `holder` is missing if a sign-in link opened it. */
+/**
+ * A console session. `holder` is the approver who has signed in. It is missing if a sign-in link opened the
+ * session.
+ */
 export interface ConsoleSession {
   readonly holder?: SignedInApprover;
 }
 
-/** Permission to enrol one passkey under one name. It opens no session. */
+/** An invitation allows its recipient to enrol one passkey for the approver `person`. It opens no session. */
 export interface Invitation {
   readonly person: string;
   /**
@@ -60,8 +63,8 @@ class ExpiringTokens<T> {
   ) {}
 
   /**
-   * Stores `value` under a new token, and returns the token. If `most` stored values already match `alike`,
-   * the oldest of them is evicted.
+   * Stores `value` under a new token, and returns the token. At most `most` values of one group are kept: if
+   * the group is full, its oldest value is removed. `alike` selects the values in the new value's group.
    */
   add(value: T, most: number, alike: (other: T) => boolean = () => true): string {
     const others = [...this.#kept].filter(([, each]) => alike(each.value));
@@ -104,7 +107,7 @@ export class ConsoleSessions {
     return this.#invitations.add({ person }, MAX_LINKS);
   }
 
-  /** Throws `FORBIDDEN` for an unknown secret. */
+  /** Returns the invitation with this secret. Throws `FORBIDDEN` if it is unknown or has expired. */
   invitation(secret: string): Invitation {
     const found = this.#invitations.find(secret);
     if (found !== undefined) return found;
@@ -137,8 +140,8 @@ export class ConsoleSessions {
   }
 
   /**
-   * Opens a session for an approver, and returns its secret. At the limit, only a session of the same
-   * approver is evicted.
+   * Opens a session for an approver, and returns its secret. If the approver already has `MAX_OWN` sessions,
+   * the oldest of them ends. The sessions of other approvers are not affected.
    */
   openFor(holder: SignedInApprover): string {
     return this.#sessions.add({ holder }, MAX_OWN, (other) => other.holder?.person === holder.person);

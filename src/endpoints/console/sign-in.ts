@@ -2,9 +2,10 @@
  * Sign-in with a passkey. An approver enters a name, receives a challenge, and signs it.
  *
  * Anybody can request challenges, so the daemon does not store them. Instead, each challenge comes with a
- * ticket that holds its issue time and a MAC by this daemon. Only a valid signature changes the daemon's
- * state, which is one timestamp for each approver. The responses look the same for every name, so an
- * unauthenticated client cannot tell which names exist.
+ * ticket, which the browser sends back with the signature. The ticket holds its issue time and a MAC by this
+ * daemon. The daemon stores only one timestamp for each approver, and only after a valid signature.
+ *
+ * The responses look the same for every name, so a visitor without a session cannot tell which names exist.
  */
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
@@ -40,7 +41,7 @@ export interface SignInChallenge {
   /** The challenge, in base64url. */
   readonly challenge: string;
   readonly rpId: string;
-  /** The ids of the approver's passkeys. For an unknown name, they are decoys. */
+  /** The ids of the approver's passkeys. For an unknown name, they are invented ids (decoys). */
   readonly passkeys: readonly string[];
 }
 
@@ -58,8 +59,8 @@ export class SignIn {
   readonly #context: SignInContext;
   readonly #secret: Uint8Array;
   /**
-   * The offset that is added to the monotonic clock, by which tickets expire. With the offset, ticket times
-   * look like wall-clock times and do not reveal the daemon's uptime.
+   * Tickets expire by the monotonic clock, whose value would reveal the daemon's uptime. This offset is added
+   * to that clock, so that the times in tickets look like wall-clock times.
    */
   readonly #epoch: number;
   /** The issue time of the newest ticket, in microseconds. No two tickets have the same time. */
@@ -136,8 +137,9 @@ export class SignIn {
     const policy = this.#context.policy();
     if (policy === undefined) throw noSuchPasskey();
     try {
-      // Accept only this console's origin. Otherwise another party's console could have an approver sign a
-      // challenge from this console, and then use the signature here.
+      // Accept only a signature that was made on this console's origin. A passkey works at all consoles. So
+      // another party could otherwise show this console's challenge on its own console, let an approver sign
+      // it, and sign in here as that approver.
       const consoles = new Map([[self, origin]]);
       checkAssertion({ ...policy, consoles }, assertion, challenge);
     } catch (error) {
@@ -169,9 +171,11 @@ export class SignIn {
 }
 
 /**
- * Returns decoy passkey ids for a name that belongs to no approver. Their number and lengths match those of a
- * real approver. They are derived from the public key of a passkey, which only the parties know, so they are
- * the same at every console and after a restart.
+ * Returns invented passkey ids for a name that belongs to no approver. The number of ids and their lengths
+ * are copied from a real approver.
+ *
+ * The ids must be the same at every console and after a restart, just like real ids. So they are derived from
+ * a value that all parties know and visitors do not: the public key of the first passkey in the policy.
  */
 function decoysOf(name: string, policy: ApprovalPolicy | undefined, otherSecret: Uint8Array): string[] {
   const people = [...(policy?.people.values() ?? [])];

@@ -22,8 +22,9 @@ export class StatePoller {
   }
 
   /**
-   * Returns the state as soon as its change number differs from `seen`, or after {@link WAIT_MILLIS}. Rejects
-   * if `signal` is aborted or if `check` throws.
+   * Returns the state as JSON, together with its change number, which is derived from a hash of the state.
+   * Waits until that number differs from `seen`, but at most for {@link WAIT_MILLIS}. Rejects if `signal` is
+   * aborted or if `check` throws.
    */
   async after(seen: number, view: RequestListView, signal: AbortSignal, check: () => void): Promise<string> {
     const { clock } = this.#service.context;

@@ -1,6 +1,6 @@
 /**
- * Builds the state that the console shows, except for the messages of requests, which are fetched separately.
- * The scripts in `./page` render it.
+ * Builds the daemon's state as the console shows it. The scripts in `./page` render it. The state does not
+ * include the full messages of requests, because the page fetches those separately.
  */
 
 import { createHash } from 'node:crypto';
@@ -28,17 +28,25 @@ const WORDS = Object.fromEntries(OPERATION_NAMES.map((name) => [name, operationO
 export interface ShownRequest extends RequestDescription {
   /** Whether any quorum may sign. If so, `quorum` is only the requester's proposal. */
   readonly isAnyQuorum: boolean;
-  /** Whether this party has passed the gate, so that a rejection is too late. */
+  /**
+   * Whether this party has committed to the request, for example by releasing its partial signature. A
+   * rejection is then too late.
+   */
   readonly isCommitted: boolean;
   /** The type of the first message. */
   readonly kind: string | undefined;
   /** The ranges in the first message's summary that have a special meaning, such as amounts. */
   readonly marks: readonly Mark[];
-  /** True if the page must not convert the escapes in the messages to letters: see `escapes.ts`. */
+  /**
+   * True if the page must show escapes such as `\u{fc}` as they are, and not as letters. See `escapes.ts`.
+   */
   readonly isSpelt: boolean;
   /** The risk flags of the messages, as sentences. */
   readonly warnings: readonly string[];
-  /** The verdict of the approval policy, if the policy decides on this request at this party. */
+  /**
+   * How the approval policy evaluates this request. Missing if this party does not decide on the request by
+   * that policy.
+   */
   readonly explanation?: CommandResult<'explain'> | undefined;
   readonly progress: readonly RuleProgress[];
 }
@@ -53,8 +61,8 @@ export interface ConsoleState extends RequestListView {
   /** How many requests wait for a decision, on all pages. */
   readonly waiting: number;
   /**
-   * `forMe` has the ids of the requests on this page that wait for `person`. `waitingForMe` counts such
-   * requests on all pages.
+   * `forMe` has the ids of the requests on this page that wait for the signed-in approver. `waitingForMe`
+   * counts such requests on all pages.
    */
   readonly forMe: readonly string[];
   readonly waitingForMe: number;
@@ -66,7 +74,10 @@ export interface ConsoleState extends RequestListView {
   readonly words: Readonly<Record<string, string>>;
 }
 
-/** The fields of the state that differ between windows, except for `requests`. */
+/**
+ * The fields of the state that differ between browser windows. `requests` differs too, but is serialised
+ * separately.
+ */
 type WindowFields = Pick<
   ConsoleState,
   keyof RequestListView | 'pages' | 'moreRequests' | 'forMe' | 'waitingForMe'
@@ -104,7 +115,8 @@ export class ConsoleSnapshot {
     this.#requests = listRequests(daemon, context.self);
     const { text: _, ...approvals } = describeApprovalPolicy(service);
     const common: Omit<ConsoleState, keyof WindowFields | 'requests'> = {
-      // Omit the round-trip times. They change constantly, so every snapshot would count as a change.
+      // Omit the round-trip times to the peers. They change constantly, so every snapshot would look like a
+      // new state and be sent to all windows.
       status: { ...status, links: links.map((link) => ({ ...link, roundTripMillis: undefined })) },
       waiting: this.#requests.filter(({ state }) => state === 'waiting').length,
       approvals,

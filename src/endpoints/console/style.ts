@@ -1,5 +1,6 @@
 /**
- * The CSS that all pages of the console share. It is a constant because the build does not copy any files.
+ * The CSS that all pages of the console share. It is a string constant, because the build would not copy a
+ * CSS file to its output.
  */
 export const STYLE = `:root {
   color-scheme: light dark;

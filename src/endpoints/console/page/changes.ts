@@ -1,13 +1,16 @@
 /**
- * Renders a change of the approval policy from the daemon's description, which lists the warnings first and
- * then each change.
+ * Renders a change of the approval policy. The daemon describes the change as a list of fields: first the
+ * warnings, and then one field for each difference.
  */
 import type { Mark } from '../../../content/marks.js';
 import { address, notice } from './components.js';
 import { type DomContent, element } from './elements.js';
 import { splitAtAddresses } from './segments.js';
 
-/** Renders a line from the daemon, with its addresses and fingerprints split into groups of characters. */
+/**
+ * Renders a line of text from the daemon. Addresses and fingerprints in the line are shown in groups of four
+ * characters.
+ */
 export const grouped = (line: string): DomContent =>
   splitAtAddresses(line).map((part, at) => (at % 2 === 0 ? part : address(part)));
 

@@ -48,8 +48,8 @@ interface PlotOptions {
   readonly most: number;
   readonly words: (value: number) => string;
   /**
-   * Returns the shapes for one bar. `x` converts a fraction of the bar's width to a horizontal position, and
-   * `y` converts a value to a vertical position.
+   * Returns the SVG shapes for one bar. `x` converts a position within the bar (0 to 1) to a percentage of
+   * the chart's width. `y` converts a value to a vertical position.
    */
   readonly marks: (bar: Bar, x: (part: number) => number, y: (value: number) => number) => SVGElement[];
 }
@@ -64,6 +64,7 @@ function plot({ span, bars }: Chart, { label, height, most, words, marks }: Plot
   const drawn = bars.flatMap((bar, at) => {
     const x = (part: number): number => (100 * (at + part)) / bars.length;
     const isLast = at === bars.length - 1;
+    // Label at most three bars, evenly spaced and including the last one.
     const hasLabel = (bars.length - 1 - at) % Math.ceil(bars.length / 3) === 0;
     const labelPosition = {
       x: `${x(isLast ? 1 : 0.5)}%`,

@@ -12,14 +12,17 @@ export class ResponseError extends Error {
 }
 
 /**
- * The key of the session secret in `sessionStorage`. Unlike a cookie, that storage is not shared with other
- * windows or with servers at other ports.
+ * The key under which `sessionStorage` holds the session secret. A cookie is not used, because the browser
+ * would share it with other windows, and would send it to servers at other ports of the same host.
  */
 const SESSION_STORAGE_KEY = 'session';
 
 export const isSignedIn = (): boolean => sessionStorage.getItem(SESSION_STORAGE_KEY) !== null;
 
-/** Exchanges the secret of a sign-in link, or a signed challenge, for a session. */
+/**
+ * Opens a session, and stores its secret. `proof` is the secret of a sign-in link, or a challenge that a
+ * passkey has signed.
+ */
 export async function openSession(path: '/session' | '/sign-in', proof: object): Promise<void> {
   forgetSession();
   const { session } = await ask<{ readonly session: string }>(path, proof);

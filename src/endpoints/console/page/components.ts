@@ -55,8 +55,8 @@ export const buttons = (...parts: readonly DomContent[]): HTMLElement =>
   element('div', { class: 'buttons' }, parts);
 
 /**
- * A button that calls the page's action named `action` with `value`. The available CSS classes are `first`
- * (the primary button), `danger` and `plain`.
+ * A button that calls the handler `actions[action]` of the current page with `value`. The available CSS
+ * classes are `first` (the primary button), `danger` and `plain`.
  */
 export const button = (
   text: DomContent,

@@ -1,6 +1,6 @@
 /**
- * The confirmation dialog. It shows an action once more before it runs, which usually involves a passkey
- * prompt.
+ * The confirmation dialog. It shows the details of an action, and runs the action when the user confirms.
+ * Most actions then prompt for a passkey.
  */
 import { ResponseError } from './client.js';
 import { type DomContent, element } from './elements.js';

@@ -26,13 +26,14 @@ export function element<K extends keyof HTMLElementTagNameMap>(
 const PLAIN: readonly string[] = ['bdi', 'option', 'textarea'];
 const RTL = String.raw`[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}][\p{M}\p{Join_Control}]*`;
 /**
- * Matches a right-to-left phrase. This copies the pattern in `core/untrusted.ts`, because that module is not
- * served to browsers.
+ * Matches a phrase in a right-to-left script, such as Arabic or Hebrew. The pattern is a copy of the one in
+ * `core/untrusted.ts`, because the browser cannot import that module.
  */
 const RTL_PHRASE = new RegExp(`(${RTL}(?:[^A-Za-z"()\n]*${RTL})?(?:[^A-Za-z"(),;:\n]+(?=[")]|$))?)`, 'u');
 
 /**
- * Isolates right-to-left phrases, so that they cannot change the display order of a nearby amount or address.
+ * Wraps each right-to-left phrase in a `bdi` element. Otherwise the phrase could change the order in which
+ * the browser displays a nearby amount or address.
  */
 function isolated(text: string): Node | string {
   const pieces = text.split(RTL_PHRASE);
@@ -51,7 +52,8 @@ const flat = (parts: readonly DomContent[]): (Node | string)[] =>
 const isList = (part: DomContent): part is readonly DomContent[] => Array.isArray(part);
 
 /**
- * The attributes that reflect user interaction, such as an expanded section. An update must not remove them.
+ * The attributes that are set by user interaction, such as `open` on an expanded section. {@link update} must
+ * not remove them.
  */
 const USER_ATTRIBUTES = ['open', 'disabled'];
 

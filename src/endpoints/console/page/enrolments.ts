@@ -51,6 +51,8 @@ function enrolment(each: Enrolment, self: string, canPropose: boolean): HTMLElem
   const where = isReady
     ? `used at the consoles of ${list([offeredAt, ...confirmedAt])}. Ask ${person} for its fingerprint before you add it.`
     : `created at the console of ${offeredAt}.`;
+  // A passkey that was created at another party's console can be confirmed here. A signed-in approver can
+  // confirm only their own passkey.
   const isNext = !isReady && offeredAt !== self && person === (session.person ?? person);
   return element(
     'li',

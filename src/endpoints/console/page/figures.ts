@@ -1,4 +1,4 @@
-/** Renders the key figures at the top of a page. */
+/** Renders the cards with the most important numbers at the top of a page. */
 import { card } from './components.js';
 import { type DomContent, element } from './elements.js';
 

@@ -4,12 +4,12 @@ import { type DomContent, element } from './elements.js';
 import { addressOf, type ConsolePage, type PageContext } from './page.js';
 import { PAGES } from './pages.js';
 
-/** The `data-do` of the button that ends the session. */
+/** The value of the `data-do` attribute that identifies the sign-out button. */
 export const SIGN_OUT = 'sign-out';
 
 /**
- * The number of requests that wait for the signed-in approver. In a session without an approver, the number
- * of all waiting requests.
+ * Returns the number of requests that wait for the signed-in approver. If a sign-in link opened the session,
+ * there is no such approver, and all waiting requests are counted.
  */
 export const waitingOf = ({ person, waiting, waitingForMe }: PageContext['state']): number =>
   person === undefined ? waiting : waitingForMe;

@@ -34,9 +34,11 @@ function searchOf(query: URLSearchParams): URLSearchParams {
 }
 
 /**
- * Caches the result for the current address, whose signal is the key. A search may read the whole history, so
- * it is not repeated when the daemon's state changes. Only the unfiltered list of the newest requests is
- * reloaded.
+ * Caches the loaded data while the user stays at one URL. Each navigation creates a new abort signal, so the
+ * signal serves as the cache key.
+ *
+ * `load` is called whenever the daemon's state changes, and a search may read the whole history, so repeating
+ * it each time would be slow. Only the unfiltered list of the newest requests is not cached.
  */
 const loaded = new WeakMap<AbortSignal, HistorySearchResult | HistoryDetails>();
 
@@ -89,8 +91,8 @@ export const HISTORY: ConsolePage<HistorySearchResult | HistoryDetails> = {
       const typed = new FormData(form);
       const filters = FILTERS.map((name) => [name, String(typed.get(name)).trim()]);
       const address = addressOf('history', Object.fromEntries(filters));
-      // An unchanged address fires no event, so fire it by hand. Repeating a search then finds the requests
-      // that have ended since.
+      // The browser fires no event if the URL stays the same, so fire the event here. The same search then
+      // runs again, and finds the requests that have ended in the meantime.
       if (address === location.hash) dispatchEvent(new HashChangeEvent('hashchange'));
       else location.assign(address);
     },

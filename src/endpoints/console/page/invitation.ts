@@ -49,8 +49,9 @@ function unused({ party, enrolments }: InvitationView): DomContent {
 function steps(view: InvitationView): DomContent {
   const { used, enrolments, otherParties, isActive } = view;
   if (used === undefined) return unused(view);
-  // Show the fingerprint only in the browser that enrolled the passkey. If somebody else used the invitation,
-  // the approver must not mistake that fingerprint for their own.
+  // Show the fingerprint only in the browser that enrolled the passkey. Somebody else may have used the
+  // invitation. The approver would then see that person's fingerprint, and give it to the operators as their
+  // own.
   if (localStorage.getItem(used) === null)
     return notice(
       'caution',
@@ -93,8 +94,9 @@ export async function showInvitation(root: HTMLElement, secret: string): Promise
     );
   };
   /**
-   * The passkey that was just created. It is reused if the second prompt fails, so that retries do not fill
-   * the device with passkeys.
+   * The passkey that was just created. Enrolling takes two prompts: one creates the passkey, and one signs
+   * with it. If the second prompt fails, a retry reuses this passkey, so that the device does not fill up
+   * with unused passkeys.
    */
   let created: InvitationView['passkeys'][number] | undefined;
   const enrol = async (

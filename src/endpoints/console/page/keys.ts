@@ -94,8 +94,8 @@ function overview(visit: PageContext, data: KeysView | undefined): DomContent {
 }
 
 /**
- * The number of problems that are shown without expanding the list. There can be many, because a replaced
- * party may lack the shares of a hundred keys.
+ * The number of problems that are shown before the user expands the list. The list can be long: a party on a
+ * new machine may lack the shares of a hundred keys.
  */
 const FIRST_PROBLEMS = 3;
 
@@ -124,7 +124,10 @@ function missingBackups({ keys, complete, missing }: Status['backups']): DomCont
   return notice('bad', `Backups are missing for ${named.join(', ')}${more > 0 ? `, and ${more} more` : ''}.`);
 }
 
-/** Renders the backup hints. A hint has its command between backquotes, and that part is shown as code. */
+/**
+ * Renders the hints that say how to fix missing backups. A hint contains a command between backquotes, which
+ * is shown as code.
+ */
 const backupHints = ({ hints = [] }: Status['backups']): DomContent =>
   hints.map((hint) =>
     notice(
@@ -166,8 +169,9 @@ const badges = ({
 ];
 
 /**
- * Returns the key's addresses on the chains whose message types it signs. A raw digest can be for any chain,
- * so a key that signs raw digests shows all addresses.
+ * Returns the key's addresses that are worth showing. An address is shown if the key may sign messages for
+ * that address's blockchain. A raw digest can be for any blockchain, so all addresses are shown for a key
+ * that signs raw digests.
  */
 const ownAddresses = ({ addresses, kinds }: ShownKey): [string, string][] =>
   Object.entries(addresses).filter(([chain]) =>

@@ -37,8 +37,8 @@ interface PageLocation extends Pick<PageContext, 'rest' | 'query'> {
   data?: unknown;
   fault?: string | undefined;
   /**
-   * Set while a load is running. `again` means that the state has changed since that load began, so another
-   * load must follow.
+   * Set while the page's data is being loaded. `again` means that the daemon's state has changed during that
+   * load, so the data must be loaded once more afterwards.
    */
   loading?: 'once' | 'again' | undefined;
 }
@@ -140,15 +140,16 @@ addEventListener('hashchange', () => {
   current = pageLocationOf(location.hash);
   forgetRequests();
   draw();
-  // Reset the form fields to the values of the new address.
+  // Reset the form fields, so that they show the values from the new URL.
   for (const form of root.querySelectorAll('form')) form.reset();
   scrollTo(0, 0);
   if (!(document.activeElement instanceof HTMLInputElement)) document.getElementById('title')?.focus();
 });
 
 /**
- * Polls the daemon's state and redraws the page. Returns when the user signs out, and throws when the daemon
- * ends the session.
+ * Polls the daemon's state and redraws the page. `seen` identifies the last state received, and the daemon
+ * delays its response while the state is still the same. Returns when the user signs out, and throws when the
+ * daemon ends the session.
  */
 async function follow(): Promise<void> {
   for (let seen = 0; isSignedIn(); ) {

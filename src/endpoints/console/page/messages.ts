@@ -1,4 +1,7 @@
-/** Renders the messages of an open or ended request, as this daemon has decoded them. */
+/**
+ * Renders the messages that a request asks to sign, as this daemon has decoded them. The daemon writes risky
+ * characters as escapes, such as `\u{fc}`. Harmless escapes are shown as letters, unless `isSpelt` is true.
+ */
 import type { Mark } from '../../../content/marks.js';
 import type { ShownMessage } from '../sections/history-story.js';
 import { changeList, wholeFile } from './changes.js';
@@ -10,7 +13,7 @@ import { capital, fact } from './words.js';
 
 type MarkedMessage = Pick<ShownMessage, 'marks'> & { readonly kind: string | undefined };
 
-/** Formats a message's summary as a heading. */
+/** Formats a message's summary as a heading. `marks` are the ranges of text to highlight, such as amounts. */
 export const headingOf = (
   summary: string,
   { kind, marks = [] }: MarkedMessage,

@@ -11,8 +11,8 @@ export interface PageContext {
   /** The approver who has signed in with a passkey. Undefined if a sign-in link opened the session. */
   readonly person: string | undefined;
   /**
-   * The part of the address after the page name, for example `abc` in `#/history/abc?key=k`. Empty if there
-   * is none.
+   * The part of the URL after the page name, for example `abc` in `#/history/abc?key=k`. Empty if there is
+   * none.
    */
   readonly rest: string;
   readonly query: URLSearchParams;
@@ -23,20 +23,19 @@ export interface PageContext {
 }
 
 export interface ConsolePage<Data = undefined> {
-  /** The page is at `#/NAME`. */
+  /** The page's name in the URL: the page is at `#/NAME`. */
   readonly name: string;
   readonly title: string;
   /** The page's icon: the `d` attribute of an SVG path in a 24 × 24 box. */
   readonly icon: string;
-  /**
-   * Fetches the page's data from its server routes. Called whenever the address or the daemon's state
-   * changes.
-   */
+  /** Fetches the page's data from the daemon. Called whenever the URL or the daemon's state changes. */
   load?(visit: PageContext, signal: AbortSignal): Promise<Data>;
   /**
-   * Renders the whole page, starting with `head`. `data` is undefined until the first `load` for this address
-   * has finished. The page is redrawn often, which loses event listeners, so use `actions` and `forms`
-   * instead of listeners.
+   * Renders the whole page, starting with its header (`head` in `components.ts`). `data` is undefined until
+   * the first `load` for this URL has finished.
+   *
+   * Do not attach event listeners to the elements, because a redraw does not preserve them. Use `actions` and
+   * `forms` instead.
    */
   draw(visit: PageContext, data: Data | undefined): DomContent;
   /**
@@ -52,7 +51,9 @@ export interface ConsolePage<Data = undefined> {
   >;
 }
 
-/** The address of a page, for `href` or `location.hash`. Empty values of `query` are left out. */
+/**
+ * Returns the URL fragment of a page, for `href` or `location.hash`. Empty values of `query` are left out.
+ */
 export function addressOf(path: string, query: Readonly<Record<string, string | undefined>> = {}): string {
   const given = Object.entries(query).flatMap(([name, value]) => (value ? [[name, value]] : []));
   return `#/${path}${given.length === 0 ? '' : `?${new URLSearchParams(given)}`}`;

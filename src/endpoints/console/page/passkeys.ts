@@ -1,5 +1,6 @@
 /**
- * The WebAuthn calls of the console. They create passkeys, and sign every decision of an approver with one.
+ * The WebAuthn calls of the console. They create passkeys, and use passkeys to sign the decisions of
+ * approvers.
  */
 import type { CommandResult } from '../../../service/schemas.js';
 import type { Challenge, FreezeChallenge, freezableKeys } from '../challenge.js';
@@ -14,7 +15,7 @@ type People = ConsoleState['approvals']['people'];
 export type Enrolment = ConsoleState['approvals']['enrolments'][number];
 type Passkey = Enrolment['passkey'];
 
-/** ES256, RS256 and EdDSA. */
+/** The COSE identifiers of ES256, RS256 and EdDSA. */
 const ALGORITHMS = [-7, -257, -8];
 
 /** The maximum number of passkeys that one prompt offers. Chromium rejects a longer list. */
@@ -30,8 +31,8 @@ const textOf = (bytes: ArrayBuffer): string =>
     .replaceAll('=', '');
 
 /**
- * Prompts the user to sign a challenge with one of `passkeys`, which maps each passkey id to the name of its
- * owner.
+ * Prompts the user to sign a challenge with one of the given passkeys. `passkeys` maps each passkey id to the
+ * name of its owner.
  */
 export async function sign<C extends Pick<Challenge, 'challenge' | 'rpId'>>(
   { challenge, rpId, ...signed }: C,
@@ -78,8 +79,8 @@ export async function freeze(key: string, people: People): Promise<CommandResult
 }
 
 /**
- * Prompts the user of this window to sign a challenge. The result also contains the other fields of
- * `challenge`.
+ * Prompts the user of this window to sign a challenge with one of their passkeys. The result contains the
+ * signature, and all fields of the first argument except `challenge` and `rpId`.
  */
 export const signAsPerson = async <C extends Pick<Challenge, 'challenge' | 'rpId'>>(
   challenge: C,
@@ -122,8 +123,9 @@ export async function freezeAs(person: string): Promise<string | undefined> {
 }
 
 /**
- * Returns the passkeys that the user of this window may have, as a map from passkey id to the name of its
- * owner.
+ * Returns the passkeys to offer in a prompt, as a map from passkey id to the name of its owner. For a
+ * signed-in approver, these are the approver's own passkeys. If a sign-in link opened the session, they are
+ * the passkeys of all approvers.
  */
 async function passkeysOf(people: People): Promise<ReadonlyMap<string, string>> {
   const of = (owners: People) =>
@@ -133,7 +135,7 @@ async function passkeysOf(people: People): Promise<ReadonlyMap<string, string>> 
   return passkeys.size <= MAX_OFFERED ? passkeys : of([await askWho(people)]);
 }
 
-/** The name that was typed last. */
+/** The name that the user last typed into the dialog of {@link askWho}. */
 let lastName = '';
 
 /**
@@ -159,7 +161,7 @@ async function askWho(people: People): Promise<People[number]> {
   return person;
 }
 
-/** Creates a passkey for an approver, and offers it to all parties. */
+/** Creates a passkey for an approver. The daemon then announces the new passkey to all parties. */
 export async function enrol(person: string, { rpId, people }: ConsoleState['approvals']): Promise<void> {
   const own = people.find(({ name }) => name === person)?.passkeys ?? [];
   await confirmFirstUse({ person, passkey: await createPasskey(person, rpId!, own) });
@@ -174,8 +176,8 @@ export async function createPasskey(person: string, rpId: string, own: readonly 
     publicKey: {
       rp: { id: rpId, name: 'ecdsa-mpc' },
       user: { id: crypto.getRandomValues(new Uint8Array(16)), name: person, displayName: person },
-      // The daemon does not verify the creation, only the first use of the passkey. So any random challenge
-      // will do.
+      // The daemon does not verify this step. It only verifies the first signature that the new passkey
+      // makes. So any random challenge will do.
       challenge: crypto.getRandomValues(new Uint8Array(32)),
       pubKeyCredParams: ALGORITHMS.map((alg) => ({ type: 'public-key', alg })),
       excludeCredentials: own.map(({ id }) => ({ type: 'public-key', id: bytesOf(id) })),
@@ -191,8 +193,8 @@ export async function createPasskey(person: string, rpId: string, own: readonly 
 }
 
 /**
- * Prompts an approver to use a new passkey for the first time at this console. The passkey may have been
- * created at another party's console.
+ * Prompts an approver to sign with a new passkey for the first time at this console, and submits the
+ * signature. The passkey may have been created at another party's console.
  */
 export async function confirmFirstUse({
   person,

@@ -13,8 +13,8 @@ import { addressOf, type PageContext } from './page.js';
 import { capital } from './words.js';
 
 /**
- * The maximum length of an ABI. It leaves space for the other fields within the daemon's limit on the size of
- * a proposal.
+ * The maximum length of a contract's ABI (the JSON description of its functions), in characters. The daemon
+ * limits the size of a whole proposal, and this length leaves space for the other fields.
  */
 const MAX_ABI = 500_000;
 const MAX_FILE_BYTES = 64 * 1024 * 1024;
@@ -241,7 +241,10 @@ async function abiOf(values: FormValues): Promise<string> {
   return abi;
 }
 
-/** Reads a text file. A byte order mark selects UTF-16, because PowerShell saves files in that encoding. */
+/**
+ * Reads a text file as UTF-8, or as UTF-16 if it starts with a UTF-16 byte order mark. PowerShell saves files
+ * as UTF-16.
+ */
 async function textIn(file: File): Promise<string> {
   const bytes = new Uint8Array(await file.arrayBuffer());
   return new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8').decode(
@@ -250,8 +253,8 @@ async function textIn(file: File): Promise<string> {
 }
 
 /**
- * Extracts the ABI from a build artifact, which also contains the bytecode and the syntax tree. Text that is
- * not JSON is passed on unchanged, so that the daemon reports what is wrong with it.
+ * Extracts the ABI from a compiler's output file, and drops the rest, such as the bytecode and the syntax
+ * tree. Text that is not JSON is returned unchanged, so that the daemon can report what is wrong with it.
  */
 function withoutCode(text: string): string {
   try {

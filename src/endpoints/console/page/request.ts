@@ -16,8 +16,9 @@ export type RequestMessages = CommandResult<'request'>['messages'];
 function titleSegments(request: ConsoleRequest): TextSegment[] {
   const { contents, more = 0, summary, kind, isSpelt, operation } = request;
   const only = contents.length + more === 1 ? contents[0] : undefined;
-  // Only a message to sign and a policy change contain text from other authors. The daemon writes all other
-  // summaries itself, so they can safely be reworded.
+  // `inWords` rewords a summary, so it must not be applied to text that the requester wrote. Only the summary
+  // of a message to sign or of a policy change contains such text. The daemon writes all other summaries
+  // itself.
   const isOurs = only === undefined || (operation !== 'sign' && operation !== 'approvals');
   return headingOf(isOurs ? inWords(only ?? summary, request) : only, isOurs ? { kind } : request, isSpelt);
 }
@@ -75,8 +76,8 @@ const earlierRejections = (request: ConsoleRequest): DomContent =>
   );
 
 /**
- * Shows which parties will sign. Decisions at this console count even if this party is not in the proposed
- * quorum.
+ * Shows which parties will sign. This party need not be one of them: a decision at this console counts
+ * anyway.
  */
 function signers({ quorum, receivers = [], isAnyQuorum }: ConsoleRequest): DomContent {
   if (quorum === undefined) return undefined;
@@ -87,8 +88,8 @@ function signers({ quorum, receivers = [], isAnyQuorum }: ConsoleRequest): DomCo
 function stateText({ state, waitingFor, until, explanation }: ConsoleRequest): DomContent {
   if (state === 'running') return 'The request is running.';
   if (state !== 'waiting') return until === undefined ? 'Approved.' : ['Approved until ', time(until), '.'];
-  // While approvals are missing, the rules already say whose. Listing the parties that wait for those
-  // approvals would add nothing.
+  // While approvals are missing, the lines about the rules already say who must approve. A list of the
+  // parties that wait for those approvals would add nothing.
   if (explanation?.decision === 'waiting') return undefined;
   return `${explanation?.decision === 'approved' ? 'Approved here. ' : ''}Not approved yet by ${list(waitingFor)}.`;
 }
@@ -154,8 +155,9 @@ function missingText({ given, needed, people }: RuleProgress): string {
 }
 
 /**
- * Shows the progress of the rule that needs the fewest further approvals. If an approval must come from
- * another console, adds links to the request at those consoles.
+ * Shows the progress of the rule that is closest to having enough approvals. A rule can require approvals at
+ * the consoles of several parties. If such an approval is missing, adds links to the request at the other
+ * consoles.
  */
 export function progressLine({ id, progress: [nearest] }: ConsoleRequest): DomContent {
   if (nearest === undefined) return undefined;

@@ -27,13 +27,14 @@ import { count } from './words.js';
 const HISTORY_MILLIS = 1_000;
 
 /**
- * A cache of the messages of open requests, by request id. The id is a hash that covers the messages, so they
- * cannot change.
+ * A cache of the decoded messages of open requests, by request id. The id is a hash that covers the bytes of
+ * the messages, so those bytes cannot change.
  */
 const messageCache = new Map<string, RequestMessages>();
 /**
- * The policy hash and summaries that were current when each cache entry was fetched. If they change, the
- * entry is fetched again, because the daemon decodes a request again when the policy's lists change.
+ * For each entry of `messageCache`: the hash of the approval policy and the request's summaries at the time
+ * of the fetch. If either changes, the entry is fetched again. The decoded text depends on the policy, for
+ * example on its allowlists, so the same bytes can get a new description.
  */
 const fetchedWith = new WeakMap<RequestMessages, string>();
 
@@ -75,8 +76,8 @@ const overview = (state: ConsoleState): DomContent => [
 ];
 
 /**
- * Renders the single request that a notification or another console links to. `ended` is null if the request
- * is not in the history.
+ * Renders one request alone, for links from a notification or from another console. `ended` is the request's
+ * history entry. It is undefined while it is being loaded, and null if the history has no such entry.
  */
 function single(id: string, state: ConsoleState, ended: HistoryDetails | null | undefined): DomContent {
   const request = state.requests.find((each) => each.id === id);
@@ -96,8 +97,8 @@ const modeNotice = ({ status: { approval, party } }: ConsoleState): DomContent =
       );
 
 /**
- * Points new approvers to the enrolment form. A sign-in link opens this page even for a user who only wants
- * to create or confirm a passkey.
+ * Shows a link to the form that creates passkeys. A sign-in link always leads to the Requests page, so a new
+ * approver would otherwise have to search for that form.
  */
 const passkeyNotice = ({ person }: ConsoleState): DomContent =>
   person === undefined
@@ -140,7 +141,7 @@ const item = (request: ConsoleRequest, state: ConsoleState): HTMLElement =>
       'div',
       {},
       heading(request),
-      // A long message scrolls. `tabindex` lets keyboard users scroll it too.
+      // A long message scrolls inside this element. `tabindex` lets keyboard users scroll it too.
       element(
         'div',
         { class: 'content', tabindex: '0', role: 'group', 'aria-label': 'Request details' },
@@ -157,6 +158,8 @@ function decisions(
 ): DomContent {
   if (explanation === undefined) return undefined;
   const isWanted = person === undefined || forMe.includes(id);
+  // Whether the last missing approval must be given at another console. Approving here would then not
+  // complete the request, so the button is not highlighted.
   const isLastElsewhere =
     nearest !== undefined && nearest.elsewhere.length > 0 && nearest.needed - nearest.given < 2;
   const hasApproved = explanation.given.some(

@@ -1,6 +1,6 @@
 /**
- * Renders the parts of the approval policy other than the approvers: the rules with their limits, allowlists,
- * tokens and contracts.
+ * Renders the rules, daily limits, allowlists, tokens and contracts of the approval policy. The approvers are
+ * rendered in `approvers.ts`.
  */
 import type { DailyLimitView, PolicyView, RuleView } from '../sections/policy-view.js';
 import { bullets, grouped } from './changes.js';

@@ -1,13 +1,17 @@
 /**
- * Splits a line of escaped text from a decoder into segments that the page styles differently. The segments
- * keep their order. Their text differs from the line only in that amounts get thousands separators and
- * harmless escapes become letters. This module does not need a browser.
+ * Splits the daemon's description of a message into segments that the page styles differently, such as
+ * amounts and addresses. In that description, risky characters are written as escapes, such as `\u{fc}` for
+ * `ü`.
+ *
+ * The segments keep the order of the text, and change it in only two ways: amounts get thousands separators,
+ * and harmless escapes become letters. This module does not need a browser.
  */
 
 import type { Mark } from '../../../content/marks.js';
 import type { DisplayField } from '../../../content/message-type.js';
 
 export interface TextSegment {
+  /** The style of the segment. `spelt` is an escape that is shown as it is. */
   readonly is: 'text' | 'spelt' | 'address' | Mark['is'];
   readonly text: string;
 }
@@ -18,7 +22,10 @@ export interface TextSegment {
  * kra, the long s, and the ij ligatures.
  */
 const ORDINARY = /^[£¥€À-ÖØ-öø-İĴ-ķĹ-ľŁ-ňŊ-žƠơƯưȘ-țẞẠ-ỹ]$/u;
-/** The longest run of one letter that is converted. A longer run stays an escape with its count. */
+/**
+ * The escape `\u{fc*5}` stands for five times the same letter. It is converted to letters only if the count
+ * is at most this number.
+ */
 const MAX_RUN = 3;
 const ESCAPE = /(\\u\{[0-9a-f]{1,6}(?:\*\d+)?\})/;
 
@@ -29,7 +36,10 @@ function lettersOf(escaped: string): string | undefined {
   return ORDINARY.test(letter) && Number(count) <= MAX_RUN ? letter.repeat(Number(count)) : undefined;
 }
 
-/** Splits a text from any author into segments. If `isSpelt` is true, no escape is converted to a letter. */
+/**
+ * Splits an untrusted text into plain text and escapes. Harmless escapes are converted to letters, unless
+ * `isSpelt` is true.
+ */
 export const textSegments = (text: string, isSpelt = false): TextSegment[] =>
   text.split(ESCAPE).flatMap((piece, at): TextSegment[] => {
     const letters = at % 2 === 0 ? piece : isSpelt ? undefined : lettersOf(piece);
@@ -57,13 +67,16 @@ export const splitAtAddresses = (line: string): string[] =>
   );
 
 /**
- * Splits a decoder's description of a payment into segments. Only the decoder's `marks` can identify an
- * amount, or say whether an address is on an allowlist. Addresses are recognised by their format, except
- * between the first and the last double quote, because quoted text comes from an untrusted author.
+ * Splits the description of a payment into segments.
+ *
+ * - Amounts, and the labels that say whether an address is on an allowlist, are taken only from `marks`.
+ *   These are ranges of `line` that the daemon's decoder has identified, so a requester cannot forge them.
+ * - Addresses are recognised by their format. The text between the first and the last double quote is
+ *   skipped, because quoted text comes from an untrusted author.
  */
 export function moneySegments(line: string, marks: readonly Mark[], isSpelt = false): TextSegment[] {
   const [first, last] = [line.indexOf('"'), line.lastIndexOf('"')];
-  // A truncated line may end inside a quotation or inside a mark.
+  // A truncated line may end in the middle of a quotation or of a marked range.
   const isCut = line.endsWith('...');
   const isQuoted = (at: number): boolean =>
     first >= 0 && at >= first && (at <= last || first === last || isCut);
@@ -94,8 +107,9 @@ export const isMoney = (kind: string | undefined): boolean =>
   /^(ethereum|ethereum-typed-data|ethereum-authorization|bitcoin|solana)$/.test(kind ?? '');
 
 /**
- * Splits the value of a field into segments, using the field's `marks`. A memo and the text of a data output
- * are untrusted but have no quotes around them, so they are treated as plain text.
+ * Splits the value of a decoded field into segments. The fields `memo` and `as text` (the data in a Bitcoin
+ * output) hold untrusted text without quotes. Addresses in them must not be highlighted, so they are treated
+ * as plain text.
  */
 export const fieldSegments = (
   kind: string,

@@ -27,7 +27,10 @@ let known: ReadonlyMap<string, ConsoleRequest> | undefined;
 /** The creation time of the newest request that has been shown. */
 let newest = '';
 
-/** Forgets which requests were shown, so that the requests of a different view are not announced as new. */
+/**
+ * Forgets which requests were shown. Called when the user navigates, because the requests of the next view
+ * would otherwise be announced as new.
+ */
 export function forgetRequests(): void {
   known = undefined;
 }
@@ -35,7 +38,8 @@ export function forgetRequests(): void {
 /** Announces new and completed requests in the status message, for users who are not watching the list. */
 export function announce({ requests, records }: ConsoleState): void {
   const open = new Map(requests.map((request) => [request.id, request]));
-  // A request that is older than `newest` is not new. It has only moved here from another page of the list.
+  // A request that is older than `newest` is not new, even if it was not shown before. It has only moved here
+  // from another page of the list.
   const added =
     known === undefined ? [] : requests.filter(({ id, since }) => !known?.has(id) && since >= newest);
   const done = records.flatMap((record) => (record.event === 'done' ? (known?.get(record.id) ?? []) : []));

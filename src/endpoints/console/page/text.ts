@@ -1,5 +1,6 @@
 /**
- * Renders text from decoders and requesters. Harmless escapes appear as letters, amounts have thousands
+ * Renders untrusted text, such as decoded messages and the notes of requesters. The daemon writes risky
+ * characters as escapes, such as `\u{fc}` for `ü`. Harmless escapes appear as letters, amounts have thousands
  * separators, and addresses are split into groups.
  */
 import { address } from './components.js';
@@ -19,8 +20,8 @@ export const drawn = (segments: readonly TextSegment[]): DomContent =>
       );
 
 /**
- * Renders an escaped text that is not part of a sentence, in the writing direction of its language. Remaining
- * escapes are highlighted.
+ * Renders a standalone text, such as a note, in the writing direction of its own language. Escapes that are
+ * not converted to letters are highlighted. If `isSpelt` is true, no escape is converted.
  */
 export const readable = (text: string, isSpelt = false): DomContent =>
   element('bdi', {}, drawn(textSegments(text, isSpelt)));

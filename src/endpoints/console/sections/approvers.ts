@@ -7,7 +7,9 @@ import { suspend, suspensionChallenge } from './suspending.js';
 
 export interface ApproversView {
   readonly policy: PolicyView | undefined;
-  /** Whether this party's approval mode enforces the approval policy. */
+  /**
+   * Whether this party decides on requests by the approval policy. That depends on its setting `approval`.
+   */
   readonly isInForce: boolean;
   /** The reason why this session cannot make proposals. Undefined if it can. */
   readonly noProposals: string | undefined;

@@ -21,8 +21,8 @@ export type ChartSpan = keyof typeof SPANS;
 /** The maximum number of requests that are read for one chart. */
 const MAX_REQUESTS = 20_000;
 /**
- * A chart is cached for this multiple of the time that it took to compute, so that open windows cannot keep
- * the daemon busy.
+ * A chart is cached for this many times as long as it took to compute. So open windows cannot keep the daemon
+ * busy with charts.
  */
 const CACHE_FACTOR = 20;
 
@@ -40,8 +40,8 @@ export interface SigningFigures {
   /** The number of messages in requests that ended without a signature. */
   readonly unsigned: number;
   /**
-   * The median and maximum signing time, in milliseconds. The time runs from the last approval by an
-   * approver, or from the request's creation if there was none, to the end of the request.
+   * The median and the maximum signing time, in milliseconds. The signing time starts at the last approval,
+   * or at the request's creation if no approver was involved. It ends when the request ends.
    */
   readonly median?: number | undefined;
   readonly slowest?: number | undefined;
@@ -88,6 +88,7 @@ export async function chartOf(
   most = MAX_REQUESTS,
 ): Promise<Omit<Chart, 'warnings'>> {
   const { bars, millis } = SPANS[span];
+  // Align the bars with the browser's time zone. The last bar is the one that contains `now`.
   const start = (Math.floor((now - offset * MINUTE) / millis) + 1 - bars) * millis + offset * MINUTE;
   const [whole, tallies] = [new SigningTally(), Array.from({ length: bars }, () => new SigningTally())];
   let [count, cutAt] = [0, undefined as string | undefined];

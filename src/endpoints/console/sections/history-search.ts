@@ -13,15 +13,18 @@ import { search } from '../../../storage/history/search.js';
 import { searchForm } from '../escapes.js';
 import { keptOf, keyNameOf, nameOf, partsOf } from './history-story.js';
 
-/** After searching for this long, the loop yields so that the daemon can do other work. */
+/**
+ * After this many milliseconds of searching, the loop yields to the event loop, so that the daemon can do
+ * other work.
+ */
 const TURN_MILLIS = 10;
 
 export const searchSchema = filterSchema.extend({ text: z.string().max(200).optional() });
 export type HistorySearch = z.output<typeof searchSchema>;
 
 /**
- * A recipient filter that looks like an address, or like the start of one, is treated as an address and not
- * as a name.
+ * Matches an address, or the start of one. If the recipient filter matches, it is compared with addresses.
+ * Otherwise it is compared with the names of recipients.
  */
 const ADDRESS = /^(0x[0-9a-f]*|[0-9a-z]{26,})$/i;
 

@@ -1,4 +1,7 @@
-/** Prepares ended requests for display on the History page. All texts in the results are escaped. */
+/**
+ * Prepares ended requests for display on the History page. In all returned texts, risky characters are
+ * replaced with escapes such as `\u{fc}`.
+ */
 
 import { OPERATION_NAMES } from '../../../config/operations.js';
 import { normalizedAddress } from '../../../content/addresses.js';
@@ -34,7 +37,10 @@ export interface HistoryRow
   readonly marks: readonly Mark[];
   /** The type of the message that the title describes. */
   readonly kind: string | undefined;
-  /** True if the page must not convert escapes to letters: see `escapes.ts`. */
+  /**
+   * True if the page must show escapes as they are, because a message itself contains `\u{`. See
+   * `escapes.ts`.
+   */
   readonly isSpelt: boolean;
   readonly people: NonNullable<StoredHistoryEntry['people']>;
 }
@@ -52,12 +58,12 @@ export interface ShownMessage {
 
 export interface HistoryDetails extends HistoryRow, Omit<StoredHistoryEntry, keyof HistoryRow | 'messages'> {
   /**
-   * True if `messages` is the stored copy that the approvers saw. Otherwise it is built from the decoded
-   * fields in the audit log.
+   * True if `messages` is the stored copy that the approvers saw. False if `messages` was rebuilt from the
+   * decoded fields in the audit log.
    */
   readonly isKept: boolean;
   readonly messages: readonly ShownMessage[];
-  /** The status of the transaction, as lines of text. */
+  /** The status of the Ethereum transaction that the daemon sends for this request, as lines of text. */
   readonly sending: readonly string[];
   readonly hashes: readonly string[];
   readonly warnings: readonly string[];
@@ -78,7 +84,10 @@ export function keyNameOf(
   return keyName ?? (keyId && store.list([keyId])[0]?.terms.name) ?? undefined;
 }
 
-/** Returns the messages of a request. A message that wraps calls is replaced with those calls. */
+/**
+ * Returns the parts of a request. Each message is one part, except that a message that wraps several contract
+ * calls gives one part for each call.
+ */
 export const partsOf = ({ messages = [] }: StoredHistoryEntry): Pick<RecordedMessage, 'kind' | 'facts'>[] =>
   messages.flatMap(
     ({ kind, facts, calls }) => calls?.map((call) => ({ kind, ...call })) ?? [{ kind, facts }],
@@ -103,8 +112,8 @@ const withName = (context: PublicContext, address: string): string =>
 const amountText = (amount: string): string => marked('amount', whole(amount));
 
 /**
- * Builds a title for a request from the decoded fields in the audit log. If the request has several parts,
- * the title prefers a payment to `payee`.
+ * Builds a title for a request from the decoded fields in the audit log. The title describes one part of the
+ * request: the first payment to `payee` if there is one, and otherwise the first part.
  */
 function titleOf(context: PublicContext, entry: StoredHistoryEntry, payee: string | undefined): string {
   const operation = OPERATION_NAMES.find((name) => name === entry.operation);

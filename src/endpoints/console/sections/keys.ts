@@ -31,7 +31,10 @@ const querySchema = z.strictObject({
 export interface ShownKey extends KeyDescription {
   /** The signing policy in words, such as `3 of alice, bob, charlie, dave`. */
   readonly holders: string;
-  /** The key's addresses, by chain name. A pending key has none, because nobody may send funds to it yet. */
+  /**
+   * The key's addresses, by blockchain name. Empty while the key is pending, that is, until all holders have
+   * confirmed their shares. Nobody may send funds to the key before then.
+   */
   readonly addresses: Readonly<Record<string, string>>;
   /** The holders that are not known to have a backup of their current share. */
   readonly withoutBackup: readonly string[];
@@ -47,8 +50,8 @@ export interface KeysView {
   readonly frozen: number;
   readonly noProposals: string | undefined;
   /**
-   * Only on the detail page of a key that signs Bitcoin transactions: the values that a watch-only wallet
-   * needs, by their labels on the page.
+   * The values that a watch-only Bitcoin wallet needs, keyed by the label that the page shows. Set only on
+   * the detail page of a key that signs Bitcoin transactions.
    */
   readonly wallet?: Readonly<Record<string, string | undefined>> | undefined;
 }

@@ -16,7 +16,8 @@ import { visible } from '../../../core/untrusted.js';
 import type { PublicContext } from '../../../daemon/context.js';
 
 /**
- * A daily limit and its use, according to this party's spend totals. The amounts have thousands separators.
+ * A daily limit of a rule, and how much of it this party has counted as spent. The amounts have thousands
+ * separators.
  */
 export interface DailyLimitView {
   readonly sum: TotalName;

@@ -1,7 +1,9 @@
 /**
- * Handles the proposals that an approver makes at the console: common changes of the approval policy, and the
- * lifting of a freeze. A proposal changes nothing by itself. It becomes a durable request of this party,
- * which needs approvals under the rules. The request's note names the approver who proposed it.
+ * Handles the proposals that an approver makes at the console. An approver can propose one of the common
+ * changes of the approval policy, or propose to lift a freeze.
+ *
+ * A proposal changes nothing by itself. This party turns it into a durable request, and that request needs
+ * approvals under the rules. The request's note names the approver who made the proposal.
  */
 
 import { z } from 'zod';
@@ -64,8 +66,8 @@ export interface ProposalPreview {
   readonly fields: readonly DisplayField[];
   readonly marks: DecodedMessage['marks'];
   /**
-   * Warnings about the edit: the parts of an ABI that the parser skipped, or the reason why a passkey is
-   * doubtful.
+   * Warnings about the edit. They name the parts of a contract's ABI that were skipped, or say why a new
+   * passkey may not belong to the approver.
    */
   readonly remarks: readonly string[];
 }
@@ -85,8 +87,9 @@ export function proposerOf({ service, person }: Pick<ConsoleCall, 'service' | 'p
   const { self, policyApprovals, statements } = service.context;
   const { policy } = policyApprovals.file;
   const askOperator = 'ask an operator to propose the change at the command line';
-  // If the policy does not decide on policy changes here, this party would approve its own request
-  // automatically, and its peers might do the same.
+  // Refuse unless this party decides on policy changes by the approval policy. Otherwise this party would
+  // approve its own request automatically, and its peers might do the same. The change would then need no
+  // approver.
   if (policy === undefined || !policyApprovals.decides('approvals'))
     throw forbidden(`the approval policy is not enforced at ${self}`, askOperator);
   if (person === undefined)
@@ -106,9 +109,11 @@ export function proposerOf({ service, person }: Pick<ConsoleCall, 'service' | 'p
       `no rule lets approvers accept a change proposed by ${self}: ${whyNot(verdict.judgement)}`,
       'ask an operator',
     );
+  // `asks` lists the parties that the approver operates. The approver's approvals do not count for the
+  // requests of those parties. So an operator of this party cannot approve a proposal that is made here.
   if (known.asks.includes(self)) return { person, policy };
-  // The approver operates other parties, but not this one. An approval is ignored only for requests from a
-  // party that the approver operates, so here they could approve their own proposal.
+  // This approver operates only other parties. A proposal made here is a request of this party, so their
+  // approval of it would count. Refuse, so that they cannot approve their own proposal.
   if (known.asks.length > 0)
     throw forbidden(
       `${person} operates ${known.asks.join(', ')}, and must not approve their own proposals`,
@@ -192,8 +197,8 @@ export function proposeLifting(asked: ConsoleCall): Promise<{ readonly id: strin
 }
 
 /**
- * The rate-limit state of each approver: the times of their proposals in the last hour, and the number of
- * proposals that are not listed as requests yet.
+ * The rate-limit state of each approver. `times` holds the times of their proposals in the last hour.
+ * `underWay` counts the proposals that are still being submitted, and so are not among the open requests yet.
  */
 const tallyOf = memoized((_: Service, _person: string) => ({ times: [] as number[], underWay: 0 }));
 

@@ -1,7 +1,7 @@
 /**
- * Lets an approver suspend an approver with a passkey. This daemon verifies the signature, and then issues
- * the suspension in its party's name, just as its operator could. The peers do not need the signature,
- * because they accept a suspension from any party.
+ * Lets an approver suspend another approver, or themselves, by signing with a passkey. This daemon verifies
+ * the signature, and then issues the suspension in its party's name, just as its operator could. The peers do
+ * not need the passkey signature, because they accept a suspension from any party.
  */
 import { z } from 'zod';
 import { checkAssertion } from '../../../approvals/assertion.js';
@@ -19,8 +19,8 @@ import type { ConsoleCall } from './section.js';
 
 const CHALLENGE_MILLIS = 5 * 60_000;
 /**
- * The maximum number of pending challenges for one approver. All sessions from sign-in links share one such
- * limit. A new challenge replaces the oldest one.
+ * The maximum number of pending challenges for one approver. At the limit, a new challenge replaces the
+ * oldest one. All sessions that were opened by sign-in links count together as one approver.
  */
 export const MAX_CHALLENGES = 64;
 
@@ -84,8 +84,9 @@ export async function suspend({
     throw refused('the passkey was used at another console', 'try again');
   const { suspended } = statements;
   if (suspended.has(person)) throw refused(`${person} is suspended`, askOperator);
-  // Limit further suspensions. Otherwise one stolen passkey could lock out every approver who could suspend
-  // its owner or reject its changes.
+  // If somebody is already suspended, refuse a further suspension that would leave too few approvers.
+  // Otherwise a thief with one stolen passkey could suspend all other approvers. None of them could then
+  // suspend the stolen passkey's owner, or reject the thief's changes.
   if (suspect !== person && suspended.size > 0 && !leavesEnough(policy, new Set([...suspended, suspect])))
     throw refused('another approver is suspended, and too few would be left', askOperator);
   if (!statements.prohibitions.describe(suspect).suspendedBy.includes(self))
@@ -95,8 +96,10 @@ export async function suspend({
 }
 
 /**
- * Whether a majority of the approvers remains unsuspended, including enough approvers (at least two) to
- * satisfy a rule for policy changes.
+ * Whether enough approvers remain if those in `suspended` are suspended. Both conditions must hold:
+ *
+ * - More than half of all approvers remain.
+ * - Some rule for policy changes keeps as many approvers as it needs, and at least two.
  */
 const leavesEnough = (policy: ApprovalPolicy, suspended: ReadonlySet<string>): boolean =>
   2 * suspended.size < policy.people.size &&
