@@ -62,7 +62,7 @@ progress, meter { display: block; width: 100%; accent-color: var(--accent); }
 .warning { color: var(--warning); }
 .unseen { position: absolute; width: 1px; height: 1px; overflow: hidden; clip-path: inset(50%); white-space: nowrap; }
 
-/* The frame */
+/* The layout around every page: see page/frame.ts. */
 .frame { display: grid; grid-template-columns: 16.5rem minmax(0, 1fr); min-height: 100dvh; }
 .side { border-right: 1px solid var(--line); background: var(--paper); }
 .side > div { position: sticky; top: 0; display: flex; flex-direction: column; gap: 1.5rem; height: 100dvh; padding: 1.5rem 1rem; }
@@ -90,7 +90,7 @@ main { width: 100%; max-width: 62rem; margin: 0 auto; padding: 2rem 2rem 5rem; }
 .head p { margin: 0.25rem 0 0; color: var(--quiet); }
 .head .buttons { margin: 0; }
 
-/* Components: page/components.ts makes them */
+/* The components that page/components.ts creates. */
 .card { margin-bottom: 1rem; padding: 1.25rem 1.5rem; border: 1px solid var(--line); border-radius: var(--radius); background: var(--paper); }
 .card > :first-child { margin-top: 0; }
 .card > :last-child { margin-bottom: 0; }
@@ -107,7 +107,7 @@ main { width: 100%; max-width: 62rem; margin: 0 auto; padding: 2rem 2rem 5rem; }
 .badge.bad, .notice.bad { background: var(--warning-wash); color: var(--warning); }
 .head .badge.plain { background: var(--line); color: var(--ink); }
 .notice a { color: inherit; }
-/* The gaps are margins, so that a copy has the plain address. */
+/* The gaps in an address are margins and not spaces, so that a copied address contains no spaces. */
 .address { font: 0.9em var(--fixed); user-select: all; }
 .address > span:not(:last-of-type) { margin-right: 0.6ch; }
 
@@ -175,7 +175,7 @@ dialog h2 { margin: 0 0 1rem; font-size: 1.25rem; }
   .side nav a { position: relative; flex-direction: column; gap: 0.125rem; margin: 0; padding: 0.375rem 0.125rem; font-size: 0.6875rem; text-align: center; }
   .count { position: absolute; top: 0; left: 55%; }
   main { padding: 1.25rem 0.75rem 6rem; }
-  /* News take the place of the header, so that they cover nothing of the page. */
+  /* Show the status message on top of the header, so that it hides none of the page's content. */
   .news:not(:empty) { inset: 0 0 auto; max-width: none; height: var(--bar-height); padding: 0 0.75rem; overflow: hidden; border-radius: 0; font-size: 0.8125rem; line-height: 1.25rem; align-content: safe center; }
 }
 @media (max-width: 40rem) {
@@ -185,7 +185,7 @@ dialog h2 { margin: 0 0 1rem; font-size: 1.25rem; }
   button, .button, input, select { min-height: 2.75rem; }
   dl { grid-template-columns: 5.5rem minmax(0, 1fr); column-gap: 0.75rem; }
   .buttons > * { flex: 1 0 auto; }
-  /* A row of a table becomes a list of facts. */
+  /* On a narrow screen, each table row becomes a list of labelled values. */
   thead { position: absolute; width: 1px; height: 1px; overflow: hidden; clip-path: inset(50%); }
   table, tbody, tr { display: block; }
   tbody tr { padding: 0.75rem 0; border-top: 1px solid var(--line); }

@@ -11,7 +11,7 @@ export const REQUESTS: ConsoleSection = {
 .request { padding: 0; }
 .request > div { padding: 1.25rem 1.5rem; }
 .request > .stand { padding-block: 0.5rem; border-top: 1px solid var(--line); }
-/* The buttons stay on the screen while their request does. */
+/* Keep the Approve and Reject buttons visible while the user scrolls through a long request. */
 .request > .decide {
   position: sticky; bottom: var(--bar-height); display: flex; flex-wrap: wrap; align-items: end; gap: 0.5rem 1.5rem; padding-block: 0.75rem;
   border-top: 1px solid var(--line); border-radius: 0 0 var(--radius) var(--radius); background: var(--paper);
@@ -22,7 +22,8 @@ export const REQUESTS: ConsoleSection = {
 .progress .button { border-color: var(--accent); background: var(--accent-wash); color: var(--accent); white-space: nowrap; outline-offset: -2px; }
 .decide p, .decide .buttons { margin: 0; }
 .about { display: flex; flex-wrap: wrap; align-items: baseline; gap: 0.25rem 0.75rem; margin: 0 0 0.5rem; color: var(--quiet); font-size: 0.8125rem; }
-/* A shadow at the lower edge says that more follows. The paper covers it at the end. */
+/* A shadow at the lower edge shows that there is more content to scroll to. The first gradient has the
+   background colour and scrolls with the content, so it hides the shadow at the end. */
 .request .content {
   max-height: 44rem; overflow: auto;
   background:
