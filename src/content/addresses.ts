@@ -1,6 +1,7 @@
 /**
  * Computes the identifiers by which wallets and block explorers know a key: its Ethereum and Bitcoin
- * addresses, and its extended public keys.
+ * addresses, and its extended public keys. A "BIP-340 key" is a key that makes Schnorr signatures for
+ * Bitcoin's Taproot.
  */
 
 import { onDemand } from '../core/on-demand.js';
@@ -54,8 +55,9 @@ export interface ExtendedPublicKeys {
    */
   readonly xpub: string;
   /**
-   * The `zpub…` or `vpub…` encoding (SLIP-0132), for wallets that offer no choice of address type and derive
-   * legacy addresses (`1…`) from an `xpub`. Absent for a BIP-340 key.
+   * The `zpub…` or `vpub…` encoding (SLIP-0132), which specifies native SegWit addresses. Some wallets need
+   * it, because they offer no choice of address type and would derive legacy addresses (`1…`) from an `xpub`.
+   * Absent for a BIP-340 key.
    */
   readonly zpub?: string;
 }

@@ -1,6 +1,6 @@
 /**
- * Converts amounts between integers in an asset's smallest unit and the exact decimal strings that approvers
- * and rules see.
+ * Converts amounts between two forms: an integer in an asset's smallest unit, such as wei, and an exact
+ * decimal string, such as `0.05`. Approvers and approval rules see the decimal strings.
  */
 import { invariant } from '../core/errors.js';
 
@@ -15,7 +15,7 @@ export function decimal(value: bigint, decimals: number): string {
   return fraction === '' ? digits.slice(0, point) : `${digits.slice(0, point)}.${fraction}`;
 }
 
-/** The maximum number of decimal places of an amount. See {@link Token}. */
+/** The maximum number of decimal places of an amount. No token may be configured with more `decimals`. */
 export const DIGITS = 78;
 
 /** Parses a decimal number that has no sign or exponent. Returns its exact value in units of 10^-78. */

@@ -1,7 +1,7 @@
 /**
- * The catalog: the tokens, chains, contracts and wallets that an organisation has listed in its
- * configuration. Decoders take names, units and function signatures from the catalog, and never from the
- * message to be signed.
+ * The catalog: the tokens, chains, contracts and wallets that an organisation has listed in its approval
+ * policy or in cluster.json. The code that decodes a message for approvers takes names, units and function
+ * signatures from the catalog. It never takes them from the message itself.
  */
 
 /** The id of an EVM chain (EIP-155), or `solana`, because Solana has no chain id. */
@@ -25,8 +25,11 @@ export interface Chain {
 }
 
 /**
- * A contract function that may be called. `amount` and `to` are names of arguments. `asset` is either a
- * symbol or the name of an argument.
+ * A contract function that may be called. `asset`, `amount` and `to` say what a call of the function pays:
+ *
+ * - `asset` is a symbol, such as `USDC`, or the name of the argument that holds the token's address.
+ * - `amount` is the name of the argument that holds the amount.
+ * - `to` is the name of the argument that holds the recipient.
  */
 export interface ListedFunction {
   /** The Solidity declaration, such as `function deposit(uint256 assets, address receiver)`. */
@@ -35,7 +38,8 @@ export interface ListedFunction {
   readonly amount?: string | undefined;
   readonly to?: string | undefined;
   /**
-   * The units of other arguments, by argument name. Each unit is either written like `asset`, or is `time`.
+   * The units in which other numeric arguments are displayed, by argument name. A unit is a symbol, the name
+   * of an argument that holds a token's address, or `time` for a Unix time.
    */
   readonly units?: Readonly<Record<string, string>> | undefined;
 }

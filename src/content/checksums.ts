@@ -1,7 +1,9 @@
 /**
  * Verifies address checksums, which detect typing errors: EIP-55 on Ethereum, and Base58Check, Bech32
- * (BIP-173) and Bech32m (BIP-350) on Bitcoin. A party validates the addresses in its configuration at
- * startup, so this file imports no wallet library, which would slow the start.
+ * (BIP-173) and Bech32m (BIP-350) on Bitcoin.
+ *
+ * This file deliberately imports no wallet library. A party validates the addresses in its configuration at
+ * startup, and loading such a library would slow the start.
  */
 
 import { keccak_256 } from '@noble/hashes/sha3.js';
@@ -25,9 +27,9 @@ export function hasWrongChecksum(text: string): boolean {
 const hasOneCase = (text: string): boolean => text === text.toLowerCase() || text === text.toUpperCase();
 
 /**
- * Verifies the EIP-55 checksum: a letter must be upper case exactly if the hash's hex digit at the same
- * position is 8 or higher. An address that is all lower case or all upper case has no checksum, and is
- * accepted.
+ * Verifies the EIP-55 checksum, which is encoded in the case of the letters. The lower-case address is
+ * hashed. A letter must be upper case if the hash has a hex digit of 8 or higher at the same position, and
+ * lower case otherwise. An address that is all lower case or all upper case has no checksum, and is accepted.
  */
 function isEip55(digits: string): boolean {
   if (hasOneCase(digits)) return true;

@@ -3,16 +3,21 @@
  * whole message. Every party decodes the message itself, and obtains the digests to sign only if it could
  * decode all of it.
  *
- * {@link decodeMessage} is the entry point. Its result has a one-line `summary` for lists, the `fields` that
- * an approver has to see (formatted by {@link describe}), the decoded fields that rules evaluate (`facts`),
- * and the `digests` to sign, each with the derivation path of its key.
+ * {@link decodeMessage} is the entry point. Its result has:
+ *
+ * - `summary`: one line for lists of requests.
+ * - `fields`: the details that an approver has to see. {@link describe} formats them.
+ * - `facts`: the decoded fields, which approval rules evaluate.
+ * - `digests`: the hashes to sign, each with the derivation path of its key.
+ *
+ * The main files are:
  *
  * - `message-type.ts` defines the interface that every message type implements.
  * - `bytes.ts`, `text.ts`, `digest.ts`, `jwt.ts`, `dsse.ts` and `ssh.ts` each implement one message type. The
  *   other types are in the subfolders `bitcoin`, `ethereum`, `solana`, `ssh` and `x509`.
  * - `forms.ts` converts input formats such as hex, and `signed.ts` assembles the signed result.
- * - `catalog.ts` defines the listed tokens, chains, contracts and wallets, and `risk-flags.ts` defines the
- *   risk flags.
+ * - `catalog.ts` defines the tokens, chains, contracts and wallets that the configuration can list.
+ * - `risk-flags.ts` defines the flags that identify high-risk messages.
  *
  * To add a message type, create a file for it and add a line to {@link MESSAGE_TYPES}.
  * docs/reference/message-types.md describes all types.
@@ -84,7 +89,10 @@ export const MESSAGE_TYPES = {
   digest,
 } satisfies Readonly<Record<MessageTypeName, MessageType>>;
 
-/** The message types that a new key signs by default. Keys created by version 0.1.0 also sign these types. */
+/**
+ * The message types that a new key signs by default, unless it is a BIP-340 key. Keys created by version
+ * 0.1.0 also sign these types.
+ */
 export const DEFAULT_KINDS: readonly MessageTypeName[] = ['bytes'];
 
 export const defaultKindsOn = (curve: CurveName): MessageTypeName[] =>
@@ -96,8 +104,8 @@ const ALL = Object.entries(MESSAGE_TYPES) as readonly (readonly [MessageTypeName
 
 /**
  * Converts a message from an input format that its type accepts, such as hex, to raw bytes. A message in any
- * other format is returned unchanged, and the decoder then accepts or rejects it. Only the initiator
- * converts. Its peers receive the raw bytes.
+ * other format is returned unchanged, and the decoder then accepts or rejects it. Only the party at which a
+ * request starts calls this function. Its peers receive the raw bytes.
  */
 export function plainMessage(name: MessageTypeName, message: Uint8Array): Uint8Array {
   const { forms }: MessageType = MESSAGE_TYPES[name];
@@ -112,7 +120,8 @@ export function plainMessage(name: MessageTypeName, message: Uint8Array): Uint8A
  */
 export function guessMessageType(message: Uint8Array): MessageTypeName | undefined {
   const text = textIn(message);
-  // Skip the raw-bytes test for `digest`, because it would match every 32-byte message.
+  // `fits` tests the shape of raw bytes. Skip that test for the type `digest`, because every 32-byte message
+  // would pass it.
   const isOf = (name: MessageTypeName, forms: InputFormats) =>
     (name !== 'digest' && forms.fits(message)) || decoded(forms, text) !== undefined;
   return ALL.find(([name, { forms }]) => forms !== undefined && isOf(name, forms))?.[0];
@@ -143,8 +152,8 @@ function withLikelyCause(error: MpcError, name: MessageTypeName, message: Uint8A
 
 /**
  * Decodes `message` as the message type `name`. The caller must have checked that the key may sign that type.
- * Throws `CONTENT` if the decoder does not understand the whole message, or if the signature could also be
- * valid for something else.
+ * Throws `CONTENT` if the decoder does not understand the whole message. Also throws `CONTENT` if the
+ * signature could be misused, for example as the signature of a Bitcoin payment or of another message type.
  */
 export async function decodeMessage(
   name: MessageTypeName,
@@ -160,9 +169,10 @@ export async function decodeMessage(
       'the message has 32 bytes: its signature could be a payment on Bitcoin, which signs the hash of a hash',
       'sign a longer or shorter message; sign Bitcoin payments as type bitcoin',
     );
-  // Ed25519 signs the message itself, so a message of 32 or 64 bytes could be the hash of something else. SSH
-  // messages and JWTs are exempt: their formats fix so many bytes that nobody can find a hash which their
-  // decoders accept.
+  // Ed25519 signs the message itself, without hashing it first. A message of 32 or 64 bytes could be the hash
+  // of a payment or a file, and another system could accept the signature for that payment or file. SSH
+  // messages and JWTs are exempt: their formats prescribe so many bytes that nobody can find a hash that is
+  // also a valid SSH message or JWT.
   const isStructured = name === 'ssh' || name === 'jwt';
   if (curve === 'Ed25519' && !kind.anything && !isStructured && [32, 64].includes(message.length))
     throw refusal(
@@ -182,8 +192,8 @@ export async function decodeMessage(
 
 /**
  * Validates the list of message types for one key. If two types use the same hash function, no message may be
- * valid as both. Otherwise a requester who is allowed one type could obtain a signature for the other type,
- * and bypass its rules.
+ * valid as both. Otherwise a requester could submit such a message as the first type, and use the signature
+ * for the second type. That would bypass the approval rules for the second type.
  *
  * Throws `USAGE` if the list is empty, has a duplicate, has a type that `curve` does not support, or has
  * types that must not share a key.
@@ -212,7 +222,8 @@ export function checkKinds(names: readonly MessageTypeName[], curve: CurveName):
         'create a separate key for each message type',
       );
   }
-  // A DSSE message is also a valid text. Signed as `text`, it would bypass the rules for attestations.
+  // A `dsse` message (an attestation) is also a valid text. A requester could submit it as `text`, and so
+  // bypass the approval rules for attestations.
   if (names.includes('dsse') && names.includes('text'))
     throw refuse(
       'a key that signs dsse must not sign text: an attestation is a text, too',
@@ -220,13 +231,15 @@ export function checkKinds(names: readonly MessageTypeName[], curve: CurveName):
     );
 }
 
-/** The maximum length of a field name that counts when the values are aligned in a column. */
+/**
+ * Field values are aligned in one column. A field name that is longer than this does not move that column.
+ */
 const MAX_COLUMN = 26;
 
 /**
  * Formats a decoded message as lines of at most `width` characters: first the summary, then the fields. All
- * lines after the first are indented. Multi-line values also get a marker on each line, so that text from the
- * message cannot be mistaken for output of ecdsa-mpc.
+ * lines after the first are indented. Each line of a multi-line value also starts with a marker character, so
+ * that text from the message cannot be mistaken for output of ecdsa-mpc.
  */
 export function describe(
   { summary, fields }: Pick<DecodedMessage, 'summary' | 'fields'>,

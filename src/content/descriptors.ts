@@ -1,6 +1,6 @@
 /**
  * Creates output descriptors (BIP-380, BIP-382, BIP-386, BIP-389). A Bitcoin wallet imports them to watch a
- * key and to prepare PSBTs for it.
+ * key's balance, and to prepare unsigned transactions (PSBTs) for the key.
  */
 
 import { toHex } from '../core/bytes.js';
@@ -13,7 +13,8 @@ const loadTaproot = onDemand('chains', () => import('./bitcoin/taproot.js'));
 
 /**
  * The descriptors of a key, each with its checksum. They describe native SegWit addresses, or Taproot
- * addresses for a BIP-340 key. A key without a chain code has only `address`.
+ * addresses for a BIP-340 key. A key without a BIP-32 chain code has no derived keys, so it has only
+ * `address`.
  */
 export interface Descriptors {
   /** The descriptor of the receiving addresses, at 0/0, 0/1, … below the key. */
@@ -28,8 +29,8 @@ export interface Descriptors {
 
 export interface WatchedKey {
   /**
-   * The BIP-32 fingerprint of the stored key, as 8 hex digits. Wallets treat the stored key as their master
-   * key.
+   * The BIP-32 fingerprint of the root key, as 8 hex digits. The root key is the key that the parties store,
+   * and from which other keys are derived. Wallets treat it as their master key.
    */
   readonly fingerprint: string;
   readonly descriptors: Descriptors;
@@ -41,7 +42,8 @@ export interface WatchedKey {
   /** For a BIP-340 key: the x-only internal key in hex, as it appears in PSBTs. */
   readonly internalKey?: string;
   /**
-   * For a BIP-340 key: the x-only output key, which appears in the address and under which signatures verify.
+   * For a BIP-340 key: the x-only output key in hex. The address encodes this key, and signatures verify
+   * against it.
    */
   readonly outputKey?: string;
 }

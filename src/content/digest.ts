@@ -10,8 +10,8 @@ export const digest: MessageType = {
   about: 'a raw 32-byte digest (blind signing): approvers cannot see the message',
   hash: 'none',
   anything: true,
-  // Base64 is not accepted, because a hex digest that was cut to 43 digits would be valid base64 for 32
-  // different bytes.
+  // Base64 is not accepted. A hex digest that was accidentally cut to 43 digits is also valid base64 for 32
+  // bytes, so the wrong bytes would be signed.
   forms: { fits: (message) => message.length === 32, texts: [HEX] },
   signed: undefined,
   read: (message, context) => {

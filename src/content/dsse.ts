@@ -1,6 +1,7 @@
 /**
- * The message type `dsse`: the signed part of a DSSE envelope, which is its pre-authentication encoding
- * (PAE), `DSSEv1 LENGTH TYPE LENGTH PAYLOAD`. The payload is an in-toto statement (see `in-toto.ts`), other
+ * The message type `dsse`: the signed part of a Dead Simple Signing Envelope (DSSE), which is a format for
+ * attestations about software. The signed part is called the pre-authentication encoding (PAE), and has the
+ * form `DSSEv1 LENGTH TYPE LENGTH PAYLOAD`. The payload is an in-toto statement (see `in-toto.ts`), other
  * JSON, or a text.
  */
 import { concatBytes } from '../core/bytes.js';
@@ -127,16 +128,17 @@ function decodePayload(type: string, payload: Uint8Array): DecodedPayload {
       'the payload is neither JSON nor a text: it is not valid UTF-8',
       'sign a statement that has the digest of these bytes',
     );
-  // A consumer may ignore the payload type and parse the payload as JSON anyway. So a payload that begins
-  // like JSON must be unambiguous JSON, whatever its type.
+  // A program that reads the envelope may ignore the payload type and parse the payload as JSON anyway. So a
+  // payload that begins like JSON must be unambiguous JSON, whatever its type.
   const isJson = /json|in-toto/i.test(type) || /^\s*(?:\{\s*"|\[\s*[{["])/.test(text);
   const json = isJson ? parseStrictJson(text, 'the payload', hasExactValue, isVariable) : undefined;
   if (isStatement(type, json)) return decodeStatement(type, json);
   return {
     summary: `an envelope (DSSE) of type ${excerpt(type)} with ${excerpt(text)}`,
     fields: [{ name: 'payload', value: json === undefined ? visible(decodeText(payload)) : jsonLines(json) }],
-    // For in-toto statements, the decoded field `type` holds the predicate type, which is a URI. Omit a
-    // payload type that looks like a URI, so that it cannot match a rule for a predicate type.
+    // Approval rules see `type`. For an in-toto statement, that field holds the statement's `predicateType`,
+    // which is a URI. This payload is not a statement, so omit its type if that looks like a URI. Otherwise
+    // the payload could match a rule that was written for statements.
     facts: { type: type.includes(':') ? undefined : type },
   };
 }

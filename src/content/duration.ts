@@ -19,20 +19,23 @@ export function durationText(seconds: number): string {
 }
 
 /**
- * Formats the length of an X.509 validity period. Such a period includes its last second, so many CAs end it
- * one second before a full hour. That length is rounded up to the hour.
+ * Formats the length of an X.509 validity period. Such a period includes its last second, so many CAs make it
+ * one second shorter than a whole number of hours. That second is added back: 23:59:59 is shown as `1 day`.
  */
 export const periodText = (seconds: number): string =>
   durationText(seconds % HOUR === HOUR - 1 ? seconds + 1 : seconds);
 
 /**
- * The tolerance, in seconds, for every lifetime and date that rules evaluate. It is needed because a
- * requester's clock may be ahead, and because issuers backdate certificates for verifiers whose clocks are
- * behind. For example, `ssh-keygen -V +1d` backdates by up to two minutes, and step-ca by one.
+ * The tolerance, in seconds, for every lifetime and date that approval rules evaluate. It is needed for two
+ * reasons:
+ *
+ * - A requester's clock may be ahead.
+ * - Issuers backdate the start of a certificate, so that a verifier whose clock is behind accepts it. For
+ *   example, `ssh-keygen -V +1d` backdates by up to two minutes, and step-ca by one minute.
  */
 export const CLOCK_TOLERANCE = 5 * MINUTE;
 
-/** Subtracts the tolerance from a period. Only the remainder counts against a limit. */
+/** Subtracts the tolerance from a period. An approval rule compares only the remainder with its limit. */
 export const withoutTolerance = (seconds: number): number => Math.max(0, seconds - CLOCK_TOLERANCE);
 
 /**
@@ -47,8 +50,8 @@ export const isAhead = (seconds: number, now: Date): boolean =>
   withoutTolerance(seconds - now.getTime() / 1000) > 0;
 
 /**
- * Returns " from TIME" for a summary if the start time is in the future by this party's clock, and an empty
- * string otherwise.
+ * Returns the words " from TIME" for the summary of a message that becomes valid at `begins`. Returns an
+ * empty string unless that time is in the future by more than the clock tolerance.
  */
 export const lateStartText = (begins: number): string =>
   isAhead(begins, new Date()) ? ` from ${timeText(begins)}` : '';

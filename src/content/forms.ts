@@ -24,14 +24,14 @@ export const PEM: TextFormat = {
 };
 
 /**
- * The format for a message that is itself a text, but may have been saved in another encoding, such as
- * UTF-16.
+ * The format for a message that is itself a text. The input may have been saved in another encoding, such as
+ * UTF-16, and is converted to UTF-8.
  */
 export const TEXT: TextFormat = { name: 'text', decode: encode };
 
 /**
- * The format for an unsigned JWT. Line breaks are removed, and so is a final dot, which some tools write
- * before the missing signature.
+ * The format for an unsigned JWT. Line breaks are removed. A final dot is removed too, because some tools
+ * write an unsigned JWT as `header.claims.`, with an empty signature.
  */
 export const TOKEN: TextFormat = {
   name: 'text',
@@ -39,8 +39,9 @@ export const TOKEN: TextFormat = {
 };
 
 /**
- * The maximum size of encoded input. It is enough for the largest PSBT in hex and UTF-16. A larger input is
- * not converted, and the decoders reject it because of its size.
+ * The maximum size of encoded input. It is enough for the largest allowed Bitcoin transaction (PSBT), even if
+ * that is written in hex and saved as UTF-16. A larger input is not converted, and the decoders reject it
+ * because of its size.
  */
 const MAX_SAVED_BYTES = 64 * 1024 * 1024;
 
@@ -49,8 +50,9 @@ export const textIn = (message: Uint8Array): string | undefined =>
   message.length <= MAX_SAVED_BYTES && isSavedText(message) ? savedText(message) : undefined;
 
 /**
- * Converts `text` with the first input format that yields bytes of the expected shape. Returns undefined if
- * no format does. The result passes `fits`, so it is never converted a second time.
+ * Converts `text` to bytes. Tries each input format in `texts`, and returns the first result that has the
+ * shape of the message type, as tested by `fits`. Returns undefined if there is no such result. Callers do
+ * not convert bytes that pass `fits`, so a message is never converted twice.
  */
 export function decoded({ fits, texts }: InputFormats, text: string | undefined): Uint8Array | undefined {
   if (text === undefined) return undefined;

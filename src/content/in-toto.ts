@@ -1,6 +1,7 @@
 /**
- * Decodes in-toto statements (versions 0.1 and 1): the artifacts, their digests, and the predicate about
- * them.
+ * Decodes in-toto statements (versions 0.1 and 1). A statement is a JSON document about software. It lists
+ * artifacts with their digests, and makes a claim about them, such as how they were built. The claim is
+ * called the predicate. A consumer is a program that reads the signed statement.
  */
 import type { JsonPath } from '../core/json.js';
 import { quoted, visible } from '../core/untrusted.js';
@@ -8,7 +9,7 @@ import { isObject, type Json, type JsonObject } from './json.js';
 import { jsonLines } from './json-lines.js';
 import { countOf, type DecodedMessage, type DisplayField, excerpt, refusal } from './message-type.js';
 
-/** The decoded payload of a DSSE envelope. */
+/** The decoded payload of a DSSE envelope, which is the signed container of a statement (see `dsse.ts`). */
 export type DecodedPayload = Pick<DecodedMessage, 'summary' | 'fields' | 'facts'>;
 
 const PAYLOAD_TYPE = /^application\/vnd\.in-toto(?:\.[\w.-]+)?\+json$/;
@@ -19,29 +20,30 @@ const MAX_NAME = 1024;
 const SPECIFICATION = 'write the statement as https://in-toto.io/Statement/v1 has it';
 
 /**
- * Normalises a member name in the way of lenient consumers, which ignore case or also accept the snake_case
- * spelling of Protocol Buffers.
+ * Normalises a member name as lenient consumers do. They ignore case, or also accept the snake_case spelling
+ * of Protocol Buffers. For example, `predicateType` and `predicate_type` get the same result.
  */
 const folded = (name: string): string => name.toUpperCase().toLowerCase().replaceAll('_', '');
 
 /**
- * Matches the predicate members whose keys are chosen freely by the build, such as parameters and environment
- * variables.
+ * Matches the names of the objects in a predicate that hold build variables, such as `parameters` and `env`.
+ * The build chooses the member names inside these objects freely.
  */
 const MAPS =
   /^(?:(?:external|internal)?parameters|build_?(?:config|args)|env(?:ironment)?|arg(?:ument)?s|var(?:iable)?s|annotations|labels)$/i;
 
 /**
- * Whether `path` leads to a build variable. Such names may differ only in case, as `HTTP_PROXY` and
- * `http_proxy` do. That is safe, because approvers see both and no rule evaluates them.
+ * Whether `path` leads to a build variable. The strict JSON parser normally rejects two names that differ
+ * only in case. Build variables are exempt, so that a statement can have both `HTTP_PROXY` and `http_proxy`.
+ * That is safe, because approvers see both variables, and no approval rule evaluates them.
  */
 export const isVariable = ([first, ...rest]: JsonPath): boolean =>
   first === 'predicate' &&
   (/_proxy$/i.test(String(rest.pop())) || rest.some((name) => MAPS.test(String(name))));
 
 /**
- * Whether a consumer could treat the payload as an in-toto statement. The older in-toto formats, links and
- * layouts, are not statements.
+ * Whether a consumer could treat the payload as an in-toto statement. The older in-toto document types,
+ * `link` and `layout`, are not statements.
  */
 export function isStatement(payloadType: string, json: Json | undefined): json is JsonObject {
   if (!isObject(json)) return false;
@@ -79,8 +81,8 @@ export function decodeStatement(payloadType: string, statement: JsonObject): Dec
       ...rest,
       { name: 'statement', value: String(version) },
     ],
-    // Omit `names` unless every artifact has a name. Otherwise an unnamed artifact could pass a rule because
-    // of a named artifact in the same statement.
+    // Omit `names` unless every artifact has a name. Otherwise an approval rule would check only the named
+    // artifacts, and would allow the unnamed ones along with them.
     facts: { type, names: names.length === artifacts.length ? names : undefined },
   };
 }
@@ -130,8 +132,9 @@ function digestText(label: string, algorithm: string, value: Json): string {
 }
 
 /**
- * Returns one display field with all members that the decoder does not interpret. Throws `CONTENT` if a
- * lenient consumer could mistake one of them for a member in `known`.
+ * Formats `others`, the JSON members that the decoder does not interpret, as one field for approvers. Throws
+ * `CONTENT` if a lenient consumer could mistake one of these members for a member in `known`, for example
+ * `Subject` for `subject`.
  */
 function otherFields(label: string, others: JsonObject, known: readonly string[]): DisplayField[] {
   const names = Object.keys(others);

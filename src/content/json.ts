@@ -1,8 +1,10 @@
 /**
- * A strict JSON parser that accepts only JSON which all parsers interpret in the same way, because signed
- * data must have a single meaning. RFC 8259 leaves much unspecified. For a duplicate name, some parsers take
- * the first value and others the last. Some parsers ignore the case of names, and large numbers can lose
- * digits.
+ * A strict JSON parser. Signed data must have a single meaning, so this parser accepts only JSON that all
+ * parsers interpret in the same way. RFC 8259 leaves much unspecified:
+ *
+ * - For a duplicate name, some parsers take the first value and others the last.
+ * - Some parsers ignore the case of names.
+ * - Large numbers can lose digits.
  */
 import { findDuplicateField, type JsonPath } from '../core/json.js';
 import { excerpt, refusal } from './message-type.js';
@@ -31,7 +33,10 @@ const isShortest: NumberCheck = (token) => token === String(Number(token));
 export const hasExactValue: NumberCheck = (token) =>
   isShortest(token) || (/^-?[\d.]{1,16}(?:e[-+]?\d\d?)?$/i.test(token) && !/\d{16}/.test(token));
 
-/** Whether the name at the end of `path` is a map key. All parsers treat map keys as case-sensitive. */
+/**
+ * Whether the name at the end of `path` is a key in a free-form map, and not a field of a fixed structure.
+ * All parsers treat map keys as case-sensitive, so two keys that differ only in case are not ambiguous.
+ */
 type MapCheck = (path: JsonPath) => boolean;
 
 /**
@@ -98,7 +103,8 @@ function checkName(name: string, what: string): void {
 }
 
 function checkNames(text: string, what: string, isMapKey?: MapCheck): void {
-  // Fold case as Go's JSON parser does, which also treats ſ as s, and the Kelvin sign as k.
+  // Compare names without regard to case, as Go's JSON parser does. Converting to upper case and back also
+  // turns the long s (ſ) into s, and the Kelvin sign into k, again as in Go.
   const name = findDuplicateField(text, (each, path) =>
     isMapKey?.(path()) ? each : each.toUpperCase().toLowerCase(),
   )?.at(-1);

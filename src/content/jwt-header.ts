@@ -1,6 +1,6 @@
 /**
- * Decodes the header of a JWT. A verifier may act on any header field, so only known fields that do not
- * change the meaning of the claims are accepted.
+ * Decodes the header of a JWT. A verifier may act on any header field, so unknown fields are rejected. Fields
+ * that would change the meaning of the claims are rejected too.
  */
 
 import { createHash, ECDH, X509Certificate } from 'node:crypto';
@@ -20,9 +20,11 @@ import {
 import type { RiskFlag } from './risk-flags.js';
 
 /**
- * The header fields that set the risk flag `key-headers`. `jku` and `x5u` tell a verifier where to fetch a
- * key, and the parties cannot see which key that is. `url` makes the JWT an ACME request (RFC 8555), whatever
- * its claims are, and such a request can revoke every certificate of the key.
+ * The header fields that make a JWT a high-risk message, with the risk flag `key-headers`:
+ *
+ * - `jku` and `x5u` tell a verifier where to fetch a key, and the parties cannot see which key that is.
+ * - `url` makes the JWT a request to a certificate authority (ACME, RFC 8555), whatever its claims are. Such
+ *   a request can revoke every certificate of the key.
  */
 const HIGH_RISK_PARAMETERS = ['jku', 'x5u', 'url'];
 /**
@@ -32,8 +34,8 @@ const HIGH_RISK_PARAMETERS = ['jku', 'x5u', 'url'];
 const TEXTS = ['alg', 'typ', 'cty', 'kid', 'x5t', 'x5t#S256', 'nonce', 'id', ...HIGH_RISK_PARAMETERS];
 const THUMBPRINTS = { x5t: 'sha1', 'x5t#S256': 'sha256' };
 /**
- * The members that a JWK may have besides the public key itself. None of them can hold a secret or another
- * key.
+ * The members that a JSON Web Key (JWK) may have besides the public key itself. None of them can hold a
+ * secret or another key.
  */
 const JWK_LABELS = ['kid', 'alg', 'use', 'key_ops', 'ext'];
 const MAX_CERTIFICATES = 10;

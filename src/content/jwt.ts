@@ -41,9 +41,9 @@ export const jwt: MessageType = {
     const until = expires === undefined ? 'for ever' : `until ${timeText(expires)}`;
     const destination = typeof header.url === 'string' ? ` to ${excerpt(header.url)},` : '';
     const proof = proofText(header, claims);
-    // A plain DPoP proof has no issuer, subject or expiry, because the verifier checks its age instead. So
-    // the summary omits them. If a proof does have such claims, they are shown, because it could then also be
-    // used as another kind of JWT.
+    // A DPoP proof (RFC 9449) is a JWT for a single HTTP request. It normally has no issuer, subject or
+    // expiry, so the summary does not report these claims as missing. If a proof does have such claims, the
+    // summary shows them, because the proof could then also be used as an ordinary JWT.
     const isBareProof =
       proof !== '' && [iss, sub, aud, exp, header.url].every((claim) => claim === undefined);
     const terms = `${destination} of ${named(issuer)} for ${named(subject)}, valid ${until}`;
@@ -68,11 +68,13 @@ export const jwt: MessageType = {
 };
 
 /**
- * Whether a lenient verifier could mistake `message` for the beginning of a JWT. Many verifiers skip
- * characters that are not base64, and some do not decode the second part at all (RFC 7797).
+ * Whether a lenient verifier could mistake `message` for the beginning of a JWT. Other message types refuse
+ * such a message, because its signature could be used as that of a JWT. Many verifiers skip characters that
+ * are not base64, and some do not decode the part after the dot at all (RFC 7797).
  *
- * The header must contain a complete member name, or be exactly `{}`. A looser test would reject valid SSH
- * logins: the random session id of one login in 30,000 decodes to a text that begins with `{"` or `{}`.
+ * The decoded header must contain a complete member name, or be exactly `{}`. It is not enough that it begins
+ * with `{"` or `{}`. An SSH login starts with a random session id, and about one valid login in 30,000 would
+ * be refused by that simpler test.
  */
 export function startsLikeToken(message: Uint8Array): boolean {
   const end = message.indexOf('.'.charCodeAt(0));
@@ -107,7 +109,8 @@ function partsOf(message: Uint8Array): readonly [JsonObject, JsonObject] {
     );
   const [header = '', claims = ''] = parts;
   const fields = readPart(header, 'the JWT header');
-  // The payload may be empty in an ACME request, which uses that form to read a resource (RFC 8555 §6.3).
+  // The payload may be empty in an ACME request, which has `url` in its header. An empty payload means that
+  // the request only reads a resource (RFC 8555 §6.3).
   return [fields, claims === '' && 'url' in fields ? {} : readPart(claims, 'the set of claims')];
 }
 
@@ -117,8 +120,8 @@ function readPart(part: string, what: string): JsonObject {
     throw refusal(`${what} is not base64url as RFC 7515 has it`, 'leave out padding, spaces and + /');
   const text = utf8(bytes);
   if (text === undefined) throw refusal(`${what} is not valid UTF-8`, 'encode the JSON as UTF-8');
-  // Also accept times with up to nine decimal places. Libraries write them, although a double cannot hold all
-  // these digits.
+  // Also accept Unix times with up to nine decimal places. Some libraries write such times, although a double
+  // cannot hold all their digits.
   return parseStrictObject(text, what, (token) => hasExactValue(token) || /^\d{10}\.\d{1,9}$/.test(token));
 }
 
@@ -136,7 +139,7 @@ function audienceOf(value: Json | undefined): readonly string[] | undefined {
 
 /**
  * Returns a time claim as whole seconds since 1970. Verifiers may round a fractional time (RFC 7519 §2) up or
- * down, so it is rounded in the direction that gives the longer validity.
+ * down. This function assumes the longest validity: it rounds the expiry up, and other times down.
  */
 function timeClaim(name: string, value: Json | undefined): number | undefined {
   if (value === undefined) return undefined;
@@ -157,8 +160,8 @@ const timeField = (name: string, seconds: number | undefined): readonly DisplayF
   seconds === undefined ? [] : [{ name, value: timeText(seconds) }];
 
 /**
- * Matches the registered claims in any case. A verifier that ignores case would also find them under such
- * spellings.
+ * Matches the names of the standard claims, in upper or lower case. A verifier that ignores case would read a
+ * custom claim `EXP` as `exp`, so a custom claim must not have such a name.
  */
 const REGISTERED = /^(iss|sub|aud|exp|nbf|iat|jti)$/i;
 

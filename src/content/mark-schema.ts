@@ -1,4 +1,8 @@
-/** The schema of a mark. It has its own file, so that the decoders do not load zod. */
+/**
+ * The schema of a mark: a range of characters, such as an amount, that the console highlights (see
+ * `marks.ts`). The schema has its own file, so that the message decoders can use `marks.ts` without loading
+ * zod.
+ */
 import { z } from 'zod';
 import { TYPES } from './marks.js';
 

@@ -1,21 +1,22 @@
 /**
- * Marks the typed parts of a decoded message, such as amounts, so that the console can highlight them. While
- * a decoder builds its sentences, it encloses each such part in control characters. `readContent` then
- * replaces those characters with positions. A requester cannot forge a mark, because control characters in
- * text from the message are escaped.
+ * A mark is a range of characters in a decoded message that the console highlights, such as an amount.
+ *
+ * While a decoder builds its sentences, it encloses each such part in control characters, with
+ * {@link marked}. Afterwards, {@link withMarks} removes those characters and records their positions. A
+ * requester cannot forge a mark, because control characters in text from the message are escaped.
  */
 
 import { legible } from '../core/untrusted.js';
 
 /**
- * The types of marks. `listed` and `unlisted` mark the label next to an address. `adds` and `removes` mark
- * changes to the approval policy.
+ * The types of marks. `listed` marks the name next to a known address, and `unlisted` marks the warning next
+ * to an unknown or unsafe address. `adds` and `removes` mark changes to the approval policy.
  */
 export const TYPES = ['amount', 'listed', 'unlisted', 'adds', 'removes'] as const;
 
 /**
- * A marked range of characters, from `from` to `to`. It refers to the value of the display field with the
- * index `field`, or to the summary if `field` is absent.
+ * A marked range of characters, from `from` to `to`. The range is in the text `fields[field].value` of the
+ * decoded message, or in the summary if `field` is absent.
  */
 export type Mark = { is: (typeof TYPES)[number]; field?: number | undefined; from: number; to: number };
 
@@ -41,6 +42,7 @@ export function withMarks<T extends MarkedTexts>(texts: T): T & { readonly marks
   const plain = (text: string, field?: number): string => {
     const before = marks.length;
     return text.replace(MARKED, (_, type: string, part: string, at: number) => {
+      // `at` is a position in the original text. Each earlier mark in it has lost its two control characters.
       const from = at - 2 * (marks.length - before);
       marks.push({ is: TYPES[type.charCodeAt(0) - 1]!, field, from, to: from + part.length });
       return part;
@@ -52,8 +54,8 @@ export function withMarks<T extends MarkedTexts>(texts: T): T & { readonly marks
 }
 
 /**
- * Returns the marks of a summary that a request list escapes a second time. Returns no marks if that escaping
- * changes the summary, because the positions would then be wrong.
+ * Returns the marks of the summary, for use in a list of requests. Such a list escapes the summary once more,
+ * with `legible`. If that changes the text, the positions would be wrong, so no marks are returned.
  */
 export const summaryMarks = (summary = '', marks: readonly Mark[] = []): Mark[] =>
   legible(summary, Number.POSITIVE_INFINITY) === summary

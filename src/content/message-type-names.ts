@@ -1,6 +1,6 @@
 /**
- * The names of the message types. They are in a separate file so that the help and the schemas can use them
- * without loading the decoders, which would slow the start.
+ * The names of the message types. They are in a separate file, so that the command-line help and the
+ * validation schemas can use them without loading the decoders. Loading the decoders would slow the start.
  */
 export const MESSAGE_TYPE_NAMES = [
   'bytes',

@@ -1,6 +1,7 @@
 /**
- * The interface of a message type: how its messages are turned into digests, and which information approvers
- * and rules get from them.
+ * The interface of a message type, such as `ethereum` or `jwt`. Each type has a decoder, which turns a
+ * message into three things: the digests to sign, the "display fields" that approvers see, and the "decoded
+ * fields" that the rules of the approval policy evaluate.
  */
 
 import { isUtf8 } from 'node:buffer';
@@ -15,17 +16,15 @@ import { type Mark, unmarked } from './marks.js';
 import type { NetworkName } from './networks.js';
 import type { RiskFlag } from './risk-flags.js';
 
-/**
- * The view of the signing key that decoders need. `signingKeyOf` creates it from the public key of a sharing.
- */
+/** The public information about the signing key that decoders need. `signingKeyOf` creates it. */
 export interface SigningKey {
   readonly curve: CurveName;
   /** The key's Bitcoin network. Defaults to the main network. */
   readonly network?: NetworkName | undefined;
   /**
-   * Returns the public key at `path`, or this key itself for the empty path. The result has 33 bytes: a
-   * compressed SEC 1 point, or 0xED followed by an Ed25519 key. Returns undefined if the key cannot be
-   * derived, because the path is hardened or too long, or because the key has no chain code.
+   * Returns the public key that is derived at `path`, or this key itself for the empty path. The result has
+   * 33 bytes: a compressed SEC 1 point, or 0xED followed by an Ed25519 key. Returns undefined if the path is
+   * hardened or too long, or if the key has no BIP-32 chain code.
    */
   readonly publicKey: (path: Path) => Uint8Array | undefined;
 }
@@ -36,15 +35,18 @@ export interface DecoderContext extends Partial<Catalog> {
   /** The derivation path that the request names. By default, the key itself signs. */
   readonly path?: Path | undefined;
   /**
-   * The names that the approval policy's lists give to addresses, keyed by `normalizedAddress`. Undefined if
-   * the party does not decide by an approval policy.
+   * The names from the address lists in the approval policy. Each map key is an address, normalised with
+   * `normalizedAddress`. Undefined if the party does not decide by an approval policy.
    */
   readonly names?: ReadonlyMap<string, string> | undefined;
-  /** The recipients that the approval policy's rules name directly, instead of through a list. */
+  /**
+   * The recipient addresses that are written directly in a rule of the approval policy, and not in an address
+   * list.
+   */
   readonly payees?: ReadonlySet<string> | undefined;
   /**
-   * The names of SSH servers and their certificate authorities, keyed by key fingerprint. See
-   * `parseKnownHosts`.
+   * The content of the SSH `known_hosts` file: the names of servers and certificate authorities, by the
+   * fingerprint of their key. See `parseKnownHosts`.
    */
   readonly hosts?: ReadonlyMap<string, string> | undefined;
 }
@@ -69,7 +71,8 @@ export interface DecodedFields {
   /** The chain id of an EVM chain, or `solana`. */
   readonly chain?: ChainId | undefined;
   /**
-   * The asset that is moved: `BTC`, the chain's native coin (such as `ETH`), or the symbol of a listed token.
+   * The asset that is moved: `BTC`, the chain's native coin (such as `ETH`), or the symbol of a token that
+   * the configuration lists.
    */
   readonly asset?: string | undefined;
   /**
@@ -83,9 +86,12 @@ export interface DecodedFields {
   readonly amount?: string | undefined;
   /** The maximum fee, in the chain's native coin. */
   readonly fee?: string | undefined;
-  /** The called contract, the target of a delegation, or the verifying contract of typed data. */
+  /**
+   * The contract that is called, that an account delegates to (EIP-7702), or that verifies typed data
+   * (EIP-712).
+   */
   readonly contract?: string | undefined;
-  /** The paying account, such as a Safe. Absent if the key itself pays. */
+  /** The paying account, such as a Safe (a multisig contract). Absent if the key itself pays. */
   readonly account?: string | undefined;
   /** The amount of the native coin that is attached to a call or a deployment. */
   readonly value?: string | undefined;
@@ -115,8 +121,8 @@ export interface DecodedFields {
   /** Present if the subject's key in an X.509 or SSH certificate is weak. */
   readonly weakKey?: boolean | undefined;
   /**
-   * The purposes that a certificate allows or a CSR requests. Each is a name from `purposes.ts`, or an object
-   * identifier if it has no name.
+   * The purposes that a certificate allows or a CSR requests. Each is a name from `x509/purposes.ts`, or an
+   * object identifier if the purpose has no name.
    */
   readonly purposes?: readonly string[] | undefined;
   /** The certificate statuses that a CRL or OCSP response states, as named in `x509/statuses.ts`. */
@@ -129,16 +135,19 @@ export interface DecodedFields {
   /** The user name of an SSH login. */
   readonly user?: string | undefined;
   /**
-   * The server of an SSH login: its names from the known hosts, or the fingerprint of its host key if it is
-   * unknown. If several servers share the host key, they are all included, separated by spaces, so that the
-   * value does not equal the name of any single one.
+   * The server of an SSH login: its names from `known_hosts`, or the fingerprint of its host key if the
+   * server is unknown. If several servers share the host key, the value lists them all, separated by spaces.
+   * A rule that names only one of these servers then does not match.
    */
   readonly host?: string | undefined;
-  /** Like `host`, for a login that does not name its server, but whose session a server has signed. */
+  /**
+   * Like `host`, for a login whose signed data does not name the server. The requester claims that the login
+   * is for this server, and supplies the server's signature on the session id. That is not a proof.
+   */
   readonly claimedHost?: string | undefined;
   /**
-   * One item for each known server with that host key. An item lists all names by which rules can refer to
-   * the server, separated by commas.
+   * One item for each server in `known_hosts` that has the login's host key. An item lists all names by which
+   * rules can refer to the server, separated by commas.
    */
   readonly servers?: readonly string[] | undefined;
   /** The critical options and the extensions of an SSH certificate, each as `name` or `name=value`. */
@@ -170,8 +179,8 @@ export interface DecodedFields {
 export type Arguments = Readonly<Record<string, readonly string[]>>;
 
 /**
- * An innermost call of a message. Wrappers, such as a batch, are not listed as inner calls. Instead, the
- * calls inside a wrapper inherit its risk flags.
+ * One contract call inside a message. A wrapper, such as a batch of calls, is not an inner call itself. Only
+ * the calls inside the wrapper are, and they inherit its risk flags.
  */
 export interface InnerCall {
   /** The call's decoded fields, including the `chain`, `fee` and `type` of the message. */
@@ -179,8 +188,8 @@ export interface InnerCall {
   /** The risk flags of the call and of the wrappers around it. */
   readonly riskFlags: readonly RiskFlag[];
   /**
-   * Identifies a shared attached value. Calls of one message that have the same number share a single
-   * `value`, which any of them can spend.
+   * Calls of one message that have the same `purse` number share the native coin in `value`, as the calls in
+   * a `multicall` do. That coin is attached only once, and any of these calls can spend it.
    */
   readonly purse?: number | undefined;
 }
@@ -206,37 +215,38 @@ export interface DecodedMessage {
    */
   readonly summary: string;
   /**
-   * The warnings and the largest outflows from a long summary. A list that truncates the summary shows this
-   * text first.
+   * A short form of a long summary, with only the warnings and the largest payments. A list of requests that
+   * has to truncate the summary shows this text first.
    */
   readonly gist?: string | undefined;
   /** The display fields, which show the whole content of the message, in reading order. */
   readonly fields: readonly DisplayField[];
   /**
-   * The typed parts, such as amounts and addresses, of the summary and the field values, in order of
-   * appearance.
+   * The ranges in the summary and in the field values that the console highlights, such as amounts, in order
+   * of appearance.
    */
   readonly marks?: Mark[] | undefined;
   /** A shorter heading for the console, if the summary is too long to be used as one. */
   readonly title?: string | undefined;
   readonly facts: DecodedFields;
   /**
-   * A reduced set of decoded fields, which rules without `allow` see instead of `facts`. Such rules were
-   * written for plain payments and permits, and must not match other messages by accident.
+   * A reduced version of `facts`. A rule that has no `allow` field sees this version instead of `facts`. Such
+   * rules were written for plain payments and token permits. With all decoded fields, they could match other
+   * messages by accident.
    */
   readonly basicFacts?: DecodedFields | undefined;
   /** The risk flags of the message, including those of its inner calls. By default there are none. */
   readonly riskFlags?: readonly RiskFlag[] | undefined;
   /**
-   * The inner calls. If present, the list is not empty, and rules with `allow` evaluate each call separately
-   * instead of `facts`.
+   * The inner calls. If present, the list is not empty. A rule that has an `allow` field then evaluates each
+   * call separately, and does not evaluate `facts`.
    */
   readonly calls?: readonly InnerCall[] | undefined;
   /** The address of the key that signs, on Ethereum or Solana. */
   readonly signer?: string | undefined;
   /**
-   * The nonce or the inputs that a transaction uses up. If several transactions share one of these items, the
-   * chain accepts only one of the transactions.
+   * What the transaction uses up: its Ethereum nonce, or its Bitcoin inputs. If several transactions share
+   * one of these items, the chain accepts only one of the transactions.
    */
   readonly consumes?: readonly string[] | undefined;
   /** The derivation paths of the keys that receive change. */
@@ -260,8 +270,8 @@ export interface TextFormat {
 /** The input formats that a message type accepts. */
 export interface InputFormats {
   /**
-   * Whether raw bytes have the outer shape of this message type, signed or not. Must return false for any
-   * text encoding of such bytes.
+   * Whether raw bytes look like a message of this type, with or without a signature. Must return false for a
+   * message that is still encoded as text, for example in hex.
    */
   readonly fits: (message: Uint8Array) => boolean;
   /**
@@ -270,8 +280,8 @@ export interface InputFormats {
    */
   readonly texts: readonly TextFormat[];
   /**
-   * Extracts the message from an empty container that tools put around it, such as a Solana transaction with
-   * all-zero signatures. It is applied to bytes that pass `fits`.
+   * Extracts the message from a container that tools put around it, such as a Solana transaction whose
+   * signatures are all zero. It is applied to bytes that pass `fits`.
    */
   readonly inner?: (bytes: Uint8Array) => Uint8Array;
 }
@@ -280,13 +290,13 @@ export interface InputFormats {
 export interface SignatureSource {
   /** Returns the next signature. A message has one signature for each of its digests. */
   readonly next: () => Signature;
-  /** The 33-byte public key of the key, or the derived key, that the request names. */
+  /** The 33-byte public key that signs. If the request names a derivation path, this is the derived key. */
   readonly publicKey: Uint8Array;
 }
 
 /**
- * Defines how a message and its signatures are assembled into the signed result, such as a transaction or a
- * certificate.
+ * Defines how a message and its signatures are assembled into the "signed form", such as a finished
+ * transaction or certificate.
  */
 export interface SignedForm {
   /** If this particular message has no signed form, returns a description of it for the error message. */
@@ -307,15 +317,15 @@ export interface MessageType {
   /** The curves that support this type. Defaults to the ECDSA curves. */
   readonly curves?: readonly CurveName[] | undefined;
   /**
-   * True if a message may be any bytes. Such a type must not share a key with another type that could have
-   * the same digests.
+   * True if any bytes are a valid message. A requester could then submit a message of another type as this
+   * type. So a key that signs this type must not sign another type that could have the same digests.
    */
   readonly anything?: true;
   /** True if a key that signs this type must not sign any other type. */
   readonly alone?: true;
   /**
-   * Whether a verifier that is less strict than the decoder could accept `message` as this type. If so, the
-   * other types with the same hash function refuse to sign it.
+   * Whether a lenient verifier could accept `message` as this type, even if the decoder would not. If so, the
+   * other types with the same hash function refuse to sign the message.
    */
   readonly resembles?: (message: Uint8Array) => boolean;
   /**
@@ -323,7 +333,7 @@ export interface MessageType {
    * converted.
    */
   readonly forms: InputFormats | undefined;
-  /** The signed form. Undefined if the signature is detached from the message. */
+  /** Assembles the signed result. Undefined if the signature is always kept separate from the message. */
   readonly signed: SignedForm | undefined;
   /** Decodes a message. Throws `CONTENT` unless the whole message can be decoded. */
   readonly read: (message: Uint8Array, context: DecoderContext) => DecodedMessage | Promise<DecodedMessage>;
@@ -340,8 +350,8 @@ export const sha256 = (message: Uint8Array): Uint8Array =>
   new Uint8Array(createHash('sha256').update(message).digest());
 
 /**
- * Returns the digest list of a message that needs a single signature, by the key or derived key that the
- * request names.
+ * Returns the list of digests for a message that needs only one signature. The signature is made with the key
+ * at the request's derivation path.
  */
 export const singleDigest = (digest: Uint8Array, { path = [] }: DecoderContext): readonly DigestToSign[] => [
   { digest, path },

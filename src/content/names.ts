@@ -1,4 +1,7 @@
-/** Labels addresses with the names that the lists of the approval policy give them. */
+/**
+ * Adds labels to the addresses that approvers see. The approval policy can have lists of addresses, in which
+ * each address has a name, such as "Acme Ltd". That name is the label.
+ */
 
 import { legible } from '../core/untrusted.js';
 import { normalizedAddress } from './addresses.js';
@@ -20,8 +23,8 @@ export const labelled = (
 ): string => (label === undefined ? address : address + marked(is, ` (${label})`));
 
 /**
- * Formats an address for a display field, with its name or with a warning that it is not listed. If there is
- * no approval policy, and so no lists, returns only the address.
+ * Formats an address for approvers, followed by its name or by a warning that no list contains it. A party
+ * without an approval policy has no lists, so the result is then only the address.
  */
 export function withName(address: string, context: DecoderContext): string {
   const name = listedName(address, context);
@@ -30,6 +33,9 @@ export function withName(address: string, context: DecoderContext): string {
     : labelled(address, name);
 }
 
-/** Names the configuration that holds the catalog in use, for hints that tell the user what to add to it. */
+/**
+ * Returns the name of the file in which this party's tokens, contracts and chains are configured. Error hints
+ * use it to tell the user where to add a missing entry.
+ */
 export const catalogFile = ({ names }: DecoderContext): string =>
   names === undefined ? 'the cluster.json of each party' : 'the approval policy';

@@ -45,7 +45,10 @@ export const NETWORKS: Readonly<Record<NetworkName, BitcoinNetwork>> = {
   regtest: { ...TEST, prefixes: { ...TEST.prefixes, bech32: 'bcrt' } },
 };
 
-/** Returns the network parameters for a key or its attributes. Defaults to the main network. */
+/**
+ * Returns the parameters of the Bitcoin network that an object, such as a key, names in its `network` field.
+ * Defaults to the main network.
+ */
 export const networkOf = ({
   network = MAIN_NETWORK,
 }: {

@@ -1,6 +1,7 @@
 /**
- * Builds the payment summaries for all chains. A summary shows warnings first, and then the largest outflow
- * of each asset with its recipient.
+ * Builds the one-line summaries of payments that approvers see, for all chains. An outflow is an amount of
+ * one asset that goes to one recipient. A summary shows warnings first, and then the largest outflow of each
+ * asset with its recipient.
  */
 import { legible } from '../core/untrusted.js';
 import { decimal, sumOf, unitsOf } from './amount.js';
@@ -24,20 +25,26 @@ export interface Outflow {
   readonly to: Recipient;
   /** The paying account, for messages that have several payers. */
   readonly payer?: string | undefined;
+  /**
+   * `probably` means that the outflow is guessed from the argument names of a contract call. `a permission
+   * for` means that the recipient may take the amount later.
+   */
   readonly qualifier?: 'probably' | 'a permission for' | undefined;
 }
 
 /**
- * The total of one asset that one recipient gets. The first of `parts` is the largest outflow that has the
- * total's qualifier.
+ * The total of one asset that one recipient gets. `parts` are the outflows that were added up. The total
+ * takes its other fields from `parts[0]`, which is the largest outflow with the same `qualifier` as the
+ * total.
  */
 export type RecipientTotal<T> = Outflow & { readonly parts: readonly T[] };
 
 const bySize = (a: Outflow, b: Outflow): number => Number(unitsOf(b.amount) - unitsOf(a.amount));
 
 /**
- * Returns the group within which outflows are ranked. Guessed amounts, payments to oneself and payments by
- * another account are in separate groups, so that they cannot hide a real payment.
+ * Returns the group of an outflow. A summary shows the largest total of each group. Guessed amounts, payments
+ * to oneself and payments by another account have their own groups. Otherwise one of them could be the
+ * largest, and hide a real payment.
  */
 const groupOf = ({ asset, payer, qualifier, to }: Outflow): string =>
   [asset, payer, qualifier, !to.isOwn].join();
@@ -49,14 +56,17 @@ export function grouped<T>(items: readonly T[], keyOf: (item: T) => unknown): T[
 }
 
 /**
- * Returns the largest total of each asset, and the largest total that would be lost. One loss and one
- * unlisted recipient come first, so that they remain visible if the summary is truncated. No prices are
- * known, so different assets are ordered by their plain numbers.
+ * Adds up the outflows for each recipient, and selects the totals for a summary. From each group (see
+ * `groupOf`) it takes the largest total, and the largest total that would be lost.
+ *
+ * A truncated summary shows only its beginning. So the result starts with one total that would be lost, and
+ * one total for a recipient that has no name in the configuration. No prices are known, so different assets
+ * are ordered by their plain numbers.
  */
 export function largestOutflows<T extends Outflow>(outflows: readonly T[]): RecipientTotal<T>[] {
   const keyOf = (each: Outflow): string => groupOf(each) + each.to.address;
   const groups = new Map(grouped(outflows.toSorted(bySize), keyOf).map((parts) => [keyOf(parts[0]!), parts]));
-  // A guessed total also includes the amounts that the same recipient is known to receive.
+  // Returns the known outflows to the recipient of a guessed outflow. They are added to the guessed total.
   const certain = (each: T): T[] =>
     (each.qualifier === 'probably' && groups.get(keyOf({ ...each, qualifier: undefined }))) || [];
   const totals = Array.from(groups.values(), (parts) => [...parts, ...certain(parts[0]!)])
@@ -95,8 +105,11 @@ export function outflowsText(outflows: readonly Outflow[]): string {
 }
 
 /**
- * Returns a warning if the fee is high. A fee is high if it is at least 0.1 coins, or if it is at least 0.01
- * coins and exceeds the amount of native coin paid. `fee` and `paid` are in the coin's smallest unit.
+ * Returns a warning if the fee is high. `paid` is the amount of native coin that the transaction pays. `fee`
+ * and `paid` are in the coin's smallest unit. A fee is high in two cases:
+ *
+ * - It is at least 0.1 coins.
+ * - It is at least 0.01 coins and more than `paid`, and `paid` is not zero.
  */
 export function feeWarning(fee: bigint, paid: bigint, coin: string, decimals: number): string | undefined {
   const high = 10n ** BigInt(decimals - 1);
@@ -107,8 +120,8 @@ export function feeWarning(fee: bigint, paid: bigint, coin: string, decimals: nu
 /** Request lists never truncate a summary of up to this many characters. */
 export const SHORT_SUMMARY = 300;
 /**
- * The minimum number of characters that the warnings of a gist share. They get more if the outflows leave
- * more space.
+ * The minimum number of characters for all warnings together in a gist (see `withGist`). The warnings get
+ * more characters if the outflows leave more space.
  */
 const MIN_WARNINGS_LENGTH = 120;
 
@@ -117,8 +130,8 @@ export type SummaryWithGist = Pick<DecodedMessage, 'summary' | 'gist'>;
 const briefly = ({ address, loss }: Recipient): Recipient => ({ address, loss: loss && 'no wallet' });
 
 /**
- * Adds a gist to a summary that is long enough to be truncated. The gist omits the recipients' names, so that
- * more recipients fit.
+ * Adds a gist to a summary that is long enough to be truncated. The gist is a short form with only the
+ * warnings and the largest outflows. It omits the recipients' names, so that more recipients fit.
  */
 export function withGist(
   summary: string,

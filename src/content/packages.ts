@@ -1,6 +1,7 @@
 /**
- * Loads third-party packages that only some keys need. They are loaded on demand, because each takes time to
- * load, and because its code then runs in the process that holds the key shares.
+ * Loads third-party packages that only some keys need. They are loaded on demand, for two reasons. Each
+ * package takes time to load. And a loaded package runs its code in the process that holds the key shares,
+ * which is a security risk.
  */
 import { onDemand, preload } from '../core/on-demand.js';
 import type { ListedKey } from '../storage/keystore/keystore.js';

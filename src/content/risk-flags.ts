@@ -1,8 +1,13 @@
 /**
- * The risk flags that a decoded message can have. A rule allows a high-risk message only if its `allow` field
- * lists all of the message's flags. Likewise, `"auto"` and approval hooks decide on it only if `approveAlso`
- * lists them. As a result, extending a decoder to accept more messages does not widen what existing
- * configurations allow.
+ * The risk flags. Each flag names a way in which a message can do more than its recipient and amount suggest.
+ * A message with a flag is "high-risk", and the configuration must allow each of its flags explicitly:
+ *
+ * - A rule of the approval policy must list the flags in its field `allow`.
+ * - A party that approves automatically (the setting `"approval": "auto"`) or through an approval hook must
+ *   list the flags in the setting `approveAlso`.
+ *
+ * So a decoder can be extended to accept more messages under a new flag, and existing configurations will not
+ * allow these messages.
  */
 export const RISK_FLAGS = {
   calls: 'a call of a contract, other than `transfer`, `transferFrom` and `approve` of a listed token',

@@ -7,14 +7,15 @@ import { MESSAGE_TYPES, type MessageTypeName } from './content.js';
 import type { MessageType } from './message-type.js';
 
 /**
- * Returns the signed form of each message. `signatures` holds the signatures of all messages, in order.
- * `publicKey` has the format described in {@link Signer}.
+ * Returns the signed form of each message, such as the finished transaction. `signatures` holds the
+ * signatures of all messages, in order. `publicKey` is the 33-byte public key that has signed.
  */
 export type AssembleSigned = (signatures: readonly Signature[], publicKey: Uint8Array) => Promise<string[]>;
 
 /**
- * Returns the function that assembles `messages` once they are signed. Throws `USAGE` if they have no signed
- * form. Call this before signing, so that such an error occurs before anything is signed.
+ * Returns the function that assembles `messages` once they are signed. Throws `USAGE` if a message has no
+ * signed form, because its format has no place for a signature. Call this function before signing, so that
+ * nothing is signed in that case.
  */
 export function finisherOf(name: MessageTypeName, messages: readonly Uint8Array[]): AssembleSigned {
   const { signed }: MessageType = MESSAGE_TYPES[name];

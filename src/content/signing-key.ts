@@ -1,12 +1,12 @@
-/** Creates the view of a key and its derived keys that decoders use. */
+/** Gives the message decoders access to a public key and to the public keys that are derived from it. */
 import type { Point } from '../crypto/curve/curve.js';
 import { deriveKey, isPath } from '../crypto/curve/derivation.js';
 import type { SigningKey } from './message-type.js';
 import type { NetworkName } from './networks.js';
 
 /**
- * Creates a {@link SigningKey} from the public key of a sharing. A key without a chain code, such as one
- * created by version 0.1.0, has no derived keys.
+ * Creates a {@link SigningKey} from a public key. A key without a BIP-32 chain code has no derived keys. For
+ * example, keys created by version 0.1.0 have no chain code.
  */
 export const signingKeyOf = (
   publicKey: Point,

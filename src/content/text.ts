@@ -31,8 +31,8 @@ export const text: MessageType = {
 const CHECKSUM = /^(?:(?:[\da-f]{64}){1,2} [ *](.+)|SHA(?:256|512) \((.+)\) = (?:[\da-f]{64}){1,2})$/;
 
 /**
- * Summarises a checksum list by its file names, because the usual excerpt would show only hex digits. Returns
- * undefined for any other text.
+ * Summarises a list of checksums by its file names. Other texts are summarised by their first characters,
+ * which here would be only hex digits. Returns undefined if `content` is not such a list.
  */
 function checksumSummary(content: string): string | undefined {
   const names: string[] = [];
@@ -47,8 +47,9 @@ function checksumSummary(content: string): string | undefined {
 }
 
 /**
- * Whether `message` contains control characters that do not occur in texts of any single-byte encoding. The
- * characters from bell to CR, and escape, do occur in texts.
+ * Whether `message` looks like binary data, and not like a text in a single-byte encoding such as Latin-1.
+ * The test looks for control characters that texts never have. It ignores those that texts can have, such as
+ * bell (0x07) to CR (0x0d), and escape.
  */
 const isBinary = (message: Uint8Array): boolean =>
   message.some((byte) => byte < 0x07 || (byte > 0x0d && byte < 0x1a));
@@ -76,8 +77,8 @@ export function decodeText(
       'the message is not a text: it is not valid UTF-8',
       isBinary(message) ? forBinary : 'convert the text to UTF-8',
     );
-  // An archive of text files can be valid UTF-8. Recognise it by its zero padding, and give the hint for
-  // binary data.
+  // An archive, such as a tar file, can be valid UTF-8 if it contains only text files. Recognise it by its
+  // zero padding, and give the error hint for binary data.
   if (content.includes('\0\0'))
     throw refusal('the message is not a text: it has the control character U+0000', forBinary);
   // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what this is about

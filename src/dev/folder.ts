@@ -1,4 +1,6 @@
-/** The temporary folder of a local cluster, and the paths in it. */
+/**
+ * The temporary folder of the throw-away cluster that `ecdsa-mpc dev` starts, and the paths in that folder.
+ */
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';

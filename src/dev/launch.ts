@@ -1,7 +1,8 @@
 /**
- * Starts a local cluster under a supervisor process. If either process is killed, the other cleans up: the
- * supervisor does so when its IPC channel closes, and this process when the supervisor exits. This file
- * installs no signal handlers, because it may run inside an application's process.
+ * Starts a local cluster. This process spawns a supervisor process, which runs the daemons. If one of the two
+ * processes is killed, the other stops the daemons and deletes their files. The supervisor notices that its
+ * IPC channel has closed, and this process notices that the supervisor has exited. This file installs no
+ * signal handlers, because it may run inside an application's process.
  *
  * This folder implements the throw-away cluster of `ecdsa-mpc dev` and `ecdsa-mpc/testing`. `testing.ts` is
  * the public API. `supervisor.ts` runs the daemons, `provision.ts` creates their files and keys, and
@@ -24,7 +25,7 @@ const NOT_INHERITED = /^(ECDSA_MPC_|NODE_(?!EXTRA_CA_CERTS$))/;
 
 export interface RunningCluster {
   readonly details: ClusterDetails;
-  /** Resolves with the cause when the cluster has exited. */
+  /** Resolves when the cluster has exited, with an error that says why. */
   readonly ended: Promise<MpcError>;
   /** Stops the cluster. Resolves when all its processes have exited and its files are deleted. */
   readonly stop: () => Promise<void>;
@@ -39,8 +40,9 @@ export interface RunningCluster {
 export async function launch(plan: ClusterPlan, signal: AbortSignal | undefined): Promise<RunningCluster> {
   signal?.throwIfAborted();
   const child = spawn(process.execPath, [SUPERVISOR], {
-    // Give the supervisor its own process group. It then survives a signal to this process's group, and can
-    // be killed together with its daemons.
+    // Give the supervisor its own process group. A signal to this process's group, such as Ctrl-C, then does
+    // not reach the supervisor. Also, one signal to the new group kills the supervisor together with its
+    // daemons.
     detached: true,
     stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !NOT_INHERITED.test(name))),

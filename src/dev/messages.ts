@@ -1,4 +1,7 @@
-/** The messages between the process that starts a local cluster and the cluster's supervisor process. */
+/**
+ * The messages between the process that starts a throw-away cluster and the supervisor process, which runs
+ * the cluster's daemons.
+ */
 import type { ErrorDescription } from '../core/errors.js';
 import type { CurveName } from '../crypto/curve/names.js';
 
@@ -9,14 +12,15 @@ export interface ClusterLists {
   /** The keys to create. Defaults to all keys. Each ECDSA key adds a few seconds to the startup time. */
   readonly keys?: readonly KeyName[] | undefined;
   /**
-   * The tokens, contracts and chains whose transactions the parties can decode, in the same format as in
-   * cluster.json.
+   * The tokens, contracts and chains that the parties know, in the same format as in cluster.json. The
+   * parties need them to decode transactions.
    */
   readonly tokens?: readonly object[] | undefined;
   readonly contracts?: readonly object[] | undefined;
   readonly chains?: readonly object[] | undefined;
   /**
-   * The Ethereum nodes that the JSON-RPC endpoint uses, in the same format as `api.nodes` in settings.json.
+   * The Ethereum nodes that the daemon's JSON-RPC API connects to, in the same format as `api.nodes` in
+   * settings.json.
    */
   readonly nodes?: readonly { readonly chain: number; readonly url: string }[] | undefined;
 }
@@ -44,9 +48,15 @@ export interface ClusterKey {
 export interface ClusterDetails {
   /** The URL of alice's REST API: `http://127.0.0.1:PORT`. */
   readonly url: string;
-  /** The bearer token of a client that may use all {@link keys}, and create more. */
+  /**
+   * The secret to pass to `connect`, or as a bearer token. It belongs to an API client that may use all
+   * {@link keys}, and may create more keys.
+   */
   readonly secret: string;
-  /** The path of alice's control socket. */
+  /**
+   * The path of alice's control socket. Pass it to `connect` as `{ socket }` to get the operator's
+   * permissions.
+   */
   readonly socket: string;
   /** The temporary folder with cluster.json, the state folders, and a log for each party. */
   readonly folder: string;

@@ -1,4 +1,7 @@
-/** Creates the contents of a local cluster: the files of its parties, its keys and its API client. */
+/**
+ * Creates the contents of the throw-away cluster of `ecdsa-mpc dev`: the files of its parties, its keys and
+ * its API client.
+ */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { makeCertificates } from '../certificates/trial-ca.js';

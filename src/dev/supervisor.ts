@@ -1,6 +1,7 @@
 /**
- * The supervisor process of a local cluster. It owns the cluster's folder and daemons, and removes both when
- * its parent process exits. See launch.ts.
+ * The supervisor process of the throw-away cluster of `ecdsa-mpc dev`. It creates the cluster's folder and
+ * runs the daemons. When its parent process exits, it kills the daemons and deletes the folder. `launch.ts`
+ * starts this process.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,8 +17,8 @@ import { createKeys, writeFiles } from './provision.js';
 
 const MAIN = fileURLToPath(new URL('../cli/main.js', import.meta.url));
 /**
- * The number of attempts to start the cluster. A start can fail because another process takes a free port
- * before the daemon binds it.
+ * The number of attempts to start the cluster. The ports are chosen before the daemons start, so a start
+ * fails if another process takes one of these ports in between.
  */
 const ATTEMPTS = 3;
 const START_MILLIS = 120_000;

@@ -19,16 +19,16 @@ export interface ClusterOptions extends ClusterLists {
 
 export interface Cluster extends ClusterDetails {
   /**
-   * Stops the daemons, and deletes their keys and files. This also happens automatically when this process
-   * exits.
+   * Stops the daemons, and deletes their keys and files. If you do not call this method, the cluster is
+   * removed when your process exits.
    */
   stop(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
 /**
- * Starts three daemons that approve every request, with a key on each curve. Throws `CONFIG` if `tokens`,
- * `contracts`, `chains` or `nodes` is invalid.
+ * Starts three daemons that approve every request. By default, the cluster has at least one key on each
+ * curve. Throws `CONFIG` if `tokens`, `contracts`, `chains` or `nodes` is invalid.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   checkOptions(options, ['keys', 'tokens', 'contracts', 'chains', 'nodes', 'signal']);

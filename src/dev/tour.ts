@@ -109,8 +109,8 @@ export async function prepareTour(folder: string): Promise<SignInLinks> {
 }
 
 /**
- * Waits until a passkey has been used at two consoles, and returns an approval policy that names its owner as
- * an approver.
+ * Waits until the user has created a passkey at one console and confirmed it at a second console. Returns the
+ * text of an approval policy that names this user as an approver.
  */
 async function policyWithApprover(socket: string): Promise<string> {
   for (;;) {

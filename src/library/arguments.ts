@@ -37,11 +37,11 @@ const givenNames = (fields: unknown): string[] =>
     : [];
 
 /**
- * Validates the options of a signing call. For a durable request, throws `USAGE` for any unknown option.
+ * Validates the options of a signing call, and throws `USAGE` if they are invalid.
  *
- * Other calls may have unknown fields, because existing applications pass them. But a field that looks like a
- * misspelled option is always refused. With a misspelled `idempotencyKey`, the caller would wrongly believe
- * that a retry is safe.
+ * A call with `idempotencyKey` or `detach` must not have any unknown option. Other calls may have unknown
+ * options, because existing applications pass them. But a name that looks like a misspelled option is always
+ * refused. With a misspelled `idempotencyKey`, the caller would wrongly believe that a retry is safe.
  */
 export function checkSignOptions(options: unknown, messages: readonly unknown[]): void {
   checkArgument(

@@ -1,5 +1,6 @@
 /**
- * Signs a PSBT from bitcoinjs-lib. The whole PSBT is sent to the daemon, so approvers can review the payment.
+ * Signs a partially signed Bitcoin transaction (PSBT) from bitcoinjs-lib. The whole PSBT is sent to the
+ * daemon, so approvers can review the payment.
  */
 import type { Psbt } from 'bitcoinjs-lib';
 import { signedInputs } from '../content/bitcoin/signed.js';
@@ -8,15 +9,16 @@ import { checkOptions } from './arguments.js';
 import type { Key, OrderOptions } from './connect.js';
 
 /**
- * Signs all inputs of `psbt` with `key` or with keys derived from it, and adds the signatures to `psbt`. An
- * input must identify a derived key in `bip32Derivation`, or in `tapBip32Derivation` for Taproot. See
- * docs/integrations/bitcoin.md for the supported input types.
+ * Signs all inputs of `psbt` with `key` or with keys derived from it, and adds the signatures to `psbt`. If
+ * an input belongs to a derived key, it must name that key in `bip32Derivation`, or in `tapBip32Derivation`
+ * for Taproot. See docs/integrations/bitcoin.md for the supported input types.
  */
 export async function signPsbt(psbt: Psbt, key: Key, options: OrderOptions = {}): Promise<void> {
   checkOptions(options, ['note', 'idempotencyKey']);
   const message = psbt.toBuffer();
   const signatures = await key.signAll([{ kind: 'bitcoin', message }], options);
   const { point } = key;
+  // Compress the public key: 2 or 3 for the parity of y, followed by x.
   const own = concatBytes(Uint8Array.of(2 + (point[64]! & 1)), point.subarray(1, 33));
   const inputs = signedInputs(message, { next: () => signatures.shift()!, publicKey: own });
   for (const [index, signed] of inputs.entries()) {

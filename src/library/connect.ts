@@ -58,8 +58,8 @@ export type {
 } from './endpoint.js';
 
 /**
- * The path of the control socket of a daemon on this machine. A connection through this socket has the
- * operator's full permissions.
+ * The path of a daemon's control socket, which is the local socket that the `ecdsa-mpc` commands use. A
+ * connection through this socket has the operator's full permissions.
  */
 export interface SocketAddress {
   readonly socket: string;
@@ -77,7 +77,7 @@ export interface Message {
 export interface WaitOptions {
   /**
    * Abort this signal to stop waiting. Over the control socket, aborting also cancels the request, unless the
-   * request is durable.
+   * request was created with `idempotencyKey` or `detach`.
    */
   readonly signal?: AbortSignal | undefined;
 }
@@ -86,17 +86,18 @@ export interface SignOptions extends WaitOptions {
   /** A note for the approvers, of at most 500 characters. */
   readonly note?: string | undefined;
   /**
-   * Your own name for this call, such as an invoice number, which makes retries safe. It must have 1 to 255
+   * Your own name for this call, such as an invoice number. It makes retries safe. It must have 1 to 255
    * printable ASCII characters.
    *
-   * Repeating the call with the same idempotency key returns the same request, even after the daemon has
-   * restarted. Reusing the key with different messages or a different note fails with `DISAGREEMENT`.
+   * If you repeat the call with the same idempotency key, you get the result of the original request, even
+   * after the daemon has restarted. Reusing the idempotency key with different messages or a different note
+   * fails with `DISAGREEMENT`.
    */
   readonly idempotencyKey?: string | undefined;
   readonly detach?: false | undefined;
 }
 
-/** The options that the adapters for other libraries send with each message. */
+/** The options that the adapters for other libraries, such as viem and ethers, send with each message. */
 export type OrderOptions = Pick<SignOptions, 'note' | 'idempotencyKey'>;
 
 /**
@@ -108,10 +109,13 @@ export interface DetachOptions extends Omit<SignOptions, 'detach'> {
 }
 
 /**
- * An internal helper type, which callers never need to specify. The overloads with `detach` take their types
- * from a type parameter, and TypeScript erases that parameter when it compares overloads. As a result, a mock
- * of `sign` that returns only signatures still type-checks. Both overloads must declare the parameter, or the
- * arguments of such a mock would be untyped.
+ * An internal helper type, which callers never need to specify.
+ *
+ * It lets an application mock `sign` with a function that returns only signatures. Normally such a mock would
+ * not type-check, because the overload with `detach` returns a request id instead. So that overload takes its
+ * option and result types from a type parameter, which TypeScript erases when it compares the mock with the
+ * overloads. The other overload must declare the type parameter too, or the arguments of the mock would be
+ * untyped.
  */
 // biome-ignore lint/suspicious/noExplicitAny: a mock may read `detach`, or pass its options on as `SignOptions`
 interface SignOverload<Options = Omit<SignOptions, 'detach'> & { readonly detach?: any }, Result = unknown> {
@@ -133,7 +137,10 @@ export async function connect(address: SocketAddress | HttpsAddress | ApiAddress
   return new Service(socketEndpoint(socket));
 }
 
-/** A client for one daemon. Use it to get keys and to manage durable requests. */
+/**
+ * A client for one daemon. Use it to get keys and to manage durable requests. A durable request survives
+ * restarts of the daemon. To create one, sign with the option `idempotencyKey` or `detach`.
+ */
 export class Service {
   readonly #endpoint: Endpoint;
 
@@ -143,7 +150,7 @@ export class Service {
   }
 
   /**
-   * Returns the key with this name or id. If `name` is omitted, returns the only key. Throws an
+   * Returns the key with this name or id. You can omit `name` if there is only one key. Throws an
    * {@link MpcError} with the code `USAGE` if there is no such key.
    */
   async key(name?: string): Promise<Key> {
@@ -195,7 +202,10 @@ export class Service {
     return signaturesOf(await this.#endpoint.wait(id, signal));
   }
 
-  /** Cancels an open request. Throws `USAGE` if it is too late to cancel, or if the id is unknown. */
+  /**
+   * Cancels a request that has not ended yet. Throws `USAGE` if it is too late to cancel, or if the id is
+   * unknown.
+   */
   async cancel(id: string, options: { readonly reason?: string | undefined } = {}): Promise<void> {
     checkId(id);
     checkOptions(options, ['reason']);
@@ -205,8 +215,8 @@ export class Service {
 }
 
 /**
- * A key that the cluster holds, or a key derived from one. Provides the public key and addresses, and
- * requests signatures.
+ * A key that the cluster holds (a "stored key"), or a key that is derived from a stored key. Provides the
+ * public key and addresses, and requests signatures.
  */
 export class Key {
   readonly #endpoint: Endpoint;
@@ -380,8 +390,8 @@ export class Key {
     const params = { key: this.id, items, note: note || undefined, idempotencyKey };
     if (!detach && idempotencyKey === undefined)
       return signaturesOf(await this.#endpoint.sign(params, signal));
-    // Get the request id first, even if the caller wants to wait. With the id, the wait can survive a restart
-    // of the daemon at any point.
+    // Create the durable request and get its id first, even if the caller wants to wait. If the daemon then
+    // restarts, the SDK can use the id to continue waiting.
     const { id, state } = await this.#endpoint.detach(params, signal);
     return detach ? { id, state } : signaturesOf(await this.#endpoint.wait(id, signal));
   }
@@ -402,7 +412,10 @@ function durableOf(request: LastingRequest): LastingRequest {
   return request.transaction === undefined ? durable : { ...durable, transaction: request.transaction };
 }
 
-/** Converts a message to an item of the API call. `path` is the derivation path of the signing key. */
+/**
+ * Converts a message to one of the `items` of the daemon's `sign` call. `path` is the derivation path of the
+ * signing key.
+ */
 function itemOf(given: Message, path: string | undefined): SignParams['items'][number] {
   // Copy the bytes, because the caller may reuse its buffer before the request is sent.
   const message = new Uint8Array(bytesOf(given?.message));
@@ -412,8 +425,9 @@ function itemOf(given: Message, path: string | undefined): SignParams['items'][n
     'the kind is not a string',
     'see docs/reference/message-types.md',
   );
-  // In the REST API each item has its own `path`, so a caller might set one here too. Refuse a different
-  // path, because ignoring it would sign with the wrong key.
+  // In the REST API each message has its own `path`, so a caller might set one here too. Refuse it if it
+  // differs from the key's path. If it were ignored, the message would be signed with a key that the caller
+  // did not intend.
   const named = 'path' in given ? (given.path ?? path) : path;
   checkArgument(named === path, 'a message cannot name a path', 'sign with the key of `key.derive(path)`');
   return { kind, message, path };

@@ -1,6 +1,7 @@
 /**
- * The interface that the SDK's transports implement, and the types that they exchange. These types are
- * self-contained, so that an application's compiler does not have to load the daemon's internal types.
+ * The interface that the SDK's two transports (HTTPS and the local control socket) implement, and the types
+ * that they exchange with a daemon. These types are self-contained, so that an application's compiler does
+ * not have to load the daemon's internal types.
  */
 
 import type { REQUEST_STATES } from '../core/request-states.js';
@@ -23,7 +24,10 @@ export interface Endpoint {
   cancel(id: string, reason: string | undefined): Promise<unknown>;
 }
 
-/** The error hint for when the daemon remains unreachable while a durable request is open. */
+/**
+ * The hint in the error that is thrown if the daemon stays unreachable while the SDK waits for a durable
+ * request.
+ */
 export const WAIT_AGAIN = 'the request goes on: when the daemon is back, call `service.wait` with its id';
 
 /**
@@ -40,8 +44,8 @@ export interface DetachedRequest {
 }
 
 /**
- * A durable request, which survives restarts of the daemon. It may be open or have ended. Times are in ISO
- * 8601 format.
+ * A durable request, which survives restarts of the daemon. It may still be open, or it may have ended. Times
+ * are in ISO 8601 format.
  */
 export interface LastingRequest extends DetachedRequest {
   readonly operation: string;
@@ -52,11 +56,15 @@ export interface LastingRequest extends DetachedRequest {
   readonly client?: string | undefined;
   readonly note?: string | undefined;
   readonly idempotencyKey?: string | undefined;
+  /** The time at which the request was created. */
   readonly since: string;
   readonly ended?: string | undefined;
   /** The time at which the daemon discards the request and its result. Set once the request has ended. */
   readonly until?: string | undefined;
-  /** For an `eth_sendTransaction` request: the transaction, once it is signed. */
+  /**
+   * For a request that was made through the JSON-RPC method `eth_sendTransaction`: the transaction, once it
+   * is signed.
+   */
   readonly transaction?: SentTransaction | undefined;
 }
 
@@ -82,8 +90,8 @@ export interface HttpsAddress {
 }
 
 /**
- * The address of a daemon, with the credentials of an API client as a single secret. The URL may also be the
- * plain HTTP address of a local cluster, `http://127.0.0.1:PORT`.
+ * The address of a daemon, with the credentials of an API client as a single secret. The URL normally uses
+ * HTTPS. For the throw-away cluster of `ecdsa-mpc dev`, it may be `http://127.0.0.1:PORT`.
  */
 export interface ApiAddress extends Pick<HttpsAddress, 'url' | 'ca'> {
   /** The client's bearer token: its access key id and its secret access key, joined by a dot. */
@@ -136,7 +144,10 @@ export interface SignParams {
 }
 
 export interface SdkSignResult {
-  /** The signatures, with `r` and `s` in hex. Undefined if they were delivered to another party. */
+  /**
+   * The signatures, with `r` and `s` in hex. Undefined if the request named another party as the receiver of
+   * the signatures.
+   */
   readonly signatures?:
     | readonly { readonly r: string; readonly s: string; readonly recovery?: number | undefined }[]
     | undefined;

@@ -10,9 +10,10 @@ import { lacksMessageType } from './key-kinds.js';
  */
 export interface EthereumOptions extends OrderOptions {
   /**
-   * Whether to send only the hash of each message (blind signing). The key must allow the message type
-   * `digest`. Such a key can deploy and call any contract, and approvers cannot see what they approve. By
-   * default, the whole message is sent.
+   * Whether to send only the hash of each message (blind signing). By default, the whole message is sent.
+   *
+   * For blind signing, the key must allow the message type `digest`. Use it with care: such a key can deploy
+   * and call any contract, and approvers cannot see what they approve.
    */
   readonly blind?: boolean | undefined;
 }
@@ -45,9 +46,9 @@ export function ethereumAddressOf({ ethereumAddress, curve }: Key): `0x${string}
 const AUTHORIZATION = 'ethereum-authorization';
 
 /**
- * Signs a delegation (EIP-7702). `message` is the byte 0x05 followed by the RLP encoding of chain id, address
- * and nonce. Throws `CONTENT` if the signer is blind, or if the key does not allow the message type
- * `ethereum-authorization`.
+ * Signs a delegation (EIP-7702), with which the account runs a contract's code as its own. `message` is the
+ * byte 0x05 followed by the RLP encoding of chain id, address and nonce. Throws `CONTENT` if `options.blind`
+ * is set, or if the key does not allow the message type `ethereum-authorization`.
  */
 export async function signDelegation(
   key: Key,

@@ -34,15 +34,15 @@ import {
  */
 const MAX_ANSWER_BYTES = 1024 * 1024;
 /**
- * How long the daemon may delay a response while it waits for approvals (long polling). The short time is
- * used after a lost response, because some proxies time out early.
+ * How long the daemon may delay a response while it waits for approvals (long polling). After a response has
+ * been lost, the SDK changes to `short`, because the cause may be a proxy that times out early.
  */
 const WAIT_SECONDS = { usual: 30, short: 5 };
 /** A connection that receives no data for this long is treated as dead. */
 const IDLE_TIMEOUT_MILLIS = 90_000;
 /**
- * How long lost responses, for example from a failing proxy, are tolerated while waiting for a request that
- * is not durable.
+ * How long the SDK keeps polling a request that is not durable while no responses arrive, for example because
+ * a proxy fails.
  */
 const PROXY_OUTAGE_MILLIS = 3_500;
 
@@ -114,11 +114,14 @@ interface HttpReply {
   readonly text: string;
 }
 
-/** Marks errors that do not come from a daemon: either its response was lost, or another server responded. */
+/**
+ * The errors that do not come from a daemon: either the daemon's response was lost, or another server
+ * responded.
+ */
 const lostAnswers = new WeakSet<MpcError>();
 /**
- * Marks errors from a daemon that is temporarily unable to answer. Such an error does not mean that a durable
- * request has ended.
+ * The errors with which a daemon says that it is temporarily unable to answer. Such an error does not mean
+ * that a durable request has ended.
  */
 const busyAnswers = new WeakSet<MpcError>();
 
@@ -205,8 +208,8 @@ export class HttpsEndpoint implements Endpoint {
   }
 
   /**
-   * Polls until the request has ended. `lasts` says whether the request is durable. A daemon of version 0.2
-   * has no durable requests, and can be recognised by the missing `state` in its response.
+   * Polls until the request has ended. `isDurable` is false only for a daemon of version 0.2, which has no
+   * durable requests. `sign` recognises such a daemon by the missing `state` in its response.
    */
   #waitFor(id: string, signal: AbortSignal | undefined, isDurable: boolean): Promise<SdkSignResult> {
     let seconds = WAIT_SECONDS.usual;
@@ -295,8 +298,9 @@ function exchange(url: string, options: RequestOptions, body: string | undefined
     });
     sent.on('timeout', () => sent.destroy(new Error(`silent for ${IDLE_TIMEOUT_MILLIS / 1000} seconds`)));
     sent.on('error', (error: NodeJS.ErrnoException) => {
-      // A server may close a keep-alive connection just as it is being reused. Retry in that case, which is
-      // safe because every call of the SDK can be repeated.
+      // A server may close a keep-alive connection just as it is being reused. Send the HTTP request again in
+      // that case. That is safe for every call of the SDK: for example, a repeated signing call joins the
+      // request that the first call has created.
       if (!isAnswered && sent.reusedSocket && error.code === 'ECONNRESET')
         resolve(exchange(url, options, body));
       else reject(error);

@@ -4,10 +4,16 @@
  */
 import type { Endpoint } from './endpoint.js';
 
+/** The connection to the daemon for each `Key` object of the SDK. */
 export const ENDPOINTS = new WeakMap<object, Endpoint>();
 
-/** Whether the daemon lists the key, and the key does not allow the message type `kind`. */
+/**
+ * Returns true if the key does not allow the message type `kind`. Returns false if the key allows it, or if
+ * the daemon's list of keys does not contain the key.
+ */
 export async function lacksMessageType(key: { readonly id: string }, kind: string): Promise<boolean> {
+  // `keys` lists the ids that sort after its argument. The id without its last digit sorts just before the
+  // id.
   const listed = await ENDPOINTS.get(key)?.keys(key.id.slice(0, -1));
   return listed?.keys.some(({ keyId, kinds }) => keyId === key.id && !kinds.includes(kind)) ?? false;
 }

@@ -1,4 +1,7 @@
-/** The SDK's transport for the control socket, which calls a daemon with the operator's permissions. */
+/**
+ * The SDK's transport for the control socket, which is the local socket that the `ecdsa-mpc` commands use.
+ * Calls through this socket have the operator's permissions.
+ */
 import { runCommand } from '../endpoints/control/client.js';
 import { resultOfEnded, waitForEnd } from '../endpoints/control/durable.js';
 import { detachOperation, requestOperation } from '../endpoints/control/operations.js';

@@ -22,7 +22,8 @@ export interface SolanaSigner {
 
 /**
  * Returns a Solana signer for `key`, which may be a derived key. Throws `USAGE` unless the key signs the
- * message type `solana`. A signer with an `idempotencyKey` is for a single payment.
+ * message type `solana`. If you set `idempotencyKey`, create a new signer for each payment: signing other
+ * transactions with the same idempotency key fails with `DISAGREEMENT`.
  */
 export function signerOf(key: Key, options: OrderOptions = {}): SolanaSigner {
   checkOptions(options, ['note', 'idempotencyKey']);

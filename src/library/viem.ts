@@ -110,9 +110,9 @@ type AnyTypedDataDefinition = TypedDataDefinition<TypedData, string>;
 type TypedDataTypes = Readonly<Record<string, readonly TypedDataParameter[]>>;
 
 /**
- * Converts typed data to the JSON format that wallets receive. viem ignores types and values that the message
- * does not use, but the daemon's decoder refuses them. So the JSON contains exactly the parts that viem
- * hashes.
+ * Converts typed data (EIP-712) to the JSON format that wallets receive. The JSON contains only the types and
+ * values that viem hashes. viem ignores unused types and values, but the daemon would refuse a message that
+ * has them.
  */
 function jsonOf({ types, primaryType, domain = {}, message }: AnyTypedDataDefinition): string {
   const all = { EIP712Domain: getTypesForEIP712Domain({ domain }), ...types } as TypedDataTypes;

@@ -10,13 +10,15 @@ import type { Key } from './connect.js';
 
 export interface CertificateKeys {
   /**
-   * The key pair. Pass it as the field `keys`, or pass its `privateKey` as `signingKey`. The private key
-   * works only with `crypto`.
+   * The key pair. Pass it to a generator of `@peculiar/x509` as the field `keys`, or pass its `privateKey` as
+   * `signingKey`. The private key is only a placeholder, and works only with the provider in the field
+   * `crypto`.
    */
   readonly keys: webcrypto.CryptoKeyPair;
   /**
-   * The Web Crypto provider, to pass as the last argument of the generators. It signs through the daemon, and
-   * leaves all other operations to Node.js. Its type is also compatible with the DOM's `Crypto`.
+   * The Web Crypto provider. Pass it as the last argument to the generators of `@peculiar/x509`, such as
+   * `X509CertificateGenerator.create`. It signs through the daemon, and leaves all other operations to
+   * Node.js. Its type is also compatible with the DOM's `Crypto`.
    */
   readonly crypto: webcrypto.Crypto & typeof globalThis.crypto;
 }
@@ -27,8 +29,8 @@ const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256' } as const;
 const signers = new WeakMap<object, Key>();
 
 /**
- * Returns the key pair and the provider with which `@peculiar/x509` signs with `key`. Throws `USAGE` if the
- * key is not on P-256.
+ * Returns a key pair and a Web Crypto provider, which let `@peculiar/x509` sign with `key`. Throws `USAGE` if
+ * the key is not on P-256.
  */
 export async function certificateKeysOf(key: Key): Promise<CertificateKeys> {
   checkArgument(key.curve === 'P-256', `this adapter takes no key on ${key.curve}`, 'use a key on P-256');
@@ -46,8 +48,8 @@ export async function certificateKeysOf(key: Key): Promise<CertificateKeys> {
 const sign: webcrypto.SubtleCrypto['sign'] = async (algorithm, signingKey, data) => {
   const key = signers.get(signingKey);
   if (key === undefined) return await webcrypto.subtle.sign(algorithm, signingKey, data);
-  // Check the hash here. The signed part of a CSR does not name the hash algorithm, so the daemon's decoder
-  // could not detect a different one.
+  // The daemon always signs with SHA-256, so refuse any other hash algorithm here. The daemon could not
+  // detect the mismatch in a CSR, because the signed part of a CSR does not name the algorithm.
   const { hash = 'SHA-256' } = algorithm as Partial<webcrypto.EcdsaParams>;
   const name = typeof hash === 'string' ? hash : hash.name;
   if (name.toUpperCase() !== 'SHA-256')

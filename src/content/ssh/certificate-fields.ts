@@ -14,6 +14,7 @@ export interface SshCertificate {
   /** The certificate's key type, such as `ssh-ed25519-cert-v01@openssh.com`. */
   readonly algorithm: string;
   readonly nonce: Uint8Array;
+  /** The public key that the certificate is issued for. */
   readonly holder: SshPublicKey;
   readonly serial: bigint;
   readonly type: 'user' | 'host';
@@ -41,10 +42,12 @@ export const malformed = (): Error =>
   );
 
 /**
- * Returns the key type with which a certificate begins, or undefined if `message` is not a certificate.
+ * Returns the key type, which is the first string of a certificate. Returns undefined if `message` is not a
+ * certificate.
  *
- * A login also begins with a string, so the byte after that string tells them apart. In a login it is the
- * message number 50. In a certificate it is the first byte of the next length, which is 0.
+ * The data of an SSH login also begins with a string, so the byte after that string tells the two apart. In a
+ * login, that byte is the message number 50. In a certificate, it is the first byte of the next length field,
+ * which is 0.
  */
 export function certificateTypeOf(message: Uint8Array): string | undefined {
   const end = 4 + (message[3] ?? 0);

@@ -159,8 +159,8 @@ function checkPrincipals({ principals, type }: SshCertificate): void {
 }
 
 /**
- * Returns the decoded fields `days` and `expires`. A certificate that never expires has neither, so it
- * matches no rule that limits the lifetime.
+ * Returns the decoded fields `days` and `expires`. A certificate that never expires has neither field, so it
+ * matches no approval rule that limits the lifetime.
  */
 function lifetimeOf({ begins, ends }: SshCertificate): Pick<DecodedFields, 'days' | 'expires'> {
   if (ends === undefined) return {};
@@ -171,6 +171,8 @@ function lifetimeText({ begins, ends }: SshCertificate): string {
   if (ends === undefined) return 'FOR EVER';
   const seconds = Number(ends - begins);
   const excess = seconds % HOUR;
+  // Issuers backdate the start by a few minutes. Drop these minutes, so that 8 hours 2 minutes reads "8
+  // hours".
   const isBackdated = seconds >= HOUR && excess <= CLOCK_TOLERANCE;
   return `for ${durationText(isBackdated ? seconds - excess : Math.ceil(seconds / MINUTE) * MINUTE)}`;
 }
@@ -181,7 +183,8 @@ function summaryOf(
   extensions: CertificateOptions,
 ): string {
   const { type, principals, holder } = certificate;
-  // Show patterns and root first, so that a long list of principals cannot hide them.
+  // The summary shows only three principals. Put wildcard patterns and `root` first, so that a long list
+  // cannot hide them.
   const rank = (name: string): number => Number(isPattern(name) || name === 'root');
   const first = principals.toSorted((a, b) => rank(b) - rank(a)).slice(0, 3);
   const more = principals.length > first.length ? ` and ${principals.length - first.length} more` : '';

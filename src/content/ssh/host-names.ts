@@ -1,9 +1,12 @@
 /**
  * Interprets the host names in `known_hosts` (sshd(8)), and determines which names belong to the same server.
  *
- * This matters because a login is bound to a host key and not to a name, so it is valid at every server that
- * has that key. If the file does not show whether two lines are the same server, they are treated as two
- * servers.
+ * This matters because an SSH login is bound to a host key and not to a name. The login is valid at every
+ * server that has that key, so an approval rule must name all these servers. If the file does not show
+ * whether two lines are the same server, they are treated as two servers.
+ *
+ * Below, a "line" is only the comma-separated list of names from one line of the file. `KnownHosts` maps the
+ * fingerprint of each host key to its lines, joined by spaces.
  */
 import { createHmac } from 'node:crypto';
 import { memoized } from '../../core/memoized.js';
@@ -48,8 +51,8 @@ function partsOf(name: string): { readonly host: string; readonly port: string |
 }
 
 /**
- * Returns the servers on one line. All plain names on the line are aliases of one server. Each pattern counts
- * as a separate server, because it can match many hosts.
+ * Returns the servers on one line. All names without a wildcard are aliases of one server. Each wildcard
+ * pattern counts as a separate server, because it can match many hosts.
  */
 function serversIn(line: string): readonly ServerNames[] {
   const excluded = line.split(',').filter((name) => name.startsWith('!'));
@@ -75,8 +78,9 @@ const identityOf = (names: ServerNames): ServerNames =>
   withoutAddresses(names).length > 0 ? withoutAddresses(names) : names;
 
 /**
- * Sorts lines so that each comes after every line whose names it could be repeating: plain names before
- * hashed names, and longer lists first.
+ * The order in which {@link serversOf} processes lines: lines with plain names before lines with hashed
+ * names, and longer lines first. A line that repeats some names of another line then comes after that line,
+ * and can be merged into its server.
  */
 const longestFirst = (a: ServerNames, b: ServerNames): number =>
   Number(a.some(isHashed)) - Number(b.some(isHashed)) ||
@@ -84,14 +88,15 @@ const longestFirst = (a: ServerNames, b: ServerNames): number =>
   b.length - a.length;
 
 /**
- * The maximum number of hashes to compute for the lines of one key. If more would be needed, each hashed name
- * counts as a separate server.
+ * The maximum number of hashes to compute for the lines of one host key. Each hashed name is compared with
+ * each plain name, which takes one hash per pair. If there are more pairs, none is compared, and each hashed
+ * name counts as a separate server.
  */
 const MAX_HASHES = 64 * 64;
 
 /**
- * Returns a function that normalises a name for comparison. It converts the name to lower case, and replaces
- * a hashed name with its plain name if that is among `names`.
+ * Returns a function that normalises a name for comparison. A plain name is converted to lower case. A hashed
+ * name is replaced with the plain name in `names` that has this hash, if there is one.
  */
 function nameNormalizer(names: ServerNames): (name: string) => string {
   const plain = [...new Set(names.filter((name) => !isHashed(name)).map((name) => name.toLowerCase()))];
@@ -108,8 +113,8 @@ interface KnownServer {
 }
 
 /**
- * Groups the lines of one host key into servers, in the order of the file. A line that only repeats names
- * from a longer line is the same server.
+ * Groups the lines of one host key into servers, in the order of the file. If a line only repeats names from
+ * a longer line, both lines are the same server.
  */
 export function serversOf(lines: readonly string[]): readonly ServerNames[] {
   const entries = lines.flatMap(serversIn).map((names, at) => ({ names, at }));
@@ -118,6 +123,7 @@ export function serversOf(lines: readonly string[]): readonly ServerNames[] {
   const byName = new Map<string, Set<KnownServer>>();
   for (const entry of entries.toSorted((a, b) => longestFirst(a.names, b.names))) {
     const identity = identityOf(entry.names).map(normalize);
+    // Find a server that has all these names. It is enough to search the servers of the rarest name.
     const fewest = identity
       .map((name) => byName.get(name) ?? new Set<KnownServer>())
       .reduce((a, b) => (b.size < a.size ? b : a));
@@ -134,8 +140,8 @@ export function serversOf(lines: readonly string[]): readonly ServerNames[] {
 }
 
 /**
- * Like {@link serversOf}, for a host key in `known_hosts`. Call it only for keys that are in the file,
- * because every result stays in the cache.
+ * Like {@link serversOf}, for a host key in `known_hosts`. Call it only for keys that are in the file. Every
+ * result stays cached, so arbitrary keys would make the cache grow without limit.
  */
 export const serversOfKey = memoized((hosts: KnownHosts, fingerprint: string): readonly ServerNames[] =>
   serversOf(hosts.get(fingerprint)!.split(' ')),
@@ -148,7 +154,10 @@ function portsOf(host: string, lines: string): readonly (string | undefined)[] {
   return lines.split(' ').some((line) => fitsList(host, line)) ? [undefined, ...ports] : ports;
 }
 
-/** Whether the key `fingerprint` is listed for `host` at every port at which the file lists that host. */
+/**
+ * Whether `host` has the key `fingerprint` on all its ports. The ports are those that any line of
+ * `known_hosts` gives for `host`.
+ */
 const isAtEveryPort = memoized((hosts: KnownHosts, fingerprint: string, host: string): boolean => {
   const own = new Set(portsOf(host, hosts.get(fingerprint) ?? ''));
   return [...hosts].every(
@@ -158,8 +167,8 @@ const isAtEveryPort = memoized((hosts: KnownHosts, fingerprint: string, host: st
 });
 
 /**
- * The maximum number of hosts with ports that are checked for one key, because each check scans the whole
- * file. If a key has more, rules must name these hosts with their ports.
+ * The maximum number of `[HOST]:PORT` hosts of one key that {@link withoutPorts} checks, because each check
+ * scans the whole file. If a key has more such hosts, approval rules must name them with their ports.
  */
 const MAX_HOSTS_WITH_PORTS = 64;
 
@@ -169,8 +178,8 @@ const hasFewPorts = memoized((hosts: KnownHosts, fingerprint: string): boolean =
 });
 
 /**
- * Returns the bare host of each `[HOST]:PORT` in `names`, so that rules can omit the port. A host is left out
- * if it could also refer to a server with a different key at another port.
+ * Returns the `HOST` of each `[HOST]:PORT` in `names`, so that approval rules can omit the port. A host is
+ * left out if it has a different key at another port, because `HOST` alone could then mean either server.
  */
 export const withoutPorts = (names: ServerNames, fingerprint: string, hosts: KnownHosts): ServerNames =>
   [...new Set(names.map((name) => partsOf(name).host))].filter(

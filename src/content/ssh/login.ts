@@ -1,11 +1,16 @@
 /**
- * Decodes an SSH login with a key or its certificate (RFC 4252 §7). With OpenSSH's host-bound method, the
- * signed data includes the server's key, so no other server accepts the signature. With the plain method, the
- * signed data identifies only a session, so the login has the risk flag `unbound-logins`.
+ * Decodes the data that an SSH client signs to log in with a key or a certificate (RFC 4252 §7). There are
+ * two login methods:
  *
- * A plain login may come with a claim, which is a server's signature on the session id (from
- * `session-bind@openssh.com`). Every party verifies the claim. It does not prove which server the login is
- * for, because anyone who has that server's host key can sign the session id of another server.
+ * - With OpenSSH's host-bound method, the signed data includes the server's key, so no other server accepts
+ *   the signature.
+ * - With the plain method, the signed data identifies only a session. The login could be for any server, so
+ *   it has the risk flag `unbound-logins`.
+ *
+ * A plain login may come with a "claim": a server's host key, and that server's signature on the session id.
+ * OpenSSH sends both to its agent as `session-bind@openssh.com`. Every party verifies this signature. A claim
+ * is not a proof: anyone who has the claimed server's private key can also sign the id of a session with
+ * another server.
  */
 import { concatBytes, equalBytes, toHex } from '../../core/bytes.js';
 import { quoted, visible } from '../../core/untrusted.js';
@@ -34,8 +39,9 @@ const LEAST_SESSION_BYTES = 20;
 
 export const SESSION_BIND = 'session-bind@openssh.com';
 /**
- * The prefix of a login with a claim. Its last byte, 0, is the start of the next length field. A login
- * without a claim has its message number at that position, so the two cannot be confused.
+ * The prefix of a login with a claim: the string `session-bind@openssh.com`, then a zero byte that starts the
+ * next length field. In a login without a claim, the byte after the first string is the message number 50. So
+ * the two forms cannot be confused.
  */
 const CLAIMED = concatBytes(string(SESSION_BIND), Uint8Array.of(0));
 
@@ -83,8 +89,9 @@ function withoutClaim(message: Uint8Array): { readonly signed: Uint8Array; reado
   const fields = new SshCursor(message.subarray(CLAIMED.length - 1));
   const [hostKey, signature, signed] = [fields.string(), fields.string(), fields.string()];
   fields.end();
-  // Repeat the check of `readContent` for the signed part. That function saw only the start of the whole
-  // message, which is the claim.
+  // Refuse signed bytes that a lenient verifier could accept as a JWT. `decodeMessage` makes the same check,
+  // but only on the start of the whole message. Here the message starts with the claim, and not with the
+  // signed bytes.
   if (startsLikeToken(signed))
     throw refusal(
       'the login could be mistaken for a message of type jwt',
@@ -116,7 +123,7 @@ export function decodeSshLogin(message: Uint8Array, context: DecoderContext): De
 
 /**
  * Checks that the login uses the signing key. If the login uses a certificate, returns the certificate's
- * display fields. The certificate is not verified here, because the server does that.
+ * details for approvers. The certificate is not verified here, because the server does that.
  */
 function decodeUserKey({ algorithm, key }: SshLogin, context: DecoderContext): readonly DisplayField[] {
   const own = algorithmOf(publicKeyOf(context));

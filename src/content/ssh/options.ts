@@ -37,7 +37,7 @@ export function parseOptions(bytes: Uint8Array, title: string): CertificateOptio
   while (fields.left > 0) {
     const [name, data] = [fields.text(), fields.string()];
     const refuse = (what: string, hint: string) => refusal(`the ${title} ${quoted(name, 60)} ${what}`, hint);
-    // A name must not contain `=`, because the decoded fields use it to separate name and value.
+    // A name must not contain `=`, because approval rules see each option as `name=value`.
     if (!/^[!-<>-~]+$/.test(name))
       throw refuse('has no usual name', 'write names in ASCII, without spaces and =');
     if (options.has(name)) throw refuse('occurs twice', 'give each option once');

@@ -16,7 +16,7 @@ import { isSignatureOf } from './verify.js';
 import { fingerprintOf, SshCursor } from './wire.js';
 
 export interface SshServer extends Pick<DecodedFields, 'servers'> {
-  /** The decoded field `host`. See `DecodedFields.host`. */
+  /** The server's names as approval rules see them, or its fingerprint. See `DecodedFields.host`. */
   readonly host: string;
   /** The description of the server for a summary. */
   readonly words: string;
@@ -24,8 +24,8 @@ export interface SshServer extends Pick<DecodedFields, 'servers'> {
 }
 
 /**
- * Looks up the server that has `hostKey` in the known hosts. `title` is the name of the server's display
- * field.
+ * Looks up the server that has `hostKey` in `hosts`, which is the content of the `known_hosts` file. `title`
+ * is the label under which approvers see the server.
  */
 export function serverOf(hostKey: Uint8Array, title: string, hosts: KnownHosts = new Map()): SshServer {
   const certificate = issuedCertificate(hostKey);
@@ -48,8 +48,9 @@ export function serverOf(hostKey: Uint8Array, title: string, hosts: KnownHosts =
       words: `an unknown server, ${fingerprint}`,
       fields: [{ name: title, value: 'not among the known hosts' }, ...keyFields],
     };
-  // Rules may name the server by its fingerprint only if a single server has this key. If the key is shared,
-  // the author of the rule may not know about the other servers.
+  // An approval rule may name the server by its fingerprint only if a single server has this key. If several
+  // servers share the key, the fingerprint would allow logins at all of them, and the rule's author may know
+  // only one.
   const own = servers.length === 1 && !servers[0]!.some(isHostPattern) ? [fingerprint] : [];
   const first = lines.find((line) => !isHashed(line)) ?? certified[0];
   const isShared = servers.length > 1 && new Set(entries).size > 1;
@@ -66,7 +67,7 @@ export function serverOf(hostKey: Uint8Array, title: string, hosts: KnownHosts =
 
 const HASHED = 'a server with a hashed name';
 
-/** The maximum number of servers that a summary names. The display fields list all of them. */
+/** The maximum number of servers that the one-line summary names. Approvers see all servers in `fields`. */
 const MAX_NAMED = 3;
 
 function wordsOf(texts: readonly string[]): string {
@@ -77,8 +78,8 @@ function wordsOf(texts: readonly string[]): string {
 }
 
 /**
- * Returns the display field for a host certificate. Its details are shown only if a known CA has signed it,
- * because anybody can create a certificate with any content.
+ * Describes a host certificate for approvers. Its details are shown only if a CA from `known_hosts` has
+ * signed it, because anybody can create a certificate with any content.
  */
 const certificateField = (certificate: SshCertificate, isCertified: boolean): DisplayField => ({
   name: 'server certificate',
@@ -88,8 +89,8 @@ const certificateField = (certificate: SshCertificate, isCertified: boolean): Di
 });
 
 /**
- * Returns the principals of a host certificate that a CA from the known hosts has signed and is trusted to
- * sign.
+ * Returns the trusted host names (principals) in a host certificate. A CA from `known_hosts` must have signed
+ * the certificate. Each name must also match the patterns for which `known_hosts` trusts that CA.
  */
 function certifiedNames(certificate: SshCertificate, hosts: KnownHosts): ServerNames {
   const { type, authority, content, signature, principals, criticalOptions } = certificate;
@@ -100,8 +101,8 @@ function certifiedNames(certificate: SshCertificate, hosts: KnownHosts): ServerN
   if (!isSignatureOf(authority, content, signature)) return [];
   // OpenSSH rejects certificates that are signed with SHA-1.
   if (new SshCursor(signature).text() === 'ssh-rsa') return [];
-  // Accept only host names and IP addresses. A principal that looked like a fingerprint could match the rules
-  // for another server.
+  // Accept only host names and IP addresses. Approval rules can also name a server by its fingerprint. A
+  // principal that looked like a fingerprint could therefore match the rules for another server.
   const isHostName = (name: string): boolean => /^(?:[\w.-]{1,253}|[\da-f:]{2,39})$/.test(name);
   return principals.filter((name) => isHostName(name) && lists.some((list) => fitsList(name, list)));
 }

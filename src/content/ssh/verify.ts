@@ -21,7 +21,8 @@ const RSA_HASHES: ReadonlyMap<string, string> = new Map([
   ['rsa-sha2-512', 'sha512'],
 ]);
 /**
- * The RSA sizes that OpenSSH accepts. Verification with a longer modulus or exponent could block the daemon.
+ * The RSA sizes that OpenSSH accepts, in bytes. With a longer modulus or exponent, the verification could
+ * take so long that it blocks the daemon.
  */
 const RSA_BYTES = { least: 128, most: 2048, exponent: 8 };
 
@@ -87,8 +88,8 @@ function ecdsaCheck(algorithm: string, key: SshCursor, signature: Uint8Array): V
 }
 
 /**
- * Returns the data that a security key signs instead of `data`: the hash of its application, one byte of
- * flags, a four-byte counter, and the hash of `data`.
+ * Returns the data that a FIDO security key signs instead of `data`. It consists of the hash of the key's
+ * `application` string, one byte of flags, a four-byte counter, and the hash of `data`.
  */
 function bySecurityKey(key: SshCursor, signed: SshCursor, data: Uint8Array): Uint8Array {
   const state = Uint8Array.from({ length: 5 }, () => signed.byte());

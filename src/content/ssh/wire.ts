@@ -27,8 +27,8 @@ export function uint32(value: number): Uint8Array {
 }
 
 /**
- * Encodes a positive big-endian integer as an mpint. Leading zeros are removed, and one zero byte is added if
- * the high bit is set.
+ * Encodes a positive big-endian integer in SSH's format (mpint). Leading zeros are removed. If the high bit
+ * is then set, one zero byte is put in front, so that the number is not read as negative.
  */
 function integer(bytes: Uint8Array): Uint8Array {
   const first = bytes.findIndex((byte) => byte !== 0);
@@ -93,8 +93,8 @@ export class SshCursor {
   }
 
   /**
-   * Reads a UTF-8 string. Rejects control characters, because other software may skip them or cut the string
-   * there.
+   * Reads a UTF-8 string. Rejects control characters, because other software may skip such a character, or
+   * treat it as the end of the string.
    */
   text(): string {
     const text = utf8(this.string());

@@ -31,8 +31,9 @@ export function checkSize(der: Uint8Array, what: string): void {
 }
 
 /**
- * Parses `der` as a value of `type`. The value is serialised again and must give the same bytes, or `CONTENT`
- * is thrown. This rejects non-canonical encodings, and detects any part that the library has skipped.
+ * Parses `der` as a value of `type`. Then serialises the value again, and throws `CONTENT` unless that gives
+ * the same bytes. This comparison rejects non-canonical encodings, and detects any part that the library has
+ * skipped.
  */
 export function parseExactly<T>({ AsnConvert }: Asn1, der: Uint8Array, type: new () => T, what: string): T {
   checkSize(der, what);

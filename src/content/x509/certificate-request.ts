@@ -1,6 +1,6 @@
 /**
- * The message type `certificate-request`: an unsigned CSR for the signing key itself, as a
- * CertificationRequestInfo (RFC 2986 §4.1).
+ * The message type `certificate-request`: an unsigned certificate signing request (CSR), as a
+ * CertificationRequestInfo (RFC 2986 §4.1). The CSR must contain the public key of the key that signs it.
  */
 
 import { element } from '../../core/der.js';
@@ -41,8 +41,9 @@ const password: ExtensionDecoder = (given) =>
   );
 
 /**
- * The other known attributes. Microsoft's name-value pairs are deliberately missing, so that they get a risk
- * flag: they can request any name.
+ * The known attributes, apart from those that request extensions. Microsoft's attribute for name-value pairs
+ * is deliberately missing, because it can request a certificate for any name. As an unknown attribute, it
+ * makes the CSR a high-risk message.
  */
 const ATTRIBUTES: ExtensionDecoders = {
   '1.2.840.113549.1.9.2': ['unstructured name', asName('unstructuredName')],
@@ -83,8 +84,9 @@ export const certificateRequest: MessageType = {
     const { extensions, statements } = decodeAttributes(asn1, attributes.content);
     const holder = holderOf(asn1, content.subject, extensions, statements);
     const { names, ca, riskFlags } = holder;
-    // Unlike in a certificate, a missing purpose does not mean `any` here, because the CA then chooses the
-    // purposes. A template counts as a purpose, because it determines that choice.
+    // A certificate that names no purpose has the purpose `any`. A CSR does not, because the CA then chooses
+    // the purposes. A Microsoft certificate template counts as a purpose, because it determines which
+    // purposes the CA chooses.
     const purposes = new Set([
       ...holder.purposes,
       ...holder.usages,

@@ -8,7 +8,7 @@
  *   `purposes.ts` and the table in `extensions.ts`.
  * - `revocation.ts` has the parts that CRLs and OCSP responses share.
  * - `asn1.ts`, `values.ts` and `cursor.ts` parse DER.
- * - `forms.ts` has the input formats and the signed forms.
+ * - `forms.ts` defines the accepted input formats, such as PEM, and assembles the signed results.
  */
 import type { TBSCertificate } from '@peculiar/asn1-x509';
 import { toHex } from '../../core/bytes.js';
@@ -61,8 +61,8 @@ export const certificate: MessageType = {
     const purposes = new Set([
       ...(holder.purposes.length > 0 ? holder.purposes : [ANY_PURPOSE]),
       ...holder.usages,
-      // Windows accepts a certificate with this template as a Kerberos server, so the template counts as a
-      // purpose. In an issued certificate, all other templates are only labels.
+      // Windows accepts a certificate with Microsoft's template `DomainController` as a Kerberos server, so
+      // that template counts as a purpose. Any other template in a certificate is only a label.
       ...holder.templates.filter((name) => /DomainController/i.test(name)).map(templatePurpose),
     ]);
     const title = holder.isPrecertificate ? 'precertificate' : 'certificate';
@@ -92,8 +92,8 @@ export const certificate: MessageType = {
 };
 
 /**
- * Splits a certificate into the DER of its extensions, its unique identifiers, and the remaining content as
- * parsed by the library.
+ * Splits a certificate into the DER of its extensions, its unique identifiers, and the remaining content. The
+ * ASN.1 library parses only the remaining content.
  */
 function partsOf(asn1: Asn1, message: Uint8Array) {
   const what = 'the certificate';
@@ -109,8 +109,8 @@ function partsOf(asn1: Asn1, message: Uint8Array) {
 }
 
 /**
- * Checks the version. A certificate before version 3 counts as a CA, because it has no extension that could
- * say otherwise.
+ * Checks the version. A certificate of version 1 or 2 counts as a CA certificate. It cannot have the
+ * extension that forbids issuing certificates, so some verifiers let its subject issue them.
  */
 function versionOf({ version }: TBSCertificate, extensions: Uint8Array | undefined): ExtensionContent {
   if (version === V3) return { fields: [] };
@@ -123,8 +123,8 @@ function versionOf({ version }: TBSCertificate, extensions: Uint8Array | undefin
 }
 
 /**
- * Removes the unique identifiers from the end of `parts`. They are treated as unknown content, because no
- * standard gives them a meaning.
+ * Removes `issuerUniqueID` and `subjectUniqueID` from the end of `parts`, and returns them. No standard gives
+ * them a meaning, so they are treated like unknown extensions.
  */
 function takeIdentifiers(parts: DerElement[]): readonly ExtensionContent[] {
   return UNIQUE_IDS.flatMap(([tag, title]) =>
@@ -133,8 +133,8 @@ function takeIdentifiers(parts: DerElement[]): readonly ExtensionContent[] {
 }
 
 /**
- * Whether a date is before the year 100, which the library cannot parse. This happens in practice, because Go
- * writes the year 1 for an unset date.
+ * Whether a date is before the year 100. The ASN.1 library cannot parse such dates. They occur in practice,
+ * because Go writes the year 1 for an unset date.
  */
 const isAncient = ({ tag, content }: DerElement): boolean =>
   tag === GENERALIZED_TIME && Buffer.from(content).toString('latin1').startsWith('00');

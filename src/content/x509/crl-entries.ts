@@ -1,6 +1,6 @@
 /**
- * Decodes the entries of a CRL (RFC 5280 §5.1.2.6, §5.3), and formats them for approvers, even if there are
- * thousands.
+ * Decodes the entries of a certificate revocation list (CRL; RFC 5280 §5.1.2.6, §5.3), and formats them for
+ * approvers. A CRL can have thousands of entries.
  */
 import { equalBytes, toHex } from '../../core/bytes.js';
 import { element } from '../../core/der.js';
@@ -30,10 +30,11 @@ export interface CrlEntry {
   readonly serial: string;
   readonly at: number;
   readonly reason: string | undefined;
+  /** Whether the revocation is dated in the future. Some verifiers accept the certificate until then. */
   readonly isPostdated: boolean;
   /**
-   * Whether the entry names a different issuer than the CRL does. Such an entry does not revoke a certificate
-   * of this CA.
+   * Whether the entry belongs to an issuer other than the CA that issues the CRL. Such an entry does not
+   * revoke a certificate of that CA.
    */
   readonly isForeign: boolean;
   /** Whether the entry has an unknown critical extension. */
@@ -44,19 +45,24 @@ export interface CrlEntry {
 
 export interface CrlEntries {
   /**
-   * The entries. Those that leave a certificate valid (removals and future revocations) come first. Within
-   * each group, the latest come first.
+   * The entries, in three groups: those that cancel a revocation (`removeFromCRL`), revocations that are
+   * dated in the future, and all others. The first two groups come first because they leave a certificate
+   * valid. Within each group, the latest entries come first.
    */
   readonly entries: readonly CrlEntry[];
-  /** The display fields for the other issuers. Entries refer to them by number. */
+  /**
+   * The names of the issuers that the entries mention, for approvers. The text of an entry refers to an
+   * issuer by number, as in "other issuer 1".
+   */
   readonly issuers: readonly DisplayField[];
   readonly hasExtensions: boolean;
+  /** Whether any entry has an unknown extension. */
   readonly isOther: boolean;
 }
 
 /**
- * Assigns numbers to the issuers of an indirect CRL. Each issuer is parsed only once, because the library is
- * slow.
+ * Assigns numbers to the issuers in an indirect CRL, which is a CRL that also lists certificates of other
+ * CAs. Each issuer's name is parsed only once, because the ASN.1 library is slow.
  */
 class IndirectIssuers {
   readonly fields: DisplayField[] = [];
@@ -136,14 +142,14 @@ export function decodeEntries(
 }
 
 /**
- * The number of entries that get their own display field. The rest share one field, so that the console does
- * not have to render thousands of fields.
+ * The number of entries that approvers see as separate fields. All further entries share one field, so that
+ * the console does not have to render thousands of fields.
  */
 const SINGLE_FIELDS = 20;
 
 /**
- * Returns the display fields for the entries: `first` has one field called `name` for each of the first
- * entries, and `rest` has one field for all others.
+ * Formats the entries as fields for approvers. `first` has one field, labelled `name`, for each of the first
+ * `SINGLE_FIELDS` entries. `rest` has a single field with all further entries.
  */
 export function entryFields(
   name: string,

@@ -1,4 +1,7 @@
-/** The decoders for the known CRL-level extensions, from RFC 5280 §5.2 and from Microsoft. */
+/**
+ * The decoders for the known extensions of a whole certificate revocation list (CRL), from RFC 5280 §5.2 and
+ * from Microsoft.
+ */
 import { bytesToBigint } from '../../core/bytes.js';
 import { element } from '../../core/der.js';
 import { visible } from '../../core/untrusted.js';

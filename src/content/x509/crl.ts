@@ -29,8 +29,8 @@ import { type CertificateStatus, REMOVAL } from './statuses.js';
 import { TAGS } from './values.js';
 
 /**
- * The maximum size of a CRL. It is enough for 100,000 entries with the longest serial numbers and a reason.
- * Requests to a daemon have a lower limit, 1 MiB.
+ * The maximum size of a CRL. It is enough for 100,000 entries, each with a serial number of maximum length
+ * and a revocation reason. Requests to a daemon have a lower limit, 1 MiB.
  */
 const MAX_LIST_BYTES = 6 * 1024 * 1024;
 
@@ -49,14 +49,17 @@ export const crl: MessageType = {
       );
     checkUnsigned(message, 'revocation list');
     const { issuer, period, extensions, entries, issuers, isOther } = partsOf(await loadAsn1(), message);
-    // Treat the CRL as a delta only if the indicator is critical. A verifier may ignore a non-critical
-    // indicator, and then uses the CRL as a full one.
+    // A delta CRL lists only the changes since an earlier CRL, and says so in an extension. Treat the CRL as
+    // a delta only if that extension is critical. Otherwise a verifier may ignore the extension, and conclude
+    // that every certificate outside this CRL is valid.
     const isDelta = extensions.some(({ id, isCritical }) => id === DELTA && isCritical);
     const scope = extensions.find(({ id }) => id === SCOPE);
     const removed = entries.filter(({ reason }) => reason === REMOVAL);
     const revoked = entries.filter(({ reason }) => reason !== REMOVAL);
     const shown = [entryFields('good again', removed), entryFields('revoked', revoked)];
     const stated: readonly (readonly [CertificateStatus, boolean])[] = [
+      // A full CRL implies that every certificate outside it is good. A certificate that is revoked only in
+      // the future is good until then.
       ['good', !isDelta || revoked.some(({ isPostdated }) => isPostdated)],
       ['revoked', revoked.length > 0],
       [REMOVAL, removed.length > 0],
@@ -130,8 +133,8 @@ function partsOf(asn1: Asn1, message: Uint8Array) {
 }
 
 /**
- * Formats the scope for the summary. A long scope is cut at the start, because the restrictions come last,
- * after the distribution point.
+ * Formats the CRL's scope (its issuing distribution point) for the summary. Of a long text, only the end is
+ * kept, because the end says which certificates and reasons the CRL covers.
  */
 function scopeText({ fields }: RevocationExtension): string {
   const { value } = fields[0]!;
@@ -139,13 +142,14 @@ function scopeText({ fields }: RevocationExtension): string {
 }
 
 /**
- * Describes what a verifier concludes from the entries. If a certificate has two entries, assumes that the
- * verifier follows the one that leaves it valid.
+ * Describes what a verifier concludes from the entries. A certificate may have two entries, of which one
+ * revokes it and the other leaves it valid. The description then assumes that the certificate stays valid.
  */
 function claimOf(entries: readonly CrlEntry[]): string {
   const foreign = entries.filter(({ isForeign }) => isForeign);
   const own = entries.filter(({ isForeign }) => !isForeign);
-  // Include removals that name another issuer, because that name may be this CA in a different encoding.
+  // A removal cancels a revocation. Include the removals that name another issuer, because that name may be
+  // this CA's own name in a different encoding.
   const removed = entries.filter(({ reason }) => reason === REMOVAL);
   const postdated = own.filter(({ reason, isPostdated }) => isPostdated && reason !== REMOVAL);
   const good = new Set([...removed, ...postdated].map(({ serial }) => serial));

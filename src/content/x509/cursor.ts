@@ -1,6 +1,6 @@
 /**
- * Reads DER one element at a time. The ASN.1 library cannot be used here, because lists of revoked
- * certificates are too long for it.
+ * Reads DER one element at a time. Revocation lists and OCSP responses are parsed in this way, because a list
+ * of revoked certificates can be too long for the ASN.1 library.
  */
 import { toHex } from '../../core/bytes.js';
 import { type DerElement, firstElement } from '../../core/der.js';
@@ -55,7 +55,10 @@ export class DerCursor {
     return new DerCursor(this.take(tag).content, what);
   }
 
-  /** Throws if any member is left, and otherwise returns `value`. */
+  /**
+   * Asserts that the structure has been read completely, and returns `value`. Wrap the last read in this
+   * call, as in `cursor.last(cursor.take(tag))`.
+   */
   last<T>(value: T): T {
     if (!this.isAtEnd) throw notDer(this.what);
     return value;
@@ -71,7 +74,7 @@ export class DerCursor {
     return content !== undefined;
   }
 
-  /** Reads a serial number, and returns it in hex, as it is shown for certificates. */
+  /** Reads a certificate's serial number, and returns it in hex. */
   serial(): string {
     const { content } = this.take(TAGS.integer);
     if (!isShortest(content)) throw notDer(`a serial number in ${this.what}`);

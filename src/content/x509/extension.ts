@@ -12,15 +12,19 @@ import { derText, textIn } from './values.js';
 /** The decoded content of an extension, or of a CSR attribute. */
 export interface ExtensionContent {
   readonly fields: readonly DisplayField[];
-  /** The names that it gives the certificate's subject. See `Facts.names`. */
+  /** The names that the extension gives the certificate's subject. See `DecodedFields.names`. */
   readonly names?: readonly string[];
   /**
-   * Set if some verifiers would let the subject issue certificates. The text names the part that causes this.
+   * Set if some verifiers would let the subject issue certificates. The text names the cause, such as "the
+   * key usage".
    */
   readonly caBy?: string | undefined;
-  /** The purposes in the extended key usage. */
+  /** The purposes, such as `serverAuth`, from the extension "extended key usage". */
   readonly purposes?: readonly string[];
-  /** Additional purposes. They apply on top of the extended key usage, and also if there is none. */
+  /**
+   * The purposes that any other extension grants. They are added to those of the extended key usage. They
+   * also apply if the certificate has no extended key usage.
+   */
   readonly usages?: readonly string[];
   /** The name or object identifier of a Microsoft certificate template. */
   readonly template?: string;
@@ -42,7 +46,10 @@ export type ExtensionDecoder = (input: ExtensionInput) => ExtensionContent;
 /** The title and the decoder of each known extension or attribute, by object identifier. */
 export type ExtensionDecoders = Readonly<Record<string, readonly [title: string, read: ExtensionDecoder]>>;
 
-/** Returns a result with a single display field. `text` is untrusted, and is escaped here. */
+/**
+ * Returns content that only shows `text` to approvers, and grants no name or permission. `text` is untrusted,
+ * and is escaped here.
+ */
 export const displayOnly = ({ title }: Pick<ExtensionInput, 'title'>, text: string): ExtensionContent => ({
   fields: [{ name: title, value: visible(text) }],
 });
@@ -61,8 +68,8 @@ export const jsonOf = ({ asn1, what }: ExtensionInput, value: unknown): string =
   });
 
 /**
- * Creates a decoder for a value that grants no permission, and is only displayed. The value must have the
- * given library type.
+ * Creates a decoder for a value that grants no permission, and is only displayed. `typeIn` selects the type
+ * from the ASN.1 library that the value must have.
  */
 export const asType =
   (typeIn: (asn1: Asn1) => new () => unknown): ExtensionDecoder =>
@@ -82,8 +89,7 @@ export const asValue =
 export const asText: ExtensionDecoder = (input) => displayOnly(input, textIn(input.der, input.what));
 
 /**
- * Creates a decoder for a string that names the subject. The string is added to the decoded field `names`
- * with `prefix`.
+ * Creates a decoder for a string that names the subject. The string is added to `names` as `prefix=string`.
  */
 export const asName =
   (prefix: string, textOf = ({ der, what }: ExtensionInput) => nameIn(der, what)): ExtensionDecoder =>
@@ -92,7 +98,7 @@ export const asName =
     return { ...displayOnly(input, text), names: [`${prefix}=${text}`] };
   };
 
-/** Shows an unknown value in hex, and marks it as unknown. */
+/** Shows an unknown value in hex, and sets `isOther`. */
 export const asUnknown = (input: Pick<ExtensionInput, 'title' | 'der'>): ExtensionContent => ({
   ...displayOnly(input, input.der.length === 0 ? 'empty' : toHex(input.der)),
   isOther: true,

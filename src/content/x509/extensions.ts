@@ -29,7 +29,7 @@ export const ALTERNATIVE_NAMES = '2.5.29.17';
 export const POISON = '1.3.6.1.4.1.11129.2.4.3';
 export const BY_CONSTRAINTS = 'the basic constraints';
 
-/** The tags of x400Address and ediPartyName, which the library cannot parse. */
+/** The tags of the name types x400Address and ediPartyName, which the ASN.1 library cannot parse. */
 const UNREAD_FORMS = [0xa3, 0xa5];
 
 const alternativeNames: ExtensionDecoder = (given) => {
@@ -73,15 +73,16 @@ const extendedKeyUsage: ExtensionDecoder = (given) => {
   const ids = membersOf(elementOf(given.der, given.what), given.what).map((id) =>
     identifierOf(id, given.what),
   );
-  // An empty list adds no purposes, and so counts as `any`, because some verifiers treat it like a missing
-  // extension.
+  // Some verifiers treat an empty list like a missing extension, and allow every purpose. So an empty list is
+  // also handled like a missing extension here: a certificate without purposes gets the purpose `any`.
   const text = ids.length > 0 ? JSON.stringify(ids.map(purposeWords)) : 'an empty list';
   return { ...displayOnly(given, text), purposes: ids.map(purposeName) };
 };
 
 /**
- * Decodes name constraints. The library cannot parse X.400 and EDI names, or an IP mask with gaps. Such a
- * value is treated as an unknown extension and shown in hex, as long as it is valid DER.
+ * Decodes name constraints. The ASN.1 library cannot parse X.400 names, EDI names, or an IP mask whose
+ * one-bits are not contiguous. If the extension has such a value but is valid DER, it is treated as unknown
+ * and shown in hex.
  */
 const nameConstraints: ExtensionDecoder = (given) => {
   try {
@@ -106,7 +107,8 @@ const tlsFeatures: ExtensionDecoder = (given) => {
 };
 
 /**
- * Handles an extension that is known to let the subject issue certificates, but whose content is not decoded.
+ * Decodes an extension that can let the subject issue certificates. The subject counts as a CA, and the
+ * content is shown in hex as an unknown value.
  */
 const asIssuing: ExtensionDecoder = (given) => ({ ...asUnknown(given), caBy: given.what });
 
@@ -134,8 +136,8 @@ const EXTENSIONS: ExtensionDecoders = {
   '1.3.6.1.5.5.7.1.14': ['proxy certificate', asIssuing],
   '1.3.6.1.4.1.3536.1.222': ['Globus proxy certificate', asIssuing],
   '1.3.6.1.5.5.7.1.24': ['TLS features', tlsFeatures],
-  // Only an OCSP responder should be exempt from revocation checks, so this extension counts as the purpose
-  // `OCSPSigning`, which a rule must then allow.
+  // This extension exempts the certificate from revocation checks, which only an OCSP responder should be. So
+  // the extension counts as the purpose `OCSPSigning`, and an approval rule must allow that purpose.
   '1.3.6.1.5.5.7.48.1.5': [
     'ocsp-nocheck',
     asMark('nobody asks whether the certificate is revoked', ['OCSPSigning']),
@@ -160,9 +162,9 @@ export interface DecodedExtension extends ExtensionContent {
 const MAX_EXTENSIONS = 1000;
 
 /**
- * Decodes a DER list of extensions. The ASN.1 library is not used for the list, because it rejects long
- * object identifiers, such as those built from a UUID. Throws `CONTENT` if a known extension is malformed, or
- * if any extension appears twice.
+ * Decodes a DER list of extensions. Throws `CONTENT` if a known extension is malformed, or if any extension
+ * appears twice. The list is parsed by hand, because the ASN.1 library rejects long object identifiers, such
+ * as those built from a UUID.
  */
 export function decodeExtensions(asn1: Asn1, list: Uint8Array): readonly DecodedExtension[] {
   const what = 'the list of extensions';

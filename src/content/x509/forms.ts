@@ -1,6 +1,6 @@
 /**
- * The input formats and the signed forms of certificates, CSRs, CRLs and OCSP responses (RFC 5280 §4.1 and
- * §5.1, RFC 2986 §4, RFC 6960 §4.2.1).
+ * Recognises certificates, CSRs, CRLs and OCSP responses in their input formats, such as PEM, and combines
+ * them with their signatures (RFC 5280 §4.1 and §5.1, RFC 2986 §4, RFC 6960 §4.2.1).
  */
 import { type DerElement, element, firstElement } from '../../core/der.js';
 import { armored, BASE64, HEX, PEM } from '../forms.js';
@@ -37,7 +37,7 @@ const isTime = (each?: DerElement): boolean => each?.tag === UTC_TIME || each?.t
 const isResponder = (each?: DerElement): boolean => each?.tag === TAG_1 || each?.tag === TAG_2;
 
 /**
- * Determines from the tags of its members which kind of unsigned X.509 content `der` is.
+ * Determines which kind of unsigned X.509 content `der` is, from the tags of its first members.
  * docs/reference/message-types.md has a table of these tags.
  */
 export function contentTypeOf(der: Uint8Array): X509ContentType | undefined {
@@ -53,8 +53,8 @@ export function contentTypeOf(der: Uint8Array): X509ContentType | undefined {
 }
 
 /**
- * Extracts the signed content from a complete object, which also has an algorithm and a signature. Returns
- * undefined if `der` is not such an object.
+ * Extracts the content from a signed X.509 object, which consists of the content, an algorithm and a
+ * signature. Returns undefined if `der` is not such an object.
  */
 function signedPartOf(der: Uint8Array): Uint8Array | undefined {
   const [status, bytes] = elementsOf(der);
@@ -87,14 +87,14 @@ export function checkUnsigned(message: Uint8Array, subject: X509ContentType): vo
 const withSignature = (message: Uint8Array, { next }: SignatureSource): Uint8Array =>
   element(SEQUENCE, message, ALGORITHM, element(BIT_STRING, Uint8Array.of(0), next().der));
 
-/** Returns the signed form as PEM with the given label. */
+/** Returns a writer that outputs the signed object as PEM with the given label. */
 export const signedAs = (label: string): SignedForm => ({
   write: (message, signer) => armored(label, withSignature(message, signer)),
 });
 
 /**
- * The signed form of an OCSP response: a successful OCSPResponse without certificates. It is binary DER,
- * because OCSP tools do not accept PEM.
+ * The writer for a signed OCSP response. It outputs an OCSPResponse with the status "successful" and without
+ * certificates. The output is binary DER, because OCSP tools do not accept PEM.
  */
 export const signedOcspResponse: SignedForm = {
   isBinary: true,

@@ -1,7 +1,7 @@
 /**
- * Collects what a certificate or CSR states about its subject (the holder). Different verifiers trust
- * different parts of a certificate, so the decoded fields include every name and every permission from any
- * part.
+ * Collects what a certificate or CSR states about its subject, which this code also calls the holder. This is
+ * unrelated to the holders of key shares. Different verifiers trust different parts of a certificate, so the
+ * result includes every name and every permission from any part.
  */
 import type { Name } from '@peculiar/asn1-x509';
 import { toHex } from '../../core/bytes.js';
@@ -13,13 +13,15 @@ import { ALTERNATIVE_NAMES, BY_CONSTRAINTS, decodeExtensions, POISON } from './e
 import { nameFields, namesInSubject, namesText } from './names.js';
 
 export interface CertificateHolder {
-  /** All names of the subject. See `Facts.names`. */
+  /** All names of the subject. See `DecodedFields.names`. */
   readonly names: readonly string[];
-  /** The first names, for a summary. */
+  /** Up to three of the subject's names, formatted for a one-line summary. */
   readonly title: string;
   /** Whether any verifier would let the subject issue certificates. */
   readonly ca: boolean;
-  /** The purposes in the extended key usage, or an empty list if it names none. See `Facts.purposes`. */
+  /**
+   * The purposes in the extended key usage, or an empty list if it names none. See `DecodedFields.purposes`.
+   */
   readonly purposes: readonly string[];
   /** Additional purposes from other extensions. */
   readonly usages: readonly string[];
@@ -31,9 +33,9 @@ export interface CertificateHolder {
 }
 
 /**
- * Decodes the subject and the extensions. `extensions` is the DER of the extension list. `others` holds the
- * decoded parts of the message outside the subject and the extensions. Throws `CONTENT` if any part cannot be
- * decoded.
+ * Decodes the subject and the extensions. `extensions` is the DER of the extension list. `others` are further
+ * parts that the caller has already decoded, such as the attributes of a CSR. Throws `CONTENT` if any part
+ * cannot be decoded.
  */
 export function holderOf(
   asn1: Asn1,
@@ -75,8 +77,9 @@ export function holderOf(
 }
 
 /**
- * Returns a display field with the hash of the message. It distinguishes messages whose other fields look the
- * same, because they differ only in encoding, in the order of their parts, or in a hidden secret.
+ * Returns a field that shows approvers the hash of the message. Two different messages can otherwise look the
+ * same. They may differ only in their encoding, in the order of their parts, or in a value that is not shown,
+ * such as the challenge password of a CSR.
  */
 export const hashField = (message: Uint8Array): DisplayField => ({
   name: 'SHA-256',

@@ -53,8 +53,8 @@ export const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Identifiers that occur inside extension values: policy qualifiers, statements of qualified certificates,
- * and S/MIME ciphers.
+ * Identifiers that occur inside extension values: policy qualifiers, the `QCStatements` of qualified
+ * certificates (RFC 3739), and S/MIME ciphers.
  */
 export const IDENTIFIER_WORDS: ReadonlyMap<string, string> = new Map([
   ['1.3.6.1.5.5.7.2.1', 'CPS'],

@@ -16,12 +16,14 @@ const [MIN_RSA_BITS, MIN_CURVE_BITS] = [2048, 256];
 
 export interface HolderKey {
   /**
-   * The description for approvers: the key's type and size, its fingerprint as `certs request` prints it, and
-   * remarks such as a weakness.
+   * The description for approvers: the key's type and size, its fingerprint, and remarks such as a weakness.
+   * The command `ecdsa-mpc certs request` prints the same fingerprint.
    */
   readonly text: string;
   readonly isWeak: boolean;
-  /** Whether this is the signing key itself. */
+  /**
+   * Whether the subject's key is the key that signs this message, as in a CSR or a self-signed certificate.
+   */
   readonly isSigning: boolean;
 }
 
@@ -84,7 +86,7 @@ function weaknessOf({ asymmetricKeyType: type, asymmetricKeyDetails = {} }: KeyO
   return publicExponent < 3n || publicExponent % 2n === 0n ? 'the exponent is 1 or even' : undefined;
 }
 
-/** Whether `key` is the signing key. */
+/** Whether `key` is the key that signs this message. */
 function isSigningKey(key: KeyObject, context: DecoderContext): boolean {
   const names: Readonly<Record<string, string>> = { prime256v1: 'P-256', secp256k1: 'secp256k1' };
   if (names[key.asymmetricKeyDetails?.namedCurve ?? ''] !== context.key.curve) return false;

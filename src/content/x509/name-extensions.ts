@@ -1,6 +1,7 @@
 /**
- * Decodes the extensions that contain general names: name constraints, CRL distribution points, information
- * access, and issuer alternative names.
+ * Decodes the X.509 extensions that contain general names: name constraints, CRL distribution points,
+ * information access, and issuer alternative names. A general name is a name with a type, such as a DNS name
+ * or a URI.
  */
 import type { DistributionPointName, GeneralName, GeneralSubtree } from '@peculiar/asn1-x509';
 import { displayOnly, type ExtensionDecoder, type ExtensionInput, jsonOf, parsed } from './extension.js';

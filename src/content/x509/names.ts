@@ -1,4 +1,8 @@
-/** Converts distinguished names and general names (RFC 5280 §4.1.2.4, §4.2.1.6) to text. */
+/**
+ * Converts X.509 names to text (RFC 5280 §4.1.2.4, §4.2.1.6). A distinguished name is a list of attributes,
+ * such as `O=Example, CN=Ann`. A general name is a name with a type, such as a DNS name or a URI. Approval
+ * rules see all names of a subject as strings, in the decoded field `names`.
+ */
 import type { AttributeTypeAndValue, GeneralName, Name, OtherName } from '@peculiar/asn1-x509';
 import { visible } from '../../core/untrusted.js';
 import { type DisplayField, excerpt, refusal } from '../message-type.js';
@@ -25,7 +29,7 @@ interface NameAttribute {
  */
 const AMBIGUOUS_CHARACTERS = /[\p{Cc}\p{Cs}]/u;
 
-/** The named attributes whose value may be something other than a string. */
+/** The known attributes whose value may be something other than a string. */
 const STRUCTURED = ['postalAddress', 'x500UniqueIdentifier'];
 
 function attributeOf({ type: id, value: given }: AttributeTypeAndValue, at: number): NameAttribute {
@@ -53,8 +57,8 @@ const attributesOf = (name: Name): readonly NameAttribute[] =>
   Array.from(name).flatMap((level) => (level.length === 0 ? EMPTY_LEVEL : Array.from(level, attributeOf)));
 
 /**
- * Returns one display field for each attribute. `+` marks an attribute that is in the same level as the
- * previous one.
+ * Returns one field for approvers for each attribute. A `+` in the field's name means that the attribute is
+ * in the same level as the previous attribute.
  */
 export const nameFields = (title: string, name: Name): readonly DisplayField[] =>
   attributesOf(name).map(({ type, value, rareString, isJoined }) => ({
@@ -78,9 +82,9 @@ export const plainName = (name: Name): string =>
 export const nameText = (name: Name): string => visible(plainName(name));
 
 /**
- * Returns the values that a subject adds to the decoded field `names`. Each has its attribute type as a
- * prefix, except for the common name. A common name that contains `=` also gets its prefix, because it could
- * otherwise be mistaken for another attribute.
+ * Returns the values that a subject adds to the decoded field `names`. Each value has its attribute type as a
+ * prefix, as in `O=Example`. The common name has no prefix, unless it contains `=`. Otherwise the common name
+ * `O=Example` could be mistaken for the attribute `O`.
  */
 export const namesInSubject = (subject: Name): readonly string[] =>
   attributesOf(subject)
@@ -94,8 +98,8 @@ export interface DecodedGeneralName {
   /** The raw value. It must be escaped before it is shown. */
   readonly value: string;
   /**
-   * The prefix, followed by `=`, that the value gets in the decoded field `names`. Regular DNS names, IP
-   * addresses, email addresses and URIs have none.
+   * If set, the name appears in the decoded field `names` as `prefix=value`. Well-formed DNS names, IP
+   * addresses, email addresses and URIs normally have no prefix.
    */
   readonly prefix?: string | undefined;
   /** True if the value violates the syntax of its type, so that verifiers may interpret it differently. */
@@ -103,8 +107,8 @@ export interface DecodedGeneralName {
 }
 
 /**
- * The four common types of general names. Each has a display name, the prefix for its irregular values, and a
- * pattern for its regular values.
+ * The four common types of general names. Each has a display name, the prefix for its malformed values, and a
+ * pattern that its well-formed values match.
  */
 const USUAL = {
   dNSName: [
@@ -118,8 +122,9 @@ const USUAL = {
 } as const;
 
 /**
- * Matches the start of any prefixed name. A regular email address can also match, and then gets its own
- * prefix, so that it cannot imitate another name.
+ * Matches a value that begins like a name with a prefix. A well-formed email address can match, for example
+ * `UPN=ann@example.com`. Such an address gets the prefix `email=`, so that it cannot imitate a name of
+ * another type.
  */
 const PREFIXED = /^[\w.;]+=/;
 
@@ -173,14 +178,15 @@ export function generalNameText(name: GeneralName): string {
 }
 
 /**
- * Formats the first three names for a summary, with account names first. A name is quoted if it could
- * otherwise look like several names, or like part of the sentence.
+ * Formats up to three names for a summary. Names of user accounts, such as a UPN or SID, come first. A name
+ * is quoted if it could otherwise look like several names, or like part of the sentence.
  */
 export function namesText(names: readonly string[], subject: Name): string {
   if (names.length === 0) return 'no name';
   const attributes = attributesOf(subject);
-  // In a directory name (one with `DC` attributes), the last common name is the account. The domain and the
-  // other common names only give the account's location in the directory.
+  // A subject with `DC` attributes is an entry in a directory, such as Active Directory. Its last common name
+  // is the user account. The other common names and the `DC` attributes only give the account's location in
+  // the directory.
   const account = attributes.some(({ type }) => type === 'DC')
     ? attributes.findLast(({ type }) => type === 'CN')?.value
     : undefined;

@@ -63,7 +63,8 @@ export const ocsp: MessageType = {
     const asn1 = await loadAsn1();
     const isOwn = ownKeyHashes(context);
     const members = DerCursor.of(message, WHAT);
-    // DER omits the default version 1, but older versions of Go write it, so it is accepted.
+    // DER omits the version if it is the default, 1. Older versions of Go write it anyway, so an explicit
+    // version 1 is accepted.
     const version = members.optional(tagged(0));
     if (version !== undefined && toHex(version.content) !== '020100')
       throw refusal(`${WHAT} names a version other than 1`, 'leave the version out');
@@ -114,8 +115,8 @@ const extendedRevoke: ExtensionDecoder = (given) => {
 };
 
 /**
- * Extensions that are accepted both in the response and in a SingleResponse, because responders differ in
- * where they put them.
+ * Extensions that are accepted both for the whole response and for a single certificate (in a
+ * SingleResponse), because responders differ in where they put them.
  */
 const ANYWHERE: ExtensionDecoders = {
   '1.3.6.1.5.5.7.48.1.3': ['from the CRL', asValue(TAGS.sequence)],
@@ -179,7 +180,7 @@ const CLAIMS = [
   'unknown',
 ] as const;
 
-/** One SingleResponse. */
+/** A decoded SingleResponse: the part of the response that is about one certificate. */
 interface SingleResponse {
   readonly serial: string;
   readonly claim: (typeof CLAIMS)[number];

@@ -5,8 +5,8 @@
 import { excerpt } from '../message-type.js';
 
 /**
- * The named purposes, by object identifier. Each has a name for decoded fields and rules, which is the name
- * that OpenSSL uses, and a description for approvers.
+ * The named purposes, by object identifier. Each has a name and a description. Approval rules use the name,
+ * which is the same as in OpenSSL. Approvers see the description.
  */
 const PURPOSES: ReadonlyMap<string, readonly [name: string, words: string]> = new Map([
   ['2.5.29.37.0', ['any', 'any']],
@@ -28,13 +28,14 @@ export const TLS_PURPOSES: readonly string[] = ['serverAuth', 'clientAuth'];
 export const CRL_PURPOSE = 'cRLSign';
 
 /**
- * Returns the purpose for a Microsoft template. A template counts as a purpose, because it determines what
- * the certificate can be used for.
+ * Returns the purpose for a Microsoft certificate template. A template counts as a purpose, because it
+ * determines what the certificate can be used for.
  */
 export const templatePurpose = (template: string): string => `template=${template}`;
 
 /**
- * Descriptions, for approvers, of purposes that decoded fields and rules identify only by object identifier.
+ * Descriptions of further purposes, for approvers. These purposes have no name, so approval rules refer to
+ * them by object identifier.
  */
 const OTHER_WORDS: ReadonlyMap<string, string> = new Map([
   ['1.3.6.1.4.1.311.20.2.1', 'asking for certificates of others'],
@@ -62,8 +63,8 @@ export const purposeWords = (id: string): string =>
   PURPOSES.get(id)?.[1] ?? (OTHER_WORDS.has(id) ? `${id} (${OTHER_WORDS.get(id)})` : id);
 
 /**
- * The wording of each purpose in a summary, keyed by its name in the decoded fields. Summaries list purposes
- * in this order.
+ * The wording of each purpose in the one-line summary of a certificate, by the purpose's name or object
+ * identifier. Summaries list purposes in this order.
  */
 const SUMMARY_WORDS: ReadonlyMap<string, string> = new Map([
   ...[...PURPOSES.values()].filter(([name]) => !TLS_PURPOSES.includes(name)),
@@ -73,8 +74,8 @@ const SUMMARY_WORDS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Returns the part of a summary that lists the purposes. Returns an empty string if they are all ordinary.
- * TLS is always ordinary, and for a CA so are signing CRLs and `any`.
+ * Returns the part of a summary that lists the purposes. Returns an empty string if all purposes are
+ * ordinary. The TLS purposes are always ordinary. For a CA certificate, `cRLSign` and `any` are ordinary too.
  */
 export function purposesText(purposes: ReadonlySet<string>, ca: boolean): string {
   const usual = ca ? [...TLS_PURPOSES, ANY_PURPOSE, CRL_PURPOSE] : TLS_PURPOSES;

@@ -138,8 +138,8 @@ export function periodFields(period: UpdatePeriod): DisplayField[] {
 }
 
 /**
- * Builds a summary from `subject`, `claim` and the end of the validity periods. If a period has no end, that
- * is stated before the claim.
+ * Builds a one-line summary, such as "a CRL that revokes 01, until …". Here `subject` is "a CRL", and `claim`
+ * is "revokes 01". If a period has no end, the summary says so before the claim.
  */
 export function summaryOf(subject: string, claim: string, periods: readonly UpdatePeriod[]): string {
   const { expires } = lifetimeOf(periods);
@@ -150,8 +150,9 @@ export function summaryOf(subject: string, claim: string, periods: readonly Upda
 }
 
 /**
- * Whether a revocation is dated in the future. Java and Windows accept such a certificate as valid until that
- * date. A tolerance of one day applies, because CAs backdate `thisUpdate` by up to several hours.
+ * Whether the revocation time `at` is in the future, compared with `thisUpdate`. Java and Windows accept the
+ * revoked certificate until that time. A tolerance of one day applies, because CAs backdate `thisUpdate` by
+ * up to several hours.
  */
 export const isPostdated = (at: number, { from }: UpdatePeriod): boolean => at > from + DAY;
 
@@ -169,12 +170,12 @@ export function revokedFromOf(
 export const POSTDATED = 'which is after this update: some programs take it for good until then';
 
 /**
- * The maximum length of the serial numbers in a summary. It fits several short ones. The first serial number
- * is always shown, even if it is longer.
+ * The maximum number of characters for all serial numbers in a summary together. That is enough for several
+ * short serial numbers. The first serial number is always shown, even if it is longer.
  */
 const SUMMARY_CHARACTERS = 24;
 
-/** The first serial numbers, for a summary. */
+/** Formats up to three serial numbers for a summary, followed by the number of those that are left out. */
 export function serialsText(items: readonly { readonly serial: string }[]): string {
   const first = items.slice(0, 3).map(({ serial }) => serial);
   while (first.length > 1 && first.join(', ').length > SUMMARY_CHARACTERS) first.pop();

@@ -21,6 +21,8 @@ function vectorOf(bytes: Buffer): readonly [content: Buffer, rest: Buffer] | und
 
 /** Formats a timestamp. Returns undefined unless it is a well-formed timestamp of version 1. */
 function timestampText(bytes: Buffer): string | undefined {
+  // The layout is: version (1 byte), log id (32 bytes), time (8 bytes), extensions, algorithm (2 bytes) and
+  // signature.
   const [extensions, signed] = vectorOf(bytes.subarray(41)) ?? [];
   const [signature, rest] = (signed && vectorOf(signed.subarray(2))) ?? [];
   if (bytes[0] !== 0 || !extensions || !signed || !signature || rest?.length !== 0) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Parses DER values (X.690) and formats them as text, for the parts of X.509 that the ASN.1 library has no
- * type for.
+ * Parses DER values (X.690) and formats them as text. This code handles the parts of X.509 for which the
+ * ASN.1 library has no type.
  */
 import { isUtf8 } from 'node:buffer';
 import { bytesToBigint, toHex } from '../../core/bytes.js';
@@ -96,6 +96,7 @@ export function identifierOf({ tag, content }: DerElement, what: string): string
     arc = 0n;
   }
   const [first = 0n, ...others] = arcs;
+  // The first two numbers X.Y are encoded together as 40 * X + Y, where X is at most 2.
   const root = first < 80n ? first / 40n : 2n;
   return [root, first - 40n * root, ...others].join('.');
 }
@@ -109,9 +110,9 @@ export function isShortest(content: Uint8Array): boolean {
 /**
  * Returns the names of the bits that are set in a BIT STRING.
  *
- * DER requires the string to end with the last set bit. Two deviations are accepted, because some CAs write
- * whole bytes, or all nine bits of a key usage. The unused bits must be zero, because some verifiers read
- * them too.
+ * DER requires the string to end with its last set bit. Trailing zero bits are still accepted in two forms
+ * that some CAs write: a string of whole bytes, and a key usage with all nine bits. The padding bits in the
+ * last byte must be zero, because some verifiers read them too.
  */
 export function flagsIn(der: Uint8Array, names: readonly string[], what: string): readonly string[] {
   const [unused, ...bytes] = elementOf(der, what, TAGS.bits).content;
@@ -119,6 +120,7 @@ export function flagsIn(der: Uint8Array, names: readonly string[], what: string)
   if (unused === 0 && bytes.every((byte) => byte === 0))
     throw refusal(`${what} is empty`, 'set a bit, or leave it out');
   const isWhole = unused === 0 || (unused === 7 && last === 0 && bytes.length === 2 && bytes[0] !== 0);
+  // `31 - Math.clz32(last & -last)` is the number of trailing zero bits in `last`.
   if (bytes.length > 2 || !(isWhole || (last !== 0 && 31 - Math.clz32(last & -last) === unused)))
     throw notDer(what);
   return Array.from({ length: 8 * bytes.length }, (_, bit) => names[bit] ?? `bit ${bit}`).filter(

@@ -1,6 +1,7 @@
 /**
- * The decoders for the extensions of Netscape, Microsoft, Entrust and step-ca. Several of them give the
- * subject a name or a permission in addition to those of RFC 5280.
+ * The decoders for the certificate extensions of Netscape, Microsoft, Entrust and step-ca. Several of these
+ * extensions give the subject an additional name or permission, which the standard extensions of RFC 5280 do
+ * not show.
  */
 import {
   asName,
@@ -18,8 +19,8 @@ import { ANY_PURPOSE, purposeName, purposeWords } from './purposes.js';
 import { derText, elementOf, flagsIn, identifierOf, membersOf, notDer, TAGS, valueText } from './values.js';
 
 /**
- * The bits of the Netscape certificate type, with OpenSSL's names, and the purposes that correspond to the
- * first four bits.
+ * OpenSSL's names for the bits of the Netscape certificate type. `TYPE_PURPOSES` has the purposes that
+ * correspond to the first four bits.
  */
 const TYPES = ['client', 'server', 'email', 'objsign', 'reserved', 'sslCA', 'emailCA', 'objCA'];
 const TYPE_PURPOSES = ['clientAuth', 'serverAuth', 'emailProtection', 'codeSigning'];
@@ -51,7 +52,10 @@ const templateName: ExtensionDecoder = (given) => {
   return { ...displayOnly(given, template), template };
 };
 
-/** Decodes the extension that has a template's object identifier and version numbers. */
+/**
+ * Decodes the extension that identifies a Microsoft certificate template by object identifier and version
+ * numbers.
+ */
 const templateId: ExtensionDecoder = (given) => {
   const { der, what } = given;
   const [id] = membersOf(elementOf(der, what), what);
@@ -73,8 +77,9 @@ function securityIdentifier(given: ExtensionInput): string {
 }
 
 /**
- * Decodes the type, name and credential of the step-ca provisioner that authorised the certificate, and any
- * further members.
+ * Decodes the extension in which step-ca records the provisioner (the authentication method) that authorised
+ * the certificate. Its members are the provisioner's type, name and credential. Any further members are shown
+ * too.
  */
 const provisioner: ExtensionDecoder = (given) => {
   const { der, what } = given;

@@ -1,7 +1,8 @@
 /**
- * The CommonJS type declarations for src/library/ethers.ts. ethers declares its classes separately for each
- * module system, and TypeScript treats the two versions as incompatible. So the class is declared again here.
- * test/library/types.test.ts checks that both declarations match.
+ * The CommonJS type declarations for src/library/ethers.ts. ethers declares its classes once for ES modules
+ * and once for CommonJS, and TypeScript treats the two versions as incompatible. So `KeySigner` is declared
+ * again here, as a subclass of the CommonJS version. test/library/types.test.ts checks that both declarations
+ * of `KeySigner` match.
  *
  * This folder contains the type declarations for applications that load the SDK with `require`. Its other
  * files only re-export the types of the ES modules.
