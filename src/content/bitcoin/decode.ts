@@ -1,4 +1,7 @@
-/** Decodes a PSBT into the decoded fields that rules evaluate, the risk flags, and the digests to sign. */
+/**
+ * Decodes a partially signed Bitcoin transaction (PSBT). The result has the text that approvers see, the
+ * values and risk flags that approval rules check, and the digests to sign.
+ */
 import type { Transaction } from '@scure/btc-signer';
 import { decimal } from '../amount.js';
 import { type DecodedMessage, type DecoderContext, refusal } from '../message-type.js';
@@ -45,8 +48,9 @@ function spendingOf(psbt: Uint8Array, context: DecoderContext): DecodedBitcoinTr
 }
 
 /**
- * Returns the effective lock time. It is 0 if all inputs have the final sequence number, because nodes then
- * ignore the lock time.
+ * Returns the block height or time before which nodes reject the transaction, or 0 if there is none. Nodes
+ * ignore the transaction's lock time if every input has the sequence number 0xffffffff, so the result is then
+ * 0.
  */
 function lockTimeOf(transaction: Transaction): number {
   const isFinal = (_: unknown, index: number) =>

@@ -1,9 +1,11 @@
 /**
- * Parses the output descriptor of a multisig wallet: `multi` or `sortedmulti` inside `wsh`, optionally
- * wrapped in `sh` (BIP-380 to BIP-383, BIP-389).
+ * Parses the output descriptor of a Bitcoin multisig wallet. A descriptor is a text from which all addresses
+ * of a wallet can be derived (BIP-380 to BIP-383, BIP-389). The supported forms are `wsh(multi(…))` and
+ * `wsh(sortedmulti(…))`, optionally inside `sh(…)`.
  *
- * A party validates descriptors at startup, so this file imports no wallet library, which would slow the
- * start. Error messages never quote a key, because the user may have pasted a private key.
+ * A party runs this code at startup, to validate its configuration. So this file imports no Bitcoin library,
+ * because loading one would slow the start. Error messages never quote a key, because the user may have
+ * pasted a private key.
  */
 import { fromHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
@@ -16,12 +18,15 @@ import { fingerprintOf, HARDENED, uncompressed } from './scripts.js';
 export interface Cosigner {
   /** The compressed public key. */
   readonly publicKey: Uint8Array;
-  /** The BIP-32 chain code. Empty if the key is given in hex, in which case no keys are derived from it. */
+  /**
+   * The BIP-32 chain code. Empty if the descriptor has a plain public key in hex. No keys are derived from
+   * such a key.
+   */
   readonly chainCode: Uint8Array;
   readonly origin: KeyOrigin;
   /** The derivation paths below the key: the first for receiving addresses, the second for change. */
   readonly branches: readonly [Path, Path];
-  /** Whether the path ends with a wildcard, which is replaced by the address index. */
+  /** Whether the path ends with the wildcard `*`, which stands for the index of an address. */
   readonly isRanged: boolean;
 }
 
@@ -41,13 +46,13 @@ const MAX_COSIGNERS = 20;
 const COPY_AGAIN = 'copy the descriptor again from the wallet';
 
 /**
- * Creates a `CONFIG` error. `what` has no subject, because the caller puts the name of the field before it.
+ * Creates a `CONFIG` error. `what` is a sentence without a subject, such as "has a wrong checksum". The code
+ * that catches the error puts the name of the configuration field in front of it.
  */
 const descriptorError = (what: string, hint: string): MpcError => new MpcError('CONFIG', what, { hint });
 
 /**
- * Parses a descriptor. Throws `CONFIG` if it is invalid. The error message has no subject, because the caller
- * puts the name of the field before it.
+ * Parses a descriptor. Throws a `CONFIG` error if the descriptor is invalid (see {@link descriptorError}).
  */
 export function parseDescriptor(text: string): MultisigDescriptor {
   if (text.length > MAX_LENGTH) throw descriptorError(`has more than ${MAX_LENGTH} characters`, COPY_AGAIN);
@@ -62,7 +67,8 @@ export function parseDescriptor(text: string): MultisigDescriptor {
   const checksum = descriptorChecksum(body);
   if (checksum === undefined || checksums.some((each) => each !== checksum))
     throw descriptorError('has a wrong checksum', COPY_AGAIN);
-  // Normalise vendor notations: Specter writes `{0,1}` for `<0;1>`, and Ledger writes `/**` for `/<0;1>/*`.
+  // Some wallets have their own notation: Specter writes `{0,1}` for `<0;1>`, and Ledger writes `/**` for
+  // `/<0;1>/*`.
   const [count = '', ...keys] = list
     .replaceAll(' ', '')
     .replaceAll('{0,1}', '<0;1>')
@@ -127,11 +133,13 @@ function stepsOf(text: string, which: string): Path {
 }
 
 /**
- * Parses a compressed public key in hex, or an extended public key of any version (`xpub`, `tpub` or one of
- * SLIP-0132).
+ * Parses a compressed public key in hex, or an extended public key. The extended key may have any prefix:
+ * `xpub`, `tpub`, or a prefix from SLIP-0132, such as `zpub`.
  */
 function keyOf(text: string, which: string): Pick<Cosigner, 'publicKey' | 'chainCode'> {
   const extended = base58Payload(text, 78);
+  // A private key in wallet import format (WIF) has 34 bytes. An extended private key has a zero at byte 45,
+  // where a public key has 2 or 3.
   const isPrivate = extended === undefined ? base58Payload(text, 34) !== undefined : extended[45] === 0;
   if (isPrivate)
     throw descriptorError(
@@ -148,9 +156,9 @@ function keyOf(text: string, which: string): Pick<Cosigner, 'publicKey' | 'chain
 }
 
 /**
- * Expands a descriptor that covers only the receiving branch (`/0/*`) or only the change branch (`/1/*`), so
- * that it covers both. Wallets export the two branches as separate descriptors, and some export only the
- * first.
+ * Makes a descriptor cover both the receiving addresses (`/0/*`) and the change addresses (`/1/*`), if it
+ * covers only one of the two. Wallets export a separate descriptor for each, and some export only the
+ * descriptor for receiving.
  */
 function withBothBranches(cosigners: readonly Cosigner[]): readonly Cosigner[] {
   const allEndWith = (step: number): boolean =>

@@ -1,4 +1,7 @@
-/** Writes the summary and the fields that approvers see for a Bitcoin transaction. */
+/**
+ * Writes the one-line summary and the named values (display fields) that approvers see for a Bitcoin
+ * transaction.
+ */
 
 import { toHex } from '../../core/bytes.js';
 import { quotedText, visible } from '../../core/untrusted.js';
@@ -34,16 +37,20 @@ const recipientWalletText = ({ wallet, index }: RecipientWallet): string =>
   `the wallet ${walletText(wallet)}, index ${index}`;
 
 /**
- * The threshold of the high-fee warning, in satoshis. A fee of at least this size is high if it also exceeds
- * 5 % of the payment. A fee of more than ten times this size is always high.
+ * The threshold for the warning about a high fee, in satoshis. A fee is high in two cases:
+ *
+ * - It is at least this amount, and also exceeds 5 % of the payments (or of the change, if there are no
+ *   payments).
+ * - It is more than ten times this amount.
  */
 const HIGH_FEE = 100_000n;
 /**
- * Change gets a warning if its address index exceeds those of the inputs by more than this number. Wallets
- * stop scanning after 20 to 1,000 unused addresses.
+ * A wallet numbers its addresses, and stops looking for coins after 20 to 1,000 unused addresses in a row. So
+ * approvers get a warning if the index of a change address is more than this far above the highest index of
+ * the inputs.
  */
 const FAR_INDEX_GAP = 100;
-/** An input counts as tiny if another input is larger by more than this factor. */
+/** An input counts as tiny if another input is more than this many times as large. */
 const TINY_INPUT_RATIO = 100n;
 /** A block takes ten minutes on average. */
 const BLOCKS_PER_DAY = 144;
@@ -68,9 +75,11 @@ export function summaryOf(spending: DecodedBitcoinTransaction, context: DecoderC
 }
 
 /**
- * Returns a warning if the wallet may not find the change, because its path or index is far from those of the
- * inputs. Tiny inputs are ignored: anybody can send a tiny coin to any path, so such an input does not show
- * which paths the wallet watches.
+ * Returns a warning if the wallet may not find the change. That is the case if the derivation path or the
+ * address index of the change is far from those of the inputs.
+ *
+ * Tiny inputs are left out of this comparison. An attacker can send a tiny amount to an address at any path,
+ * and then use it as an input. So a tiny input does not show which paths the wallet watches.
  */
 function farChange({ inputs, change }: DecodedBitcoinTransaction): readonly string[] {
   const real = inputs.filter(({ amount }) =>
@@ -86,8 +95,9 @@ function farChange({ inputs, change }: DecodedBitcoinTransaction): readonly stri
 }
 
 /**
- * Returns a warning if a relative timelock would delay the payment by more than a day, assuming that the coin
- * is new.
+ * Returns a warning if an input has a relative timelock (BIP-68) of more than a day. Such a lock delays the
+ * payment until the coin that the input spends has a certain age. The parties cannot see the chain, so they
+ * assume that the coin is new.
  */
 function longLock({ inputs }: DecodedBitcoinTransaction): readonly string[] {
   const blocks = Math.max(...inputs.map(({ confirmations }) => confirmations));
@@ -159,8 +169,8 @@ export function fieldsOf(
 const OP_PUSHDATA1 = 0x4c;
 
 /**
- * Returns the display fields of an OP_RETURN output: the script in hex and, if the script pushes a single
- * printable text, that text.
+ * Returns the display fields of an OP_RETURN output, which carries data instead of a payment. The first field
+ * is the script in hex. If the data is a single printable text, a second field shows that text.
  */
 function dataFields(script: Uint8Array): readonly DisplayField[] {
   const start = script[1] === OP_PUSHDATA1 ? 3 : 2;

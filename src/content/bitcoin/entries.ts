@@ -1,6 +1,7 @@
 /**
- * Edits the key-value entries of a PSBT (BIP-174) at the byte level. A PSBT library is not used for this,
- * because it would re-encode some entries, drop others, and reject some.
+ * Edits a partially signed Bitcoin transaction (PSBT, BIP-174) at the byte level. A PSBT is a sequence of
+ * maps, each of which holds key-value entries. A PSBT library is not used for this, because it would
+ * re-encode, drop or reject some entries.
  */
 import { concatBytes } from '../../core/bytes.js';
 import { BitcoinCursor } from './size.js';
@@ -22,9 +23,11 @@ export const entry = (key: Uint8Array, value: Uint8Array): PsbtEntry => ({
 });
 
 /**
- * Returns a copy of `psbt` in which `change` has replaced the entries of each of the first `count` maps. Map
- * 0 is the global map. The input maps follow, and then the output maps. A map without a terminator is copied
- * unchanged.
+ * Returns a copy of `psbt` in which the first `count` maps are edited. `change` gets the entries of one map,
+ * and returns the entries that replace them.
+ *
+ * Map 0 is the global map. One map for each input follows, and then one for each output. An empty key ends a
+ * map. If the last map lacks this ending, it is copied unchanged.
  */
 export function withEntries(
   psbt: Uint8Array,

@@ -1,6 +1,7 @@
 /**
- * Decodes the inputs of a PSBT. For each input, it finds the owner and the amount of the coin, and computes
- * the digest to sign.
+ * Decodes the inputs of a partially signed Bitcoin transaction (PSBT). Each input spends a coin, which is an
+ * output of a previous transaction. This file finds the owner and the amount of each coin, and computes the
+ * digest to sign for each input.
  */
 import type { Transaction } from '@scure/btc-signer';
 import { equalBytes, toHex } from '../../core/bytes.js';
@@ -23,14 +24,14 @@ interface CoinOwner {
   readonly lock: LockingScript;
   /** The derivation path of the key that signs the input. */
   readonly path: Path;
-  /** The index of the address in its wallet. */
+  /** The index of the coin's address among the addresses of its wallet. */
   readonly index: number;
   /** The multisig wallet that owns the coin. Undefined if the key can spend the coin alone. */
   readonly wallet?: MultisigWallet | undefined;
 }
 
 export interface DecodedInput extends CoinOwner, DigestToSign {
-  /** The outpoint that the input spends, as `txid:index`. */
+  /** Identifies the coin that the input spends, as `txid:index`. */
   readonly name: string;
   readonly amount: bigint;
   /**
@@ -43,8 +44,10 @@ export interface DecodedInput extends CoinOwner, DigestToSign {
 export const FINAL_SEQUENCE = 2 ** 32 - 1;
 
 /**
- * Decodes all inputs. Throws `CONTENT` unless they have one owner: either all coins belong to the key alone
- * (including its derived keys), or all belong to the same listed multisig wallet.
+ * Decodes all inputs. Throws a `CONTENT` error unless one of the following is true:
+ *
+ * - All coins belong to the signing key, or to keys derived from it.
+ * - All coins belong to the same multisig wallet, and the configuration lists that wallet.
  */
 export function inputsOf(
   transaction: Transaction,
@@ -68,9 +71,10 @@ export function inputsOf(
       singleKeyOwner(input, coin, which, keys) ??
       (first && multisigOwner(input, coin, which, [first])) ??
       multisigOwner(input, coin, which, listed(wallets, keys));
-    // Reject inputs that appear to be foreign, because nobody can prove that they are. A coin of this key
-    // could be presented as foreign in one PSBT, and then be signed in a second PSBT for the same
-    // transaction.
+    // Reject an input that seems to belong to somebody else, because the PSBT may be hiding that the coin is
+    // this key's. An attacker could submit the same transaction twice, and each time present a different half
+    // of the key's coins as somebody else's. All inputs would get signed, but approvers would never see the
+    // full amount.
     if (holder === undefined) throw foreignInputError(input, coin, which, catalogFile(context));
     if (index > 0 && holder.wallet !== first)
       throw refusal(
@@ -119,8 +123,8 @@ function multisigOwner(
   for (const wallet of wallets) {
     const found = wallet.find(script, bip32Derivation);
     if (found === undefined) continue;
-    // The key may control several signers of the wallet. Each request then adds one signature, so pick a
-    // signer that has not signed yet.
+    // Several of the wallet's signers may be derived from the signing key. A request adds only one signature
+    // to an input, so pick a signer that has not signed yet.
     const isMissing = (publicKey: Uint8Array) => !partialSig.some(([other]) => equalBytes(other, publicKey));
     const signer = found.own.find(({ publicKey }) => isMissing(publicKey)) ?? found.own[0];
     if (signer === undefined)
@@ -138,7 +142,7 @@ function multisigOwner(
   return undefined;
 }
 
-/** Returns the error for an input that belongs neither to the key nor to a listed wallet. */
+/** Returns the error for an input that belongs neither to the key nor to a configured multisig wallet. */
 function foreignInputError(
   { bip32Derivation = [], witnessScript }: PsbtInput,
   { script }: Coin,
@@ -180,14 +184,15 @@ const lacksCoin = (which: string, { isTaproot }: OwnKeys): Error =>
 const MAX_SATOSHIS = 2_100_000_000_000_000n;
 
 /**
- * Throws unless the amount of the input can be trusted. Without the previous transaction, the amount is only
- * a claim of the PSBT.
+ * Throws unless the amount of the input can be trusted. The amount is proven if the PSBT includes the
+ * previous transaction, which created the coin. Otherwise the PSBT merely claims the amount, and a false
+ * amount could hide a large fee. Whether the claim is enough depends on the type of the input:
  *
  * - A P2PKH signature covers no amount, so the previous transaction is always required.
  * - A SegWit signature covers only the amount of its own input, so a false amount invalidates only that
  *   signature. That is enough for a single input. With two inputs, an attacker could submit two PSBTs, each
- *   with a false amount for a different input. The two valid signatures together would pay a fee that no
- *   approver has seen (CVE-2020-14199).
+ *   with a false amount for a different input. Each PSBT would yield one valid signature. The two signatures
+ *   together would pay a fee that no approver has seen (CVE-2020-14199).
  * - A Taproot signature covers the amounts of all inputs, so one false amount invalidates all signatures.
  */
 function checkAmount(
@@ -223,18 +228,21 @@ function checkSighash({ sighashType }: PsbtInput, { isTaproot }: OwnKeys, which:
 }
 
 /**
- * Parts of the sequence number (BIP-68): the flag that disables the relative timelock, and the mask of the
- * lock's length.
+ * Two parts of an input's sequence number (BIP-68). The bit `NO_DELAY` disables the relative timelock. The
+ * bits in `DELAY` hold the length of the lock.
  */
 const [NO_DELAY, DELAY] = [2 ** 31, 0xffff];
 
 /**
- * Returns the relative timelock of an input in blocks, or 0 if it has none.
+ * Returns the relative timelock of an input in blocks, or 0 if it has none. The lock makes nodes reject the
+ * transaction until the coin has that many confirmations.
  *
- * Only Taproot inputs may have such a lock. Wallets that follow BIP-326, such as Sparrow, lock a Taproot
- * input for as many blocks as its coin already has confirmations, which causes no delay. The parties cannot
- * verify this, because they do not see the chain, so approvers are shown the number. Throws `CONTENT` for any
- * other relative timelock.
+ * Only a Taproot input may have such a lock, and only in blocks. Any other relative timelock causes a
+ * `CONTENT` error.
+ *
+ * The lock is allowed for Taproot because wallets that follow BIP-326, such as Sparrow, use it. They set the
+ * lock to the number of confirmations that the coin already has, which causes no delay. The parties do not
+ * see the chain, so they cannot tell such a lock from a real delay. Approvers are therefore shown the number.
  */
 function confirmationsOf(
   { sequence = FINAL_SEQUENCE }: PsbtInput,
@@ -242,7 +250,8 @@ function confirmationsOf(
   { isTaproot }: OwnKeys,
   which: string,
 ): number {
-  // Bitcoin nodes treat the version as an unsigned number.
+  // BIP-68 applies from transaction version 2 on. `>>> 0` reads the version as an unsigned number, as Bitcoin
+  // nodes do.
   const isLocked = version >>> 0 >= 2 && sequence < NO_DELAY && (sequence & DELAY) !== 0;
   if (!isLocked) return 0;
   if (isTaproot && sequence <= DELAY) return sequence;

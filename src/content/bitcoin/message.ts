@@ -2,9 +2,9 @@
  * The message type `bitcoin-message`: a human-readable text, signed in the format of Bitcoin wallets
  * (BIP-137).
  *
- * Transactions use the same hash function, but a message cannot be mistaken for one. The signed data of a
- * transaction ends with the sighash type, which contains three zero bytes, and a text never contains a zero
- * byte.
+ * Bitcoin transactions use the same hash function, but the signature of a text can never authorise a
+ * transaction. The signed data of a transaction ends with the four-byte sighash type, which contains three
+ * zero bytes. A text with a zero byte is refused.
  */
 
 import { concatBytes } from '../../core/bytes.js';
@@ -23,7 +23,7 @@ import { decodeText } from '../text.js';
 
 const PREFIX = new TextEncoder().encode('\x18Bitcoin Signed Message:\n');
 
-/** The header byte of a signature for a P2WPKH address, before the recovery id is added to it. */
+/** The first byte of a signature for a P2WPKH address is this number plus the signature's recovery id. */
 const P2WPKH_HEADER = 39;
 
 export const bitcoinMessage: MessageType = {
@@ -45,7 +45,7 @@ export const bitcoinMessage: MessageType = {
       fields: [
         { name: 'message', value: visible(text) },
         { name: 'address', value: address },
-        // Bitcoin Core verifies messages for this address only.
+        // Bitcoin Core verifies a signed message only against the key's legacy (P2PKH) address.
         { name: 'legacy address', value: p2pkh(publicKey, prefixes).address },
         ...(network === MAIN_NETWORK ? [] : [{ name: 'network', value: network }]),
       ],

@@ -1,6 +1,8 @@
 /**
- * Determines whether a script belongs to a listed multisig wallet. The script is always derived from the
- * wallet's descriptor. The PSBT only suggests which address index to try.
+ * Determines whether an output script belongs to a multisig wallet that the configuration lists.
+ *
+ * The partially signed transaction (PSBT) is not trusted for this. It only suggests which address index to
+ * try. The script for that index is then derived from the wallet's configured descriptor, and compared.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { curveByName } from '../../crypto/curve/curve.js';
@@ -21,7 +23,10 @@ import {
 export interface MultisigAddress {
   readonly lock: LockingScript;
   readonly index: number;
-  /** The signers of this address that are the signing key or are derived from it. */
+  /**
+   * Those signers of this address that ecdsa-mpc can sign for: the signing key itself, and keys derived from
+   * it.
+   */
   readonly own: readonly { readonly publicKey: Uint8Array; readonly path: Path }[];
 }
 
@@ -30,14 +35,14 @@ interface DerivedCosigner {
   readonly origin: KeyOrigin;
 }
 
-/** A listed multisig wallet. An instance caches derived keys while one PSBT is decoded. */
+/** A multisig wallet from the configuration. An instance caches derived keys while one PSBT is decoded. */
 export class MultisigWallet {
   readonly name: string | undefined;
   readonly descriptor: MultisigDescriptor;
   readonly #keys: OwnKeys;
   /**
-   * A cache of the cosigners' parent keys for each branch (receiving and change). Address keys are their
-   * direct children.
+   * A cache with one item for each branch: 0 for receiving addresses, and 1 for change. An item holds each
+   * cosigner's key for that branch. The key for an address is derived from it in one more step.
    */
   readonly #parents: (readonly ExtendedKey[] | undefined)[] = [];
 
@@ -48,8 +53,9 @@ export class MultisigWallet {
   }
 
   /**
-   * Returns the address of this wallet that has `script`, or undefined if none is found. Tries only the
-   * indexes with which the paths in `derivations` end.
+   * Returns the address of this wallet that has `script`, or undefined if none is found. It does not search
+   * all addresses. It takes the last step of each path in `derivations` as an address index, and tries only
+   * those indexes.
    */
   find(script: Uint8Array, derivations: Derivations): MultisigAddress | undefined {
     const { threshold, cosigners, isSorted, isWrapped } = this.descriptor;
@@ -91,8 +97,9 @@ export class MultisigWallet {
   }
 
   /**
-   * Returns the signer and its path if it is derived from the signing key, and an empty list otherwise. Tries
-   * the key origin from the descriptor first, and then the one from the PSBT.
+   * If the given cosigner is the signing key or is derived from it, returns a list with just that cosigner
+   * and its path. Otherwise returns an empty list. It first tries the path that the descriptor gives for the
+   * cosigner, and then the path that the PSBT gives.
    */
   #asOwn({ publicKey, origin }: DerivedCosigner, derivations: Derivations): MultisigAddress['own'] {
     const named = derivations.find(([other]) => equalBytes(other, publicKey))?.[1];

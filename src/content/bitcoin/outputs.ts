@@ -1,4 +1,10 @@
-/** Decodes the outputs of a PSBT, and classifies each as a payment, change or data. */
+/**
+ * Decodes the outputs of a partially signed Bitcoin transaction (PSBT), and classifies each as a payment,
+ * change or data. Change is an output that goes back to the wallet that pays.
+ *
+ * A wallet derives its addresses at paths that end with `account/branch/index`. Branch 0 is for receiving,
+ * and branch 1 is for change. The account step is optional.
+ */
 import { Address, OutScript, type Transaction } from '@scure/btc-signer';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
@@ -14,7 +20,10 @@ import { namesOtherKey, scriptsIn, taprootDerivations } from './taproot.js';
 export interface PaymentOutput {
   readonly address: string;
   readonly amount: bigint;
-  /** The listed multisig wallet that owns the address, if the paths in the PSBT prove the ownership. */
+  /**
+   * The configured multisig wallet that owns the address. Set only if a path in the PSBT leads from that
+   * wallet's keys to the address.
+   */
   readonly home?: RecipientWallet | undefined;
 }
 
@@ -23,7 +32,7 @@ export interface RecipientWallet {
   readonly index: number;
 }
 
-/** The location of a change output in the wallet of the inputs. */
+/** Where a change output is among the addresses of the wallet that pays. */
 interface ChangeLocation {
   /**
    * The path of the key that can spend the output. For a multisig wallet, the paths of all signers that are
@@ -33,7 +42,8 @@ interface ChangeLocation {
   /** The index of the address in its wallet. */
   readonly index: number;
   /**
-   * The name of the branch (see {@link branchOf}). Set only if the change is outside the standard branches.
+   * The name of the branch (see {@link branchOf}). Set only if the output's script is not standard (see
+   * {@link isStandard}).
    */
   readonly branch?: string | undefined;
 }
@@ -42,7 +52,10 @@ export interface ChangeOutput extends PaymentOutput, ChangeLocation {}
 
 export interface ClassifiedOutputs {
   readonly payments: readonly PaymentOutput[];
-  /** The change outputs, largest first, because an audit record may be too small to hold all their paths. */
+  /**
+   * The change outputs, largest first. An audit record may have no room for the paths of all of them, and
+   * then keeps the first paths.
+   */
   readonly change: readonly ChangeOutput[];
   /** The scripts of outputs that begin with OP_RETURN. They have no value. */
   readonly data: readonly Uint8Array[];
@@ -85,9 +98,10 @@ export function outputsOf(
       place,
     ]);
   }
-  // Outputs to a non-standard branch count as change only if they do not exceed that branch's inputs. An
-  // input does not prove that the wallet watches its branch: an attacker can send a tiny coin to a secret
-  // path, spend it in this PSBT, and hide the change next to it.
+  // An output to a non-standard branch is change only if the transaction pays no more into that branch than
+  // it spends from it. Merely having an input in the branch is not enough. An attacker could send a tiny
+  // amount to a secret path, use it as an input, and send all the change to that branch. The wallet would
+  // never find the change.
   for (const [output, place] of outputs)
     if (place === undefined || (place.branch !== undefined && surplus.get(place.branch)! < 0n))
       payments.push(output);
@@ -96,8 +110,9 @@ export function outputsOf(
 }
 
 /**
- * Whether the script is covered by the descriptors that the `keys` command prints, for the stored key or for
- * one of its first {@link SUB_ACCOUNTS} sub-accounts.
+ * Whether a wallet that was set up from the output of `ecdsa-mpc keys` watches this script. The script must
+ * be native SegWit or Taproot. Its path must be empty, `branch/index` or `account/branch/index`, with branch
+ * 0 or 1, and with an account below {@link SUB_ACCOUNTS}.
  */
 function isStandard({ lock, path }: OwnScript): boolean {
   const [, branch = 0, account = 0] = path.toReversed();
@@ -106,13 +121,13 @@ function isStandard({ lock, path }: OwnScript): boolean {
 }
 
 /**
- * Returns a name for the branch of a script, made of the script type, the account and the branch number.
- * Branches 0 and 1 get the same name. Each script of the stored key itself (empty path) counts as a separate
- * branch.
+ * Returns a name for the branch that a script is in. The name consists of the script type, the account and
+ * the branch number. Branches 0 and 1 get the same name. A script of the signing key itself has an empty
+ * path, and counts as a branch of its own.
  */
 function branchOf({ lock: { script }, path }: OwnScript): string {
   if (path.length === 0) return toHex(script);
-  // The length identifies the script type, because no two supported types have the same length.
+  // The length of the script identifies its type, because no two supported types have the same length.
   return `${script.length} ${path.slice(0, -2)} ${path.slice(-2, -1).map((branch) => Math.max(branch, 1))}`;
 }
 
@@ -127,13 +142,18 @@ function addressOn({ prefixes }: BitcoinNetwork, script: Uint8Array): string | u
   }
 }
 
-/** The highest address index that a wallet can be expected to scan after it has lost its own records. */
+/**
+ * The highest address index that is accepted for change. A wallet that has lost its records must search its
+ * addresses for coins, and cannot be expected to search further than this.
+ */
 const MAX_INDEX = 1_000_000;
 
 /**
- * Returns a function that finds the listed wallet, if any, that owns a recipient's script. The result only
- * labels the recipient for approvers, so the search must not cause a refusal. It therefore has its own budget
- * of derivation steps, and returns undefined when that budget is used up.
+ * Returns a function that finds the configured multisig wallet, if any, that owns a recipient's script.
+ *
+ * The result is only a label for approvers, so this search must never cause the PSBT to be refused. An
+ * `OwnKeys` object throws when it has derived too many keys. So the search uses a separate `OwnKeys` object,
+ * and returns undefined when that object reaches its limit.
  */
 function recipientWalletFinder({
   key,
@@ -155,8 +175,8 @@ function recipientWalletFinder({
 }
 
 /**
- * Returns the location of an output that pays back to the wallet of the inputs. Returns undefined if the
- * output is a payment.
+ * If an output goes back to the wallet that pays, returns its location in that wallet. Returns undefined if
+ * the output is a payment.
  */
 function changeLocationOf(
   script: Uint8Array,
@@ -167,8 +187,8 @@ function changeLocationOf(
   const derivations = keys.isTaproot ? taprootDerivations(output) : (output.bip32Derivation ?? []);
   const { wallet } = inputs[0]!;
   if (wallet !== undefined) {
-    // The inputs belong to a multisig wallet. An output to the key alone is then a payment, because the
-    // cosigners lose control of those coins.
+    // The inputs belong to a multisig wallet, so only an output to that wallet is change. An output that the
+    // signing key could spend alone is a payment, because the other cosigners lose control of those coins.
     const found = wallet.find(script, derivations);
     if (found === undefined || found.index > MAX_INDEX || found.own.length === 0) return undefined;
     return { paths: found.own.map(({ path }) => path), index: found.index };
@@ -187,9 +207,13 @@ function changeLocationOf(
 }
 
 /**
- * Whether an owner who has the key, but not this transaction, could find coins at `path`. That is the case if
- * the path is in the same account as an input, such as `1/7` for an input at `0/5`. Without this check, the
- * author of a PSBT could hide the change at a secret path and demand a ransom for it.
+ * Whether the owner of the key could find coins at `path` without knowing this transaction. Without this
+ * check, the author of a PSBT could hide the change at a secret path, and demand a ransom for revealing the
+ * path.
+ *
+ * The empty path is always findable. Any other path must be in the same account as an input, such as `1/7`
+ * for an input at `0/5`. Its branch must be 0, 1 or the branch of that input, and its index must not exceed
+ * {@link MAX_INDEX}.
  */
 export function isFindable(path: Path, inputs: readonly DecodedInput[]): boolean {
   const [last = 0, chain = 0] = path.toReversed();

@@ -1,6 +1,7 @@
 /**
- * Determines which public keys in a PSBT are derived from the signing key. The PSBT's claims are not trusted:
- * each key is derived again and compared.
+ * Determines which public keys in a partially signed Bitcoin transaction (PSBT) are derived from the signing
+ * key. A PSBT states a derivation path (BIP-32) for each public key. These paths are not trusted: each key is
+ * derived again and compared.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { MAX_PATH_LENGTH, type Path } from '../../crypto/curve/derivation.js';
@@ -22,8 +23,8 @@ const stepText = (step: number): string => (step < HARDENED ? `${step}` : `${ste
 const pathText = (path: Path): string => ['m', ...path.slice(-12).map(stepText)].join('/');
 
 /**
- * Returns the error for an input that belongs to another key. `named` is the PSBT's derivation entry for the
- * coin's public key. `hint` is used only if the PSBT has no such entry.
+ * Returns the error for an input that belongs to another key. `named` is the public key that can spend the
+ * input, with the path that the PSBT states for it. `hint` is used only if `named` is undefined.
  */
 export const otherKeyError = (which: string, named: Derivations[number] | undefined, hint: string): Error =>
   named === undefined
@@ -36,8 +37,9 @@ export const otherKeyError = (which: string, named: Derivations[number] | undefi
 /** The maximum number of derivation steps for one PSBT. A step takes up to a millisecond. */
 const MAX_STEPS = 12_000;
 /**
- * The number of sub-accounts (the first direct children of the key) that are recognised by their
- * fingerprints.
+ * A sub-account is a direct child of the signing key that serves as a separate wallet. A PSBT may identify a
+ * sub-account only by the fingerprint of its key. This many sub-accounts, starting at 0, are checked for that
+ * fingerprint.
  */
 export const SUB_ACCOUNTS = 100;
 
@@ -48,8 +50,8 @@ export interface OwnScript {
 }
 
 /**
- * The signing key and its derived keys. An instance caches and limits the derivations while one PSBT is
- * decoded.
+ * The signing key and its derived keys. An instance is used while one PSBT is decoded. It caches the derived
+ * keys, and limits the number of derivation steps.
  */
 export class OwnKeys {
   /**
@@ -73,8 +75,8 @@ export class OwnKeys {
   }
 
   /**
-   * Adds derivation steps to the count, which includes the steps for cosigners' keys. Throws `CONTENT` if the
-   * total exceeds {@link MAX_STEPS}.
+   * Adds `steps` to the number of derivation steps so far. `multisig.ts` also calls this when it derives the
+   * keys of cosigners. Throws a `CONTENT` error if the total exceeds {@link MAX_STEPS}.
    */
   count(steps: number): void {
     this.#steps += steps;
@@ -86,8 +88,9 @@ export class OwnKeys {
   }
 
   /**
-   * Finds the key that can spend `script`: the signing key itself, or a derived key that is listed in
-   * `derivations` and whose path passes `isWanted`. Returns undefined if there is none.
+   * Finds the key that can spend `script`. It tries the signing key itself, and then the keys in
+   * `derivations`. A derived key is accepted only if `isWanted` accepts its path. Returns undefined if no key
+   * is found.
    */
   ownerOf(
     script: Uint8Array,
@@ -109,8 +112,9 @@ export class OwnKeys {
   }
 
   /**
-   * Returns the path from the signing key to `publicKey`, which may be x-only. Returns undefined if no path
-   * that `origin` suggests leads to that key.
+   * Returns the derivation path from the signing key to `publicKey`. `publicKey` is either compressed or, for
+   * Taproot, just an x coordinate. Only the paths that `origin` suggests are tried. Returns undefined if none
+   * of them leads to `publicKey`.
    */
   pathOf(publicKey: Uint8Array, origin: KeyOrigin, isWanted = (_: Path) => true): Path | undefined {
     for (const path of this.#pathsFor(origin)) {
@@ -122,11 +126,13 @@ export class OwnKeys {
   }
 
   /**
-   * Yields the paths below the signing key that `origin` could refer to.
+   * Yields the paths, relative to the signing key, that `origin` could refer to.
    *
-   * An imported key can be at any depth below its original seed, so every unhardened suffix of the path is a
-   * candidate. Also, a wallet that knows only the extended key of a sub-account writes paths relative to that
-   * sub-account, which is then identified by its fingerprint.
+   * - The path may start at a wallet's seed, and the signing key may have been imported from any depth below
+   *   that seed. So every ending of the path that has no hardened step is a candidate. For `m/84'/0'/0'/0/5`,
+   *   these are `0/5`, `5` and the empty path.
+   * - The path may start at a sub-account, if the wallet knows only that sub-account's key. The fingerprint
+   *   then identifies the sub-account, and its number is put before the path.
    */
   *#pathsFor({ fingerprint, path }: KeyOrigin): Generator<Path> {
     const end = path.slice(path.findLastIndex((step) => step >= HARDENED) + 1).slice(-MAX_PATH_LENGTH);

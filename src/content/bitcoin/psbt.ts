@@ -1,12 +1,15 @@
 /**
- * The message type `bitcoin`: a PSBT (BIP-174, BIP-370). It may spend coins of the signing key and its
- * derived keys, or coins of one listed multisig wallet in which the key is a cosigner. The digest of each
- * input covers the whole transaction (SIGHASH_ALL). A BIP-340 key signs only Taproot key-path spends.
+ * The message type `bitcoin`: a partially signed Bitcoin transaction (PSBT; BIP-174, BIP-370).
+ *
+ * The transaction may spend the coins of the signing key and of its derived keys. Or it may spend the coins
+ * of one configured multisig wallet in which the key is a cosigner. The signature of each input covers the
+ * whole transaction (SIGHASH_ALL). A BIP-340 key signs only Taproot inputs that are spent with a key, and not
+ * with a script.
  *
  * This folder decodes and signs Bitcoin transactions and messages:
  *
  * - `decode.ts` decodes a PSBT, using `transaction.ts`, `inputs.ts` and `outputs.ts`.
- * - `own-keys.ts` and `multisig.ts` determine which scripts belong to the key or to a listed wallet.
+ * - `own-keys.ts` and `multisig.ts` determine which scripts belong to the key or to a configured wallet.
  * - `display.ts` writes the summary and the fields that approvers see.
  * - `signed.ts` inserts the signatures into the PSBT.
  * - `message.ts` is the message type `bitcoin-message`.

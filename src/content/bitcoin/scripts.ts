@@ -1,4 +1,7 @@
-/** Builds the output scripts that lock the coins of a single key or of a multisig wallet. */
+/**
+ * Builds Bitcoin output scripts for a single key or for a multisig wallet. An output script, or "lock",
+ * defines who can spend the output.
+ */
 import { ECDH } from 'node:crypto';
 import { ripemd160 } from '@noble/hashes/legacy.js';
 import { concatBytes, equalBytes, viewOf } from '../../core/bytes.js';
@@ -8,13 +11,16 @@ import { sha256 } from '../message-type.js';
 /** An output script, with the data that is needed to spend the output. */
 export interface LockingScript {
   readonly script: Uint8Array;
-  /** The script that a signature covers. */
+  /** The script that is included in the signed data when the output is spent (`scriptCode` in BIP-143). */
   readonly scriptCode: Uint8Array;
-  /** The redeem script of a P2SH output. The input cannot be finalised without it. */
+  /** The redeem script of a P2SH output. A wallet needs it to complete the input that spends the output. */
   readonly redeemScript?: Uint8Array | undefined;
   /** Whether the output is of a pre-SegWit type, whose signature does not cover the amount. */
   readonly isLegacy: boolean;
-  /** The x-only internal key of a Taproot output. */
+  /**
+   * For a Taproot output, the x coordinate of the public key from which the script is built (the internal key
+   * of BIP-341).
+   */
   readonly internalKey?: Uint8Array | undefined;
 }
 
@@ -25,12 +31,18 @@ export interface KeyOrigin {
   readonly path: Path;
 }
 
-/** The public keys, with their origins, that a PSBT lists for an input or output. */
+/**
+ * The public keys that a partially signed transaction (PSBT) lists for an input or output, each with its
+ * origin.
+ */
 export type Derivations = readonly (readonly [publicKey: Uint8Array, KeyOrigin])[];
 
 export const hash160 = (bytes: Uint8Array): Uint8Array => ripemd160(sha256(bytes));
 
-/** Builds a version 0 witness program (BIP-141) in two forms: native, and wrapped in P2SH. */
+/**
+ * Builds the two SegWit output scripts (BIP-141, version 0) for `hash`: the native script, and the script
+ * that is wrapped in P2SH.
+ */
 function segwitLocks(
   hash: Uint8Array,
   scriptCode: Uint8Array,
@@ -44,8 +56,9 @@ function segwitLocks(
 }
 
 /**
- * Returns the spending data for `script` if it pays to `publicKey` as P2PKH, P2WPKH or P2WPKH in P2SH. The
- * two SegWit forms are tried only for a compressed key, because SegWit allows no others.
+ * If `script` pays to `publicKey`, returns the data that is needed to spend it. The script may be P2PKH,
+ * P2WPKH, or P2WPKH wrapped in P2SH. The two P2WPKH forms are tried only for a compressed key, because SegWit
+ * allows only compressed keys.
  */
 export function lockOfKey(publicKey: Uint8Array, script: Uint8Array): LockingScript | undefined {
   const hash = hash160(publicKey);

@@ -1,4 +1,7 @@
-/** Inserts signatures into a PSBT. This is the Signer role of BIP-174 and BIP-370. */
+/**
+ * Inserts signatures into a partially signed Bitcoin transaction (PSBT). BIP-174 and BIP-370 call this the
+ * Signer role.
+ */
 import { Script, type Transaction } from '@scure/btc-signer';
 import { RawOutput } from '@scure/btc-signer/script.js';
 import { concatBytes, equalBytes } from '../../core/bytes.js';
@@ -13,16 +16,16 @@ import { type Coin, coinOf, digestOf, SIGHASH_ALL, transactionOf } from './trans
 const [GLOBAL_TX_MODIFIABLE, IN_PARTIAL_SIG, IN_REDEEM_SCRIPT] = [0x06, 0x02, 0x04];
 const [IN_WITNESS_UTXO, IN_TAP_KEY_SIG, IN_TAP_INTERNAL_KEY] = [0x01, 0x13, 0x17];
 /**
- * The flags that allow inputs and outputs to be added. Signing clears them, because the signature covers the
- * whole transaction.
+ * The bits of the entry `GLOBAL_TX_MODIFIABLE` that allow inputs and outputs to be added. Signing clears
+ * these bits, because any addition would invalidate the signatures.
  */
 const MODIFIABLE = 0b11;
 
 export type SignedInput = EcdsaInput | TaprootInput;
 
 /**
- * The data to add to a Taproot input. It includes the internal key and the coin, because some wallets cannot
- * finalise the input from the signature alone.
+ * The data to add to a Taproot input. Some wallets cannot complete the input from the signature alone. So the
+ * data also has the public key (`internalKey`), and the output that the input spends (`coin`).
  */
 interface TaprootInput {
   readonly tapKeySig: Uint8Array;
@@ -34,7 +37,7 @@ interface EcdsaInput {
   readonly publicKey: Uint8Array;
   /** The DER signature, followed by the sighash type byte. */
   readonly signature: Uint8Array;
-  /** The redeem script of a P2SH output. The input cannot be finalised without it. */
+  /** The redeem script of a P2SH output. A wallet needs it to complete the input. */
   readonly redeemScript: Uint8Array | undefined;
 }
 
@@ -44,7 +47,7 @@ interface PsbtSignatures {
   readonly publicKey: Uint8Array;
 }
 
-/** Returns the data to add to each input of `psbt`. The decoder must already have accepted `psbt`. */
+/** Returns the data to add to each input of `psbt`. `decodePsbt` must already have accepted `psbt`. */
 export function signedInputs(psbt: Uint8Array, signatures: PsbtSignatures): readonly SignedInput[] {
   const transaction = transactionOf(psbt);
   const own = encodingsOf(signatures.publicKey);
@@ -71,8 +74,8 @@ interface InputSigner {
 }
 
 /**
- * Finds the key that owns the coin of a single-signature input. Each candidate is checked against the script,
- * because the input may also list unrelated keys.
+ * Finds the public key that can spend an input alone. Returns undefined for a multisig input. Each candidate
+ * is checked against the script of the spent output, because the input may also list unrelated keys.
  */
 function singleSigner(
   transaction: Transaction,
@@ -87,7 +90,10 @@ function singleSigner(
   return undefined;
 }
 
-/** Finds the public key in a multisig input's witness script under which the signature `der` verifies. */
+/**
+ * Finds the cosigner of a multisig input that made the signature `der`. It tries to verify `der` with each
+ * public key in the input's multisig script.
+ */
 function cosigner(transaction: Transaction, index: number, der: Uint8Array): InputSigner | undefined {
   const input = transaction.getInput(index);
   const { script, amount } = coinOf(input)!;

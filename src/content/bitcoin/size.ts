@@ -1,7 +1,10 @@
 /**
- * Limits the size of a PSBT (BIP-174) before the Bitcoin library parses it. The library creates an object for
- * every element, and one megabyte can contain a million elements. This file only counts them. The library
- * checks whether the PSBT is well-formed.
+ * Limits the size of a partially signed Bitcoin transaction (PSBT, BIP-174) before the Bitcoin library parses
+ * it. A PSBT is a sequence of maps with key-value entries, and some entries hold whole transactions.
+ *
+ * The library creates an object for every entry, and for every input, output and witness item. One megabyte
+ * can contain a million of these elements. This file only counts the elements. It leaves it to the library to
+ * check that the PSBT is well-formed.
  */
 import { refusal } from '../message-type.js';
 
@@ -29,8 +32,9 @@ export function checkSize(psbt: Uint8Array): void {
     if (key.length === 0) continue;
     const value = cursor.bytes();
     entries += 1;
-    // An entry of type 0 holds the unsigned transaction (in the global map) or a previous transaction (in an
-    // input map). In an output map it holds a script, which is also counted here but is too short to matter.
+    // The first byte of a key is the entry's type. Type 0 is the unsigned transaction in the global map, and
+    // a previous transaction in the map of an input. In the map of an output, type 0 is a script. Such a
+    // script is treated as a transaction here too, but it is too short to matter.
     if (key[0] !== 0) continue;
     parts += partsOf(value);
     otherBytes -= value.length;

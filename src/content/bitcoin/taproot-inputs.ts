@@ -1,6 +1,7 @@
 /**
- * Checks the inputs that a BIP-340 key signs. Only key-path spends of Taproot outputs without scripts are
- * allowed.
+ * Checks the inputs that a BIP-340 (Taproot) key signs. In general, a Taproot output can be spent with a
+ * signature by its key (a key-path spend), or through one of its scripts. Only key-path spends are allowed
+ * here, and only of outputs that have no scripts.
  */
 import { refusal } from '../message-type.js';
 import { type OwnKeys, type OwnScript, otherKeyError } from './own-keys.js';
@@ -9,7 +10,8 @@ import { lockOfInternalKey, namesOtherKey, scriptsIn, taprootDerivations } from 
 import type { PsbtInput } from './transaction.js';
 
 /**
- * The first byte of an annex. An annex is the last item of a witness that has at least two items (BIP-341).
+ * The first byte of an annex (BIP-341). An annex is optional extra data in an input's witness. It is the last
+ * item of a witness that has at least two items.
  */
 const ANNEX = 0x50;
 
@@ -46,8 +48,9 @@ export function taprootOwner(input: PsbtInput, script: Uint8Array, which: string
 }
 
 /**
- * Describes any extra content of the input's final witness, for an error message. The witness of a plain
- * key-path spend is a single signature. This field is the only place where a PSBT can carry an annex.
+ * Describes what the input's final witness holds besides a signature, for an error message. Returns undefined
+ * if it holds nothing else, as in a plain key-path spend. `finalScriptWitness` is the only field of a
+ * partially signed transaction (PSBT) that can carry an annex.
  */
 function moreInWitness({ finalScriptWitness = [] }: PsbtInput): string | undefined {
   if (finalScriptWitness.length < 2) return undefined;

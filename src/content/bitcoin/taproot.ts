@@ -1,4 +1,10 @@
-/** Supports Taproot outputs without scripts (BIP-86, BIP-341), and their PSBT fields (BIP-371). */
+/**
+ * Supports Taproot outputs that have no scripts (BIP-86, BIP-341), and their fields in a partially signed
+ * transaction (PSBT, BIP-371).
+ *
+ * Taproot writes a public key as just its x coordinate ("x-only"). The internal key is the owner's own public
+ * key. The output key is computed from the internal key.
+ */
 import type { Transaction } from '@scure/btc-signer';
 import { equalBytes } from '../../core/bytes.js';
 import { curveByName } from '../../crypto/curve/curve.js';
@@ -22,8 +28,8 @@ export function taprootLock(internalKey: Uint8Array): LockingScript {
 }
 
 /**
- * Returns the spending data for `script` if it is the Taproot output of `internalKey`, and undefined
- * otherwise.
+ * If `script` is the Taproot output script for `internalKey`, returns the data that is needed to spend it.
+ * Otherwise returns undefined.
  */
 export function lockOfInternalKey(internalKey: Uint8Array, script: Uint8Array): LockingScript | undefined {
   const lock = isTaproot(script) ? taprootLock(internalKey) : undefined;
@@ -48,8 +54,8 @@ export const taprootDerivations = ({
 ];
 
 /**
- * Describes the first PSBT field which shows that an input or output has Taproot scripts. Returns undefined
- * if there is no such field.
+ * Looks for a PSBT field that reveals Taproot scripts in an input or output. Returns a description of the
+ * first such field, for an error message, or undefined if there is none.
  */
 export function scriptsIn(fields: Omit<PsbtFields, 'unknown' | 'proprietary'>): string | undefined {
   const { tapMerkleRoot, tapTree, tapLeafScript, tapScriptSig, tapBip32Derivation = [] } = fields;
@@ -63,8 +69,8 @@ export function scriptsIn(fields: Omit<PsbtFields, 'unknown' | 'proprietary'>): 
 }
 
 /**
- * Whether an input or output declares an internal key that differs from the one that its script was built
- * from.
+ * Whether the field `tapInternalKey` of an input or output contradicts its script, because the script was
+ * built from a different internal key.
  */
 export const namesOtherKey = (
   { tapInternalKey }: Pick<PsbtFields, 'tapInternalKey'>,
@@ -74,8 +80,9 @@ export const namesOtherKey = (
 export const SIGHASH_DEFAULT = 0;
 
 /**
- * Returns the digest to sign for a Taproot input. It covers the whole transaction, and the amounts and
- * scripts of all spent `coins`. It assumes that the input has no annex.
+ * Returns the digest to sign for a Taproot input. The digest covers the whole transaction, and the amounts
+ * and scripts of all `coins` that the transaction spends. The input must have no annex (optional extra data
+ * in its witness, BIP-341).
  */
 export const taprootDigestOf = (
   transaction: Transaction,

@@ -1,6 +1,6 @@
 /**
- * Parses the transaction in a PSBT (BIP-174, BIP-370) with the Bitcoin library, and computes the digests of
- * its inputs.
+ * Parses a partially signed Bitcoin transaction (PSBT; BIP-174, BIP-370) with the Bitcoin library. Also
+ * computes the digests to sign for its inputs.
  */
 import { Transaction } from '@scure/btc-signer';
 import { printable } from '../../core/untrusted.js';
@@ -9,19 +9,16 @@ import { withEntries } from './entries.js';
 import type { LockingScript } from './scripts.js';
 import { checkSize } from './size.js';
 
-/**
- * The maximum number of inputs that are signed in one PSBT, and of outputs that an approver is asked to
- * review.
- */
+/** Limits for one PSBT. Each input needs a signature, and approvers have to review each output. */
 const MAX_INPUTS = 64;
 const MAX_OUTPUTS = 1000;
 
 const [GLOBAL_XPUB, PROPRIETARY] = [0x01, 0xfc];
 
 /**
- * Removes extended public keys and proprietary fields from a PSBT. No digest depends on them, and the library
- * rejects some values that real wallets write, such as an extended key of depth 0 with the origin
- * m/84'/0'/0'.
+ * Removes extended public keys and proprietary fields from a PSBT. No digest depends on these fields. They
+ * are removed because the library rejects some values that real wallets write, such as an extended key of
+ * depth 0 with the origin m/84'/0'/0'.
  */
 const withoutHints = (psbt: Uint8Array): Uint8Array =>
   withEntries(psbt, 1 + MAX_INPUTS + MAX_OUTPUTS, (entries, map) =>
@@ -33,9 +30,10 @@ export function transactionOf(psbt: Uint8Array): Transaction {
   const needed = withoutHints(psbt);
   let transaction: Transaction;
   try {
-    // The library checks that each previous transaction has the txid that its input spends, and that it
-    // agrees with `witnessUtxo`. The library's check of redeem scripts and witness scripts is disabled,
-    // because the decoder builds these scripts from the keys itself.
+    // An input may come with the previous transaction, whose output it spends. The library checks that this
+    // transaction has the id that the input names, and that it agrees with the input's `witnessUtxo`. The
+    // library's check of redeem scripts and witness scripts is disabled, because ecdsa-mpc builds these
+    // scripts itself from the public keys.
     transaction = Transaction.fromPSBT(needed, { unknown: 'strip', disableScriptCheck: true });
   } catch (error) {
     throw refusal(
@@ -77,8 +75,9 @@ export interface Coin {
 export type PsbtInput = ReturnType<Transaction['getInput']>;
 
 /**
- * Returns the coin that an input spends. Prefers the previous transaction, which proves the amount, and falls
- * back to the PSBT's unverified `witnessUtxo`.
+ * Returns the output that an input spends. It is taken from the previous transaction (`nonWitnessUtxo`) if
+ * the PSBT has that, because the transaction proves the amount. Otherwise it is taken from `witnessUtxo`,
+ * which is an unverified claim.
  */
 export const coinOf = ({ nonWitnessUtxo, witnessUtxo, index = 0 }: PsbtInput): Coin | undefined =>
   nonWitnessUtxo === undefined ? witnessUtxo : nonWitnessUtxo.outputs[index];

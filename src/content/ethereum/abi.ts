@@ -1,7 +1,7 @@
 /**
  * Decodes the arguments of a contract call according to the Solidity ABI. Only the canonical encoding is
- * accepted, because contracts differ in how they interpret other encodings. To enforce this, the decoded
- * values are encoded again, and must give the same bytes.
+ * accepted, because contracts differ in how they interpret other encodings. To enforce this, the decoder
+ * encodes the decoded values again, and checks that it gets the same bytes.
  */
 import { bytesToBigint, equalBytes, toHex } from '../../core/bytes.js';
 import type { MpcError } from '../../core/errors.js';
@@ -16,7 +16,7 @@ import type { AbiParameter, AbiType, FunctionSignature } from './signature.js';
  */
 export type AbiValue = string | bigint | boolean | Uint8Array | readonly AbiValue[];
 
-/** A value that contains no other values: either an elementary value or an empty list. */
+/** A leaf of the tree of arguments. It is either an elementary value, such as a number, or an empty list. */
 export interface ArgumentLeaf {
   /** The full path with list indexes, such as `orders[2].receiver`. */
   readonly path: string;
@@ -47,14 +47,14 @@ export const MAX_CALL_BYTES = 128 * 1024;
 const WORD = 32;
 
 /**
- * Returns the function selector (the first four bytes of the call data) in the format that
- * {@link FunctionSignature} uses.
+ * Returns the function selector, which is the first four bytes of the call data, as `0x` and lower-case hex.
+ * {@link FunctionSignature} uses the same format.
  */
 export const selectorOf = (data: Uint8Array): string => `0x${toHex(data.subarray(0, 4))}`;
 
 /**
- * Decodes the arguments of a call whose selector matches the given function signature. Throws `CONTENT`
- * unless their encoding is canonical.
+ * Decodes the arguments of a call. `data` must begin with the selector of the given function. Throws a
+ * `CONTENT` error unless the arguments are encoded canonically.
  */
 export const decodeCall = (
   { parameters, text }: FunctionSignature,
@@ -111,7 +111,8 @@ export function decodeArguments(
 const valueIn = (tree: ArgumentTree): AbiValue => ('path' in tree ? tree.value : tree.map(valueIn));
 
 /**
- * An ABI type in the library's format. Members have no names, so that the library returns tuples as arrays.
+ * An ABI type in the format of the Ethereum library (micro-eth-signer). The members of a tuple get no names,
+ * so that the library returns the tuple as an array.
  */
 interface AbiComponent {
   readonly type: string;
@@ -178,9 +179,12 @@ function numberAt(at: number, { bytes, refuse }: EncodedArguments): number {
 }
 
 /**
- * Returns the end position of `count` values whose encoding begins at `start`. Throws unless each offset
- * points exactly to the end of the preceding data. This ensures that no byte is decoded twice, and that the
- * library never sees a list length for which the data is missing.
+ * Returns the position at which the encoding of `count` consecutive values ends. The encoding begins at
+ * `start`.
+ *
+ * The ABI stores a dynamic value, such as `bytes`, after the static values, and refers to it by an offset.
+ * This function throws unless each offset points exactly to the end of the preceding data. So no byte is
+ * decoded twice, and the library never gets a list that claims more items than the input holds.
  */
 function endOfAll(
   count: number,

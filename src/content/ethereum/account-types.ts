@@ -1,6 +1,6 @@
 /**
- * The known EIP-712 types of smart accounts, which can contain calls. Their decoder is loaded when the first
- * such message arrives.
+ * The types of typed data (EIP-712) with which an owner signs for a smart account, such as a Safe. Such a
+ * message can contain contract calls. The decoder is loaded when the first of these messages arrives.
  */
 import { onDemand } from '../../core/on-demand.js';
 import type { SafeTx } from './signed-calls.js';

@@ -1,4 +1,6 @@
-/** The input and result types that the decoders of calls and of typed data share. */
+/**
+ * The input and result types that are shared by the decoders of contract calls and of typed data (EIP-712).
+ */
 
 import type { DecodedFields, DecoderContext, DisplayField, InnerCall } from '../message-type.js';
 import type { Outflow } from '../outflows.js';
@@ -30,25 +32,26 @@ export interface CallContext {
   readonly library: EthereumLibrary;
 }
 
-/** A part of a summary. */
+/** A part of the summary, which is the one-line description of a message that approvers see. */
 export interface SummaryPhrase {
   readonly what: string;
   readonly isWarning?: boolean | undefined;
 }
 
 /**
- * The decoded effect of a call: the start of the summary, and the display fields and decoded fields that are
- * specific to this call.
+ * The result of decoding one call. `what` is the start of the summary. `fields` are the named values that
+ * approvers see. `facts` are the values that approval rules check. None of these cover the rest of the
+ * message, such as its fee.
  */
 export interface CallEffect extends SummaryPhrase {
   readonly fields: readonly DisplayField[];
   readonly facts: DecodedFields;
   readonly riskFlags?: readonly RiskFlag[] | undefined;
   /**
-   * The payments and allowances of the call. Native coin that is merely attached to a contract call is not
-   * included.
+   * The payments that the call makes, and the allowances that it grants. Native coin that is merely attached
+   * to a contract call is not included.
    */
   readonly outflows?: readonly Outflow[] | undefined;
-  /** The calls inside, if the call is a wrapper. */
+  /** The inner calls, if this call contains other calls, as a batch does. */
   readonly calls?: readonly InnerCall[] | undefined;
 }

@@ -1,4 +1,11 @@
-/** Converts the arguments of a call to display fields for approvers, and to decoded fields for rules. */
+/**
+ * Converts the arguments of a contract call to the fields that approvers see, and to the values that approval
+ * rules check.
+ *
+ * The catalog is the configured list of tokens and contracts. The catalog's entry for a function can give
+ * roles to the arguments: it can say which argument is the amount or the recipient, and which unit a number
+ * has.
+ */
 
 import { marked } from '../marks.js';
 import { type Arguments, type DisplayField, timeText, utf8 } from '../message-type.js';
@@ -15,7 +22,10 @@ import { type FunctionSignature, plainTypesOf } from './signature.js';
 const textOf = ({ type, value }: ArgumentLeaf): string | undefined =>
   type === 'string' ? utf8(value as Uint8Array) : undefined;
 
-/** Whether a value is opaque to approvers: non-empty `bytes`, or a `string` that is not valid UTF-8. */
+/**
+ * Whether approvers cannot read a value. This applies to non-empty `bytes`, and to a `string` that is not
+ * valid UTF-8.
+ */
 export const isOpaque = (leaf: ArgumentLeaf): boolean =>
   (leaf.type === 'bytes' && (leaf.value as Uint8Array).length > 0) ||
   (leaf.type === 'string' && textOf(leaf) === undefined);
@@ -30,8 +40,8 @@ export function argumentFacts({ parameters }: FunctionSignature, { leaves }: Dec
 }
 
 /**
- * Returns one display field for each value. The field names start with a dot, so that an argument cannot be
- * mistaken for a field that ecdsa-mpc adds itself.
+ * Returns one field for each argument value, for approvers to see. The field names start with a dot, so that
+ * an argument cannot be mistaken for a field that ecdsa-mpc adds itself.
  */
 export function argumentFields(
   { leaves, tree }: DecodedArguments,
@@ -51,8 +61,8 @@ export function argumentFields(
 }
 
 /**
- * Returns a secondary amount for the summary, such as the minimum output of a swap. It is the first argument
- * in the catalog entry's `units` that is a single amount, not a time or a list.
+ * Formats a second amount for the one-line summary of the call, such as the minimum output of a swap. It uses
+ * the first argument in `roles.units` that is a single amount. Times and lists are skipped.
  */
 export function otherAmount(
   { tree }: DecodedArguments,
@@ -71,8 +81,8 @@ export const secondsText = (seconds: bigint): string =>
   seconds > 0n && seconds <= LAST_TIME ? `${seconds} (${timeText(Number(seconds))})` : String(seconds);
 
 /**
- * Formats each number whose unit the catalog entry defines. An amount in a list of payments is followed by
- * its recipient.
+ * Formats each numeric argument for which the catalog entry defines a unit. If the call has a list of
+ * payments, the text of each amount also names the recipient of that amount.
  */
 function textsWithUnits(
   tree: ArgumentTree,
@@ -110,7 +120,7 @@ function valueText(leaf: ArgumentLeaf, scene: CallContext): string {
   return text === undefined ? plainText(leaf.value) : quotation(text);
 }
 
-/** Permit2 amounts have 160 bits, and the maximum value means "unlimited". */
+/** In the Permit2 contract, an amount has 160 bits, and the maximum value means "unlimited". */
 const ALL_OF_160_BITS = 2n ** 160n - 1n;
 
 export function amountText(amount: bigint, unit: AssetUnit | undefined, type?: string): string {

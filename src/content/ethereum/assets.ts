@@ -1,6 +1,8 @@
 /**
- * Looks up and formats the assets of EVM chains: their native coins, and the tokens that the organisation has
- * listed.
+ * Looks up and formats the assets of EVM chains: native coins, such as ETH, and tokens.
+ *
+ * The catalog is the part of the configuration in which an organisation lists its tokens, chains and
+ * contracts. In this file, "listed" means that something is in the catalog.
  */
 
 import { memoized } from '../../core/memoized.js';
@@ -28,8 +30,8 @@ const CHAINS: Readonly<Record<number, readonly [name: string, coin: string]>> = 
 export const COIN_DECIMALS = 18;
 
 /**
- * Whether a built-in chain also charges a fee for the transaction's data, as OP Stack chains do. No field of
- * a transaction caps that fee.
+ * Whether the chain charges a fee for the transaction's data in addition to the gas, as OP Stack chains do.
+ * No field of a transaction caps that fee. This function knows only the built-in chains.
  */
 export const hasDataFee = (chain: ChainId): boolean => chain === 10 || chain === 8453;
 
@@ -61,8 +63,8 @@ export const coinOf = (chain: ChainId, listing?: ChainCatalog): string | undefin
   nameAndCoinOf(chain, listing)?.[1];
 
 /**
- * Returns the unit to print after an amount of the native coin: its symbol, or a description if the chain is
- * unknown.
+ * Returns the unit to print after an amount of the native coin. The unit is the coin's symbol, or a
+ * description if the chain is unknown.
  */
 export const coinName = (chain: ChainId, listing?: ChainCatalog): string =>
   coinOf(chain, listing) ?? `of the coin of chain ${chain}`;
@@ -79,9 +81,9 @@ export const coinAmount = (wei: bigint): string => decimal(wei, COIN_DECIMALS);
 const keyOf = (chain: ChainId, address: string): string => `${chain} ${address.toLowerCase()}`;
 
 /**
- * Indexes a list by chain and address. A linear search would be too slow, because a call can contain
- * thousands of addresses and a list can have thousands of items. If an address is listed twice, the first
- * item wins.
+ * Builds a map for looking up the items of a list by chain and address. A linear search would be too slow,
+ * because a call can contain thousands of addresses and a list can have thousands of items. If an address is
+ * listed twice, the first item wins.
  */
 const indexOf = memoized(
   (list: readonly (Token | Contract)[]) =>
@@ -105,8 +107,8 @@ export function unitNamed(symbol: string, chain: number, catalog: Partial<Catalo
 }
 
 /**
- * Matches the placeholder addresses that contracts accept instead of a token address to mean the native coin:
- * the zero address, and 0xEeee…EEeE (ERC-7528).
+ * Matches the two placeholder addresses that stand for the native coin: the zero address, and 0xEeee…EEeE
+ * (ERC-7528). Contracts accept them in place of a token address.
  */
 export const COIN_ADDRESS = /^0x(0{40}|e{40})$/i;
 
@@ -123,7 +125,9 @@ export const UNLIMITED = 2n ** 256n - 1n;
 export const tokens = ({ symbol, decimals }: AssetUnit, value: bigint): string =>
   `${value === UNLIMITED ? 'all' : marked('amount', decimal(value, decimals))} ${symbol}`;
 
-/** Permit2 has this address on all chains. */
+/**
+ * The address of Permit2, a contract that manages token allowances. The address is the same on all chains.
+ */
 export const PERMIT2 = '0x000000000022D473030F116dDEE9F6B43aC78BA3';
 
 /** Returns the name of a listed or built-in contract. */

@@ -1,6 +1,6 @@
 /**
- * The message type `ethereum-authorization`: an EIP-7702 authorization, after which the key's account runs
- * the code of a listed contract.
+ * The message type `ethereum-authorization`: an EIP-7702 authorization. It makes the Ethereum account of the
+ * signing key run the code of a contract. The configuration must list that contract with `"delegate": true`.
  */
 
 import { bigintToBytes, bytesToBigint, concatBytes, equalBytes, fromHex, toHex } from '../../core/bytes.js';
@@ -87,15 +87,19 @@ function partsOf(message: Uint8Array): { chain: number; address: Uint8Array; non
 }
 
 /**
- * Returns the three items of an authorization. Returns undefined unless `message` is the byte 0x05, followed
- * by the canonical RLP of a list of three strings of at most 32 bytes.
+ * Returns the three items of an authorization: chain id, address and nonce. Returns undefined unless
+ * `message` is the byte 0x05, followed by a list in canonical RLP encoding. The list must hold exactly three
+ * byte strings, each of at most 32 bytes.
  */
 function itemsOf(message: Uint8Array): readonly Uint8Array[] | undefined {
   const items: Uint8Array[] = [];
+  // Skip the byte 0x05 and the list's RLP header. That header has two bytes if it starts with 0xf8, and
+  // otherwise one.
   let at = message[1] === 0xf8 ? 3 : 2;
   while (items.length < 3) {
     const first = message[at];
     if (first === undefined || first > 0x80 + 32) return undefined;
+    // In RLP, a byte below 0x80 stands for itself. The byte 0x80 + n is followed by a string of n bytes.
     const [start, end] = first < 0x80 ? [at, at + 1] : [at + 1, at + 1 + first - 0x80];
     items.push(message.subarray(start, end));
     at = end;
@@ -107,8 +111,8 @@ const encoded = (items: readonly Uint8Array[]): Uint8Array =>
   concatBytes(Uint8Array.of(AUTHORIZATION), list(items));
 
 /**
- * Encodes a list in RLP. Supports at most six strings of at most 32 bytes each. The Ethereum library is not
- * used, because it loads asynchronously and input formats are converted synchronously.
+ * Encodes a list in RLP. Supports at most six byte strings of at most 32 bytes each. The Ethereum library
+ * cannot be used here: it loads asynchronously, but callers such as `JSON_FORM.decode` must be synchronous.
  */
 function list(items: readonly Uint8Array[]): Uint8Array {
   const body = items.flatMap((item) =>

@@ -1,6 +1,10 @@
 /**
- * The built-in functions, which can be decoded without a declaration in the catalog: those of the wrapped
- * native coin, those of NFT collections (ERC-721, ERC-1155), and `approve` of Permit2.
+ * Contract functions that can be decoded without a declaration in the catalog, which is the configured list
+ * of tokens and contracts:
+ *
+ * - `deposit` and `withdraw` of the wrapped native coin, such as WETH,
+ * - the transfer and approval functions of NFT collections (ERC-721, ERC-1155),
+ * - `approve` of the Permit2 contract.
  */
 import type { Contract, ListedFunction, Token } from '../catalog.js';
 import { countOf } from '../message-type.js';
@@ -13,11 +17,12 @@ import { signatureOf } from './function-entry.js';
 import type { BuiltInWording } from './listed-call.js';
 
 export interface BuiltInFunction {
-  /**
-   * The function's declaration. `roles` identifies the parameters by position, because the contract's catalog
-   * entry may give them different names.
-   */
+  /** The function's Solidity declaration. */
   readonly abi: ListedFunction;
+  /**
+   * Says which parameters hold the asset, the amount and the recipient. It picks them from `names` by
+   * position, because the catalog may declare the same function with other parameter names.
+   */
   readonly roles: (names: readonly string[]) => Omit<ListedFunction, 'abi'>;
   readonly meaning: BuiltInWording;
 }
@@ -44,7 +49,8 @@ const TRANSFER_BATCH = {
 };
 const APPROVE_ALL = { abi: 'setApprovalForAll(address operator, bool approved)' };
 /**
- * ERC-20 tokens have the next two functions too, but their last argument is an amount instead of an item id.
+ * The next two functions are those of ERC-721. ERC-20 tokens have functions with the same signatures, in
+ * which the last argument is an amount instead of an item id.
  */
 const TRANSFER_ITEM = { abi: 'transferFrom(address from, address to, uint256 tokenId)' };
 const APPROVE_ITEM = { abi: 'approve(address to, uint256 tokenId)' };
@@ -63,8 +69,9 @@ export function builtInsOf(
 }
 
 /**
- * Whether the called contract is the chain's wrapped native coin, judging by its listed name. The name must
- * match the chain's coin: on a chain whose coin is not ETH, WETH is a bridged token with different functions.
+ * Whether the called contract is the chain's wrapped native coin, judging by its name in the catalog. The
+ * name must match the chain's coin. For example, on a chain whose coin is not ETH, WETH is a bridged token
+ * with different functions.
  */
 function isWrappedCoin({ token, name }: Callee, { chain, context }: CallContext): boolean {
   const coin = (coinOf(chain, context) ?? 'ETH').toUpperCase();
@@ -121,8 +128,8 @@ const ONLY_OF_COLLECTIONS = [
 ];
 
 /**
- * Returns the built-in functions of an NFT collection. They never set the decoded fields `asset` and
- * `amount`, so that a rule for a token cannot allow them.
+ * Returns the built-in functions of an NFT collection. These functions never report an `asset` or an `amount`
+ * to the approval rules. Otherwise a rule that was written for a token could allow an NFT transfer.
  */
 function collection({ name, functions }: Contract, scene: CallContext): readonly BuiltInFunction[] {
   const listed = new Set(functions.map((entry) => signatureOf(entry).text));
@@ -171,9 +178,9 @@ function collection({ name, functions }: Contract, scene: CallContext): readonly
           `${approved ? 'a permission' : 'the end of the permission'} for ${who(operator)} to take all items of ${name}`,
       },
     },
-    // Offer `transferFrom` and `approve` only for a known collection, or for an entry without functions. A
-    // contract that lists other functions may be a fungible token, such as a vault, so its entry decides what
-    // may be called.
+    // Include `transferFrom` and `approve` only if the catalog declares an NFT function for the contract, or
+    // no function at all. Any other contract may be a fungible token, such as a vault. There, these two
+    // functions can be called only if the catalog declares them.
     ...(isCollection || functions.length === 0 ? likeTokens : []),
   ];
 }

@@ -1,4 +1,12 @@
-/** Summarises the innermost calls of a message in one line, which names the most important ones. */
+/**
+ * Writes the one-line summary that approvers see for a message with one or more calls. The summary names the
+ * most important calls.
+ *
+ * - A wrapper is a call that contains other calls, such as a batch. An innermost call contains no other
+ *   calls.
+ * - An outflow is a payment or an allowance.
+ * - An address is unlisted if the configuration gives it no name.
+ */
 
 import type { MpcError } from '../../core/errors.js';
 import { DIGITS, decimal, larger, sumOf, unitsOf } from '../amount.js';
@@ -20,13 +28,13 @@ import { addressInSummary, isUnlistedAddress, lossAt, recipientOf } from './disp
 import { isLikelyReceiver } from './likely-units.js';
 
 /**
- * A decoded innermost call. Its decoded fields do not yet include those of the whole message: `chain`, `fee`
- * and `type`.
+ * A decoded innermost call. Its `facts` do not yet include the fields that apply to the whole message:
+ * `chain`, `fee` and `type`.
  */
 export interface DecodedCall extends InnerCall, SummaryPhrase, Pick<CallEffect, 'outflows'> {
   /** The account that makes the call. */
   readonly payer: string | undefined;
-  /** The risk flags of the call itself, without those inherited from its wrappers. */
+  /** The risk flags of the call itself. `riskFlags` also has the flags of the wrappers around the call. */
   readonly own: readonly RiskFlag[];
   /** The error, if the call cannot be decoded. In that case `what` is a warning. */
   readonly fault?: MpcError | undefined;
@@ -36,7 +44,8 @@ export const phraseText = ({ what, isWarning }: SummaryPhrase): string =>
   isWarning ? `WARNING: ${what}` : what;
 
 /**
- * Converts the calls to the form that rules evaluate, and adds the whole message's decoded fields to each.
+ * Converts the calls to the form that approval rules evaluate. Each call also gets the decoded fields of the
+ * whole message, such as `chain`.
  */
 export const callsOf = (steps: readonly DecodedCall[], whole: DecodedFields): readonly InnerCall[] =>
   steps.map(({ facts, riskFlags, purse }) => ({ facts: { ...facts, ...whole }, riskFlags, purse }));
@@ -54,8 +63,8 @@ export const riskOf = ({ own }: DecodedCall): number =>
   SEVERITY_ORDER.findLastIndex((name) => own.includes(name)) + 1;
 
 /**
- * Returns the size of a call, for ranking. No prices are known, so amounts of different assets are compared
- * as plain numbers.
+ * Returns the size of a call, for ranking: its amount or its attached coin, whichever is larger. No prices
+ * are known, so amounts of different assets are compared as plain numbers.
  */
 const sizeOf = ({ facts: { amount = '0', value = '0' } }: DecodedCall): bigint =>
   larger(unitsOf(amount), unitsOf(value));
@@ -66,7 +75,8 @@ const isPermission = ({ facts }: DecodedCall): boolean =>
 const valuesOf = ({ facts }: DecodedCall): readonly string[] => Object.values(facts.arguments ?? {}).flat();
 
 /**
- * An allowance of at least this amount is effectively unlimited. Permit2 uses this value to mean "unlimited".
+ * An allowance of at least this amount counts as unlimited. The Permit2 contract uses this value to mean
+ * "unlimited".
  */
 const UNLIMITED_FROM = 2n ** 160n - 1n;
 
@@ -77,8 +87,8 @@ const permitsAll = (step: DecodedCall): boolean =>
   );
 
 /**
- * Returns the unlisted recipients and spenders of a call. If the catalog entry defines no recipient, every
- * address argument counts as a possible one.
+ * Returns the unlisted recipients and spenders of a call. If the configuration does not say which argument is
+ * the recipient, every address argument counts as a possible recipient.
  */
 function unlistedRecipientsOf(step: DecodedCall, scene: CallContext): readonly string[] {
   const { function: name, to, amount, account = scene.signer } = step.facts;
@@ -93,8 +103,9 @@ function unlistedRecipientsOf(step: DecodedCall, scene: CallContext): readonly s
 type CallOutflow = Outflow & { readonly step: DecodedCall };
 
 /**
- * Returns the payments and limited allowances of the calls, including attached native coin. A value that
- * several calls share (in a `multicall`) is counted once.
+ * Returns the outflows of the calls, including attached native coin. Unlimited allowances are left out. All
+ * calls inside one `multicall` share the same attached coin, and have the same `purse`. That coin is counted
+ * once.
  */
 export function outflowsOf(steps: readonly DecodedCall[], scene: CallContext): CallOutflow[] {
   const asset = coinName(scene.chain, scene.context);
@@ -106,6 +117,7 @@ export function outflowsOf(steps: readonly DecodedCall[], scene: CallContext): C
       const step = purse[0]!;
       const { value = '0', contract = 'a new contract' } = step.facts;
       const reported = paid.filter((each) => each.asset === asset).map(({ amount }) => amount);
+      // Add only the part of the attached coin that the calls have not already reported as an outflow.
       const amount = decimal(larger(unitsOf(value) - unitsOf(sumOf(reported)), 0n), DIGITS);
       return [...paid.map(asPermitted), { asset, amount, to: recipientOf(contract, scene, 'coin'), step }];
     })
@@ -119,9 +131,10 @@ const asPermitted = (each: CallOutflow): CallOutflow =>
     : each;
 
 /**
- * Selects the calls that the summary names in addition to the largest outflows. Each category of risk has its
- * own slot, so that a call of another category cannot push it out of the summary. Within a category, the
- * largest call is chosen.
+ * Selects the calls that the summary names in addition to the largest outflows. One call is selected for each
+ * category of risk, such as delegations or unlimited allowances. Otherwise a requester could add many calls
+ * of one category to push another category out of the summary. Among equally risky calls of a category, the
+ * largest is selected.
  */
 function notableCalls(
   steps: readonly DecodedCall[],
@@ -138,8 +151,8 @@ function notableCalls(
     bySize.find((step) => losesItems(step, scene)),
   ].filter((step) => step !== undefined);
   const dangers = [
-    // Calls without an amount, such as NFT transfers or swaps with another recipient, cannot be ranked by
-    // size, so they have their own slot.
+    // Some calls have no amount, such as an NFT transfer or a swap whose proceeds go to another address. They
+    // would always lose a ranking by size, so they are a separate category.
     limited.find(({ facts }) => facts.amount === undefined),
     limited.find((step) => step.facts.amount !== undefined && sizeOf(step) > 0n),
   ].filter((step) => step !== undefined);
@@ -166,8 +179,13 @@ function losesItems(step: DecodedCall, scene: CallContext): boolean {
 }
 
 /**
- * Builds the summary of several calls. It names the most important calls. It then gives the number of calls,
- * the totals that they pay, the number of other allowances, and the number of unlisted addresses.
+ * Builds the summary of the calls. It first names the most important calls. If there are several calls, it
+ * then adds:
+ *
+ * - the number of calls,
+ * - the total that they pay in each asset,
+ * - the number of allowances that the summary has not named,
+ * - the number of unlisted recipients.
  */
 export function headline(steps: readonly DecodedCall[], scene: CallContext): SummaryPhrase {
   const { warnings, dangers, others } = notableCalls(steps, scene);
@@ -208,9 +226,11 @@ export function headline(steps: readonly DecodedCall[], scene: CallContext): Sum
 }
 
 /**
- * Formats the total paid in each asset, the native coin first. Returns an empty string if only the `chief`
- * calls pay, because the summary already names those. Funds that only pass through an account are counted
- * once.
+ * Formats the total that is paid in each asset, the native coin first. `chief` holds calls that the summary
+ * already names. If no other call pays anything, returns an empty string.
+ *
+ * Funds that only pass through an account are counted once. For example, if A transfers 5 to B, and B then
+ * pays 5 to C, the total is 5.
  */
 function totals(steps: readonly DecodedCall[], chief: readonly DecodedCall[], scene: CallContext): string {
   const outflows = outflowsOf(steps, scene).filter(({ qualifier }) => qualifier === undefined);
@@ -235,13 +255,19 @@ export const warningTexts = (steps: readonly DecodedCall[], scene: CallContext):
     permitsAll(step) ? `no limit in ${step.what}` : step.what,
   );
 
-/** Returns a warning if the fee is high. `fee` and `value` are in wei. */
+/**
+ * Returns a warning if the fee is high. `value` is the native coin that the transaction sends. `fee` and
+ * `value` are in wei.
+ */
 export const highFee = (fee: bigint, value: bigint, { chain, context }: CallContext): string | undefined =>
   feeWarning(fee, value, coinName(chain, context), COIN_DECIMALS);
 
 /**
- * Builds the final summary and its gist. `fee` is the warning about a high fee, if any, and is put before the
- * phrase. `problems` are the warnings about calls that cannot be decoded.
+ * Builds the final summary. A long summary also gets a gist: a short text with the warnings and the largest
+ * outflows, for places that truncate the summary.
+ *
+ * `fee` is the warning about a high fee, if there is one. It is put before `phrase`. `problems` are the
+ * warnings about calls that cannot be decoded.
  */
 export function summaryOf(
   phrase: SummaryPhrase,

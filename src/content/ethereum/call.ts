@@ -1,5 +1,8 @@
 /**
- * Decodes a single call: a payment, a call of a listed token or contract, or a call of a built-in function.
+ * Decodes a single call, which is a payment in the native coin or a call of a contract function.
+ *
+ * The catalog is the configured list of tokens and contracts, and "listed" means that something is in the
+ * catalog. A function can be decoded if it is listed, or if it is built in, as the ERC-20 `transfer` is.
  */
 import { toHex } from '../../core/bytes.js';
 import type { MpcError } from '../../core/errors.js';
@@ -17,8 +20,8 @@ import { decodeListedCall } from './listed-call.js';
 import { decodeCoinPayment, decodeTokenCall, TOKEN_FUNCTIONS } from './payment.js';
 
 /**
- * Decodes a payment, or a call that contains no inner calls. Throws `CONTENT` if the contract or the function
- * is not in the catalog.
+ * Decodes a payment, or a call that contains no inner calls. Throws a `CONTENT` error if the contract or the
+ * function is neither listed nor built in.
  */
 export function decodeSingleCall(call: EthereumCall, scene: CallContext): CallEffect {
   const { chain, context } = scene;
@@ -35,8 +38,9 @@ export function decodeSingleCall(call: EthereumCall, scene: CallContext): CallEf
 }
 
 /**
- * The standard functions that can spend another account's assets through an allowance (ERC-20, ERC-721,
- * ERC-1155, ERC-4626, Permit2). Maps each selector to the position of the owner argument.
+ * The standard functions with which a caller can spend another account's assets through an allowance (ERC-20,
+ * ERC-721, ERC-1155, ERC-4626, Permit2). Maps the selector of each function to the position of the argument
+ * that names the owner of the assets.
  */
 const OWNER_ARGUMENTS: ReadonlyMap<string, number> = new Map(
   Object.entries({
@@ -53,8 +57,8 @@ const OWNER_ARGUMENTS: ReadonlyMap<string, number> = new Map(
 );
 
 /**
- * Adds the decoded field `account` to `action` if the call spends assets that belong to an account other than
- * the caller.
+ * If the call spends the assets of an account other than the caller, records that account in `facts.account`
+ * for the approval rules. Otherwise returns `action` unchanged.
  */
 function withOwner(
   action: CallEffect,
@@ -63,10 +67,11 @@ function withOwner(
 ): CallEffect {
   const position = OWNER_ARGUMENTS.get(selectorOf(data));
   if (position === undefined || data.length < 36 + 32 * position) return action;
-  // Unrelated functions can have the same signature as a vault's `withdraw` or `redeem`. So for these two,
-  // the argument must also be named `owner` or `from`.
+  // An unrelated function can have the same signature as the `withdraw` or `redeem` of a vault (ERC-4626). So
+  // for these two functions, the argument must also be named `owner` or `from`.
   const name = Object.keys(action.facts.arguments ?? {})[position] ?? '';
   if (position > 0 && !/^_*(owner|from)_*$/.test(name)) return action;
+  // The selector has 4 bytes, and each argument has 32. An address is the last 20 bytes of its argument.
   const owner = library.addr.addChecksum(toHex(data.subarray(16 + 32 * position, 36 + 32 * position)));
   if (owner === account) return action;
   if (value !== 0n)
@@ -97,7 +102,10 @@ function decodeFunctionCall(call: EthereumCall, callee: Callee, scene: CallConte
   return decodeListedCall(call, name, listed, scene);
 }
 
-/** Whether a catalog entry assigns no roles or units to its arguments. */
+/**
+ * Whether a catalog entry only declares the function, and says nothing about its asset, amount, recipient or
+ * units.
+ */
 const hasNoRoles = ({ asset, amount, to, units }: ListedFunction): boolean =>
   [asset, amount, to, units].every((role) => role === undefined);
 

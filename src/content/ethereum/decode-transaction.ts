@@ -1,4 +1,8 @@
-/** Decodes the effects of a transaction: its authorizations, and its call or contract deployment. */
+/**
+ * Decodes what an Ethereum transaction does: its call or contract deployment, and its EIP-7702
+ * authorizations. An authorization makes an account run the code of a contract, which is called the account's
+ * delegate.
+ */
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import {
   type DecodedFields,
@@ -42,8 +46,9 @@ export async function decodeTransaction(
   }: TransactionEffect = to === undefined
     ? decodeDeployment(transaction, scene)
     : decodeCalls(transaction, to, whole, scene);
-  // Rules without `allow` see only these decoded fields. They are used only for a transaction without risk
-  // flags, which is either a plain payment or a call of a standard ERC-20 function.
+  // An approval rule that has no `allow` field sees only this reduced set of decoded fields. The set is used
+  // only if the transaction has no risk flags. Such a transaction is a plain payment, or a call of a standard
+  // ERC-20 function.
   const basic = {
     asset: facts.asset,
     function: facts.function,
@@ -68,8 +73,9 @@ export async function decodeTransaction(
 }
 
 /**
- * Decodes the authorizations and the call. Each inner call inherits the decoded fields in `whole`. Throws
- * `CONTENT` if any call cannot be decoded.
+ * Decodes the authorizations and the call of a transaction. `whole` holds the decoded fields that apply to
+ * the whole transaction, and is copied into each inner call. Throws a `CONTENT` error if any call cannot be
+ * decoded.
  */
 function decodeCalls(
   transaction: ParsedTransaction,
@@ -87,8 +93,9 @@ function decodeCalls(
       fields: [...action.fields, { name: 'signature', value: each.signature }],
     });
   }
-  // A type 4 transaction must have a recipient even if it only carries authorizations. An empty call to one
-  // of these addresses is only such a placeholder, and is not decoded as a call.
+  // A type 4 (EIP-7702) transaction must have a recipient, even if its only purpose is to carry
+  // authorizations. So a call without value and data to one of the following addresses is just a placeholder.
+  // It is not decoded as a call.
   const idle = [scene.signer, ZERO_ADDRESS, ...authorizations.map(({ authority }) => authority)];
   const isIdle = authorizations.length > 0 && value === 0n && data.length === 0 && idle.includes(to);
   const wrapper = isIdle
@@ -109,11 +116,13 @@ function decodeCalls(
 }
 
 /**
- * If the transaction delegates the account `to` to exactly one contract, returns a copy of `scene` in which
- * `to` has that delegate's functions.
+ * Lets the decoder read a call to an account that gets its code in this same transaction. If exactly one
+ * authorization is for the account `to`, and its delegate is a configured contract, returns a copy of `scene`
+ * in which `to` has the delegate's functions. Otherwise returns `scene`.
  *
- * An account other than the signer does not get the delegate's name. Anybody can delegate their own account
- * to a listed contract and still control it with their key, so the name would suggest unjustified trust.
+ * Only the signer's own account is also shown under the delegate's name. Anybody can delegate their account
+ * to a trusted contract, and still control the account with their private key. So the name would make a
+ * stranger's account look trusted.
  */
 function withDelegate({ authorizations }: ParsedTransaction, to: string, scene: CallContext): CallContext {
   const { chain, context } = scene;

@@ -1,6 +1,6 @@
 /**
- * Decodes an EIP-7702 delegation, which is either signed as a separate authorization or contained in a type 4
- * transaction.
+ * Decodes an EIP-7702 delegation, which makes an account run the code of a contract. A delegation is either
+ * signed as a separate message, or contained in a type 4 transaction.
  */
 import { refusal } from '../message-type.js';
 import { catalogFile, shownName } from '../names.js';
@@ -9,7 +9,7 @@ import { chainText, contractAt } from './assets.js';
 import { addressText } from './display.js';
 
 export interface Delegation {
-  /** The account that delegates to the contract's code. */
+  /** The account that will run the contract's code. */
   readonly authority: string;
   /** The contract whose code the account will run. The zero address removes the delegation. */
   readonly delegate: string;
@@ -17,8 +17,8 @@ export interface Delegation {
 }
 
 /**
- * Decodes a delegation. Throws `CONTENT` unless the target is the zero address or a contract that is listed
- * with `"delegate": true`.
+ * Decodes a delegation. Throws a `CONTENT` error unless `delegate` is the zero address, or a contract that
+ * the configuration lists with `"delegate": true`.
  */
 export function decodeDelegation({ authority, delegate, nonce }: Delegation, scene: CallContext): CallEffect {
   const { chain, context, signer } = scene;

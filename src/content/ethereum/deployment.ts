@@ -21,8 +21,8 @@ export function decodeDeployment({ value, data, nonce }: Deployment, scene: Call
 }
 
 /**
- * The CREATE2 factory that Foundry and other tools use. It needs no catalog entry, because no other code can
- * exist at this address on any chain.
+ * The address of the CREATE2 factory that Foundry and other tools use. Unlike other contracts, the factory
+ * need not be listed in the configuration, because no other code can exist at this address on any chain.
  */
 export const FACTORY = '0x4e59b44847b379578588920cA78FbF26c0B4956C';
 
@@ -44,8 +44,8 @@ export function decodeFactoryCall({ to, value, data }: EthereumCall, scene: Call
 }
 
 /**
- * Describes a deployment. `origin` is the preimage of the new contract's address: the address is the last 20
- * bytes of its Keccak-256 hash.
+ * Describes a deployment. `origin` holds the bytes from which the new contract's address is computed: the
+ * address is the last 20 bytes of the Keccak-256 hash of `origin`.
  */
 function deploymentOf(
   code: Uint8Array,
@@ -74,8 +74,8 @@ function deploymentOf(
 }
 
 /**
- * Returns the RLP list of an account and a nonce. A nonce has at most 8 bytes (EIP-2681), so the short list
- * encoding always applies.
+ * Encodes an account and a nonce as an RLP list. A nonce has at most 8 bytes (EIP-2681), so the list is
+ * always short enough for a one-byte header.
  */
 function accountAndNonce(account: string, nonce: bigint): Uint8Array {
   const digits = nonce === 0n ? new Uint8Array() : bigintToBytes(nonce);

@@ -1,6 +1,10 @@
 /**
- * Formats addresses, texts and bytes of a call for approvers. Nothing is truncated, so different calls never
- * look the same.
+ * Formats the addresses, texts and bytes of a call for approvers. Nothing is truncated, so different calls
+ * never look the same.
+ *
+ * Approvers see a one-line summary, and a list of named values (the display fields). An address is "listed"
+ * if the configuration gives it a name: as a token, as a contract, or in an address list of the approval
+ * policy.
  */
 
 import { toHex } from '../../core/bytes.js';
@@ -19,8 +23,8 @@ export type AddressContext = Pick<CallContext, 'chain' | 'signer' | 'context'> &
 export const hexText = (bytes: Uint8Array): string => `0x${toHex(bytes)}`;
 
 /**
- * The placeholder name of an unlisted account whose calls are decoded as if it were a listed contract. This
- * name is never shown next to the address.
+ * A placeholder name for an unlisted account. To decode the calls of such an account, a decoder temporarily
+ * lists it as a contract under this name. The name is never shown next to the address.
  */
 export const UNLISTED_ACCOUNT = 'an unlisted account';
 
@@ -59,24 +63,30 @@ export const addressInSummary = (address: string, addressContext: AddressContext
   labelled(address, nameOf(address, addressContext));
 
 /**
- * Whether an address is unknown: it is in no list, and is neither the key's address nor the paying account.
+ * Whether an address is unknown: it is not listed, and it is neither the address of the signing key nor the
+ * paying account.
  */
 export const isUnlistedAddress = (address: string, addressContext: AddressContext): boolean =>
   address !== addressContext.account && nameOf(address, addressContext) === undefined;
 
-/** Matches addresses that nobody owns: 0x…dEaD, the precompiles, and common placeholders. */
+/**
+ * Matches addresses that nobody owns: 0x…dEaD, the precompiled contracts (0x…01 and so on), and common
+ * placeholders.
+ */
 const BURN_ADDRESS = /^0x(0{36}|dead0{16}|(dead){10}|e{40}|f{40})/i;
 
 /**
- * The way in which an address receives funds, which decides whether they would be lost.
+ * The way in which an address receives funds. Whether the funds would be lost depends on it.
  *
- * - `coin`: as native coin. A token contract is not a loss here, because it wraps or rejects the coin.
- * - `token`: as a token transfer.
- * - `argument`: as an argument of a contract call. The addresses 1 and 2 are not a loss here, because routers
- *   interpret them as the caller and the router.
+ * - `coin`: the address receives native coin. Coin that is sent to a token contract does not count as lost,
+ *   because the contract wraps or rejects the coin.
+ * - `token`: the address receives a token transfer.
+ * - `argument`: the address is an argument of a contract call. Here the addresses 0x…01 and 0x…02 do not
+ *   count as a loss, because swap routers take them to mean the caller and the router itself.
  */
 type ReceiveMode = 'coin' | 'token' | 'argument';
 
+/** Returns the reason why funds sent to `address` would be lost, or undefined if no loss is expected. */
 export function lossAt(
   address: string,
   { chain, context }: AddressContext,
@@ -111,11 +121,12 @@ export function outflowOf({ symbol, decimals }: AssetUnit, value: bigint, to: Re
 }
 
 /**
- * Formats a text from a call. The quotation marks distinguish it from hex, and from the words of ecdsa-mpc.
+ * Formats a text that comes from a call. The quotation marks show approvers that it is neither hex data nor a
+ * text that ecdsa-mpc wrote.
  */
 export const quotation = (text: string): string => `"${visible(text)}"`;
 
-/** The maximum size of a payment reference, in bytes. */
+/** The maximum size in bytes of a payment reference, which is a text that is sent along with a payment. */
 export const MAX_REFERENCE = 256;
 
 /**

@@ -1,6 +1,7 @@
 /**
- * Interprets the catalog entry of a function: parses its signature, and finds the arguments that hold the
- * asset, the amount and the recipient.
+ * Interprets a function's entry in the catalog, which is the configured list of tokens and contracts. An
+ * entry declares the function. It can also give roles to the arguments: it can say which ones hold the asset,
+ * the amount and the recipient.
  */
 import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
@@ -20,8 +21,8 @@ import {
 export const signatureOf = memoized(({ abi }: ListedFunction): FunctionSignature => parseSignature(abi));
 
 /**
- * The source of an amount's unit: either a fixed unit from the catalog entry, or the arguments that hold the
- * token address.
+ * Where the unit of an amount comes from. Either the catalog entry names a fixed unit, such as USDC, or it
+ * names the arguments that hold the token's address.
  */
 export type UnitSource = AssetUnit | { readonly selection: ArgumentSelection };
 
@@ -40,7 +41,7 @@ export interface ArgumentRoles {
 
 /**
  * Resolves an argument path such as `params.recipient`, `payments[].amount` or `path[-1]`. Returns undefined
- * if the path does not lead to an elementary value.
+ * unless the path leads to an elementary value, which is neither a tuple nor a list.
  */
 function resolvePath(text: string, parameters: readonly AbiParameter[]) {
   const selection: (number | 'all')[] = [];
@@ -66,8 +67,8 @@ function resolvePath(text: string, parameters: readonly AbiParameter[]) {
 }
 
 /**
- * Creates a `CONFIG` error. The caller puts the entry's location in the configuration file before the
- * message.
+ * Creates a `CONFIG` error for a field of a catalog entry. The message does not say where the entry is in the
+ * configuration file, because the code that catches the error adds that.
  */
 const entryError = (field: string, text: string, message: string, hint: string): MpcError =>
   new MpcError('CONFIG', `${field} ${quoted(text, 60)} ${message}`, { hint });
@@ -110,6 +111,8 @@ export function rolesOf(entry: ListedFunction, chain: number, catalog: Partial<C
   const { asset, amount, to } = entry;
   if (amount !== undefined && asset === undefined)
     throw entryError('amount', amount, 'requires asset', 'add the asset that the amount is counted in');
+  // The amount `value` or `msg.value` means the native coin that is attached to the call, unless an argument
+  // has that name.
   const isAttached =
     amount !== undefined &&
     ['value', 'msg.value'].includes(amount) &&

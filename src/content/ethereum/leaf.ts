@@ -1,6 +1,13 @@
 /**
- * Decodes an innermost call, taking into account how it is made. Self-calls, delegatecalls and `initCode` are
- * treated differently from ordinary calls.
+ * Decodes an innermost call, which is a call that contains no other calls. Three cases are treated
+ * differently from an ordinary call:
+ *
+ * - a self-call, in which an account calls its own address,
+ * - a delegatecall, in which an account runs the code of another contract as its own,
+ * - the `initCode` of a user operation (ERC-4337), which sets up an account.
+ *
+ * The catalog is the configured list of tokens and contracts. "Listed" means that something is in the
+ * catalog.
  */
 import type { Contract } from '../catalog.js';
 import { type DecodedFields, refusal } from '../message-type.js';
@@ -36,8 +43,9 @@ export const isSelfCall = ({ to, account, way, data }: RawCall): boolean =>
   to === account && way !== 'init' && (way !== 'entry' || data.length > 0);
 
 /**
- * Decodes a call that contains no inner calls. Throws `CONTENT` if it cannot be decoded. For a delegatecall,
- * the caller must have checked that the target is listed as a delegate.
+ * Decodes a call that contains no inner calls. Throws a `CONTENT` error if the call cannot be decoded. For a
+ * delegatecall, the caller of this function must have checked that the target is listed with `"delegate":
+ * true`.
  */
 export function decodeInnermostCall(move: RawCall, scene: CallContext): CallEffect {
   if (move.way === 'init') return decodeInitCode(move, scene);
@@ -63,8 +71,9 @@ export function decodeInnermostCall(move: RawCall, scene: CallContext): CallEffe
 }
 
 /**
- * Returns a copy of `scene` in which the contract at `address` also lists the function `abi`. Returns `scene`
- * unchanged if the contract is not listed.
+ * Returns a copy of `scene` in which the catalog also declares the function `abi` for the contract at
+ * `address`. Returns `scene` unchanged if the contract is not listed, or already has a function with that
+ * selector.
  */
 function withFunction(scene: CallContext, address: string, abi: string): CallContext {
   const { context, chain } = scene;
@@ -76,9 +85,9 @@ function withFunction(scene: CallContext, address: string, abi: string): CallCon
 }
 
 /**
- * Decodes a delegatecall. The target's code runs on the account's own storage and balance, so the function
- * does not make the payment that it would make in an ordinary call. The decoded fields for a payment are
- * therefore removed.
+ * Decodes a delegatecall. The target's code runs on the storage and balance of the calling account. So the
+ * function does not make the payment that it would make in an ordinary call. The result therefore reports no
+ * asset, amount or recipient to the approval rules.
  */
 function decodeDelegatecall({ to, data }: RawCall, scene: CallContext): CallEffect {
   if (data.length === 0 || tokenAt(scene.context.tokens, scene.chain, to) !== undefined)
@@ -101,9 +110,11 @@ const withoutPayment = (facts: DecodedFields): DecodedFields => ({
 });
 
 /**
- * Decodes the `initCode` of a user operation. Normally it is a call of the factory that creates the account.
- * For an account with an EIP-7702 delegation, the signed data has the delegate's address instead of a
- * factory, and the call goes to the account itself.
+ * Decodes the `initCode` of a user operation. Normally `initCode` is a call of the factory contract that
+ * creates the account.
+ *
+ * An account with an EIP-7702 delegation has no factory. In that case `to` is the address of the contract
+ * whose code the account runs, and `data` is sent to the account itself.
  */
 function decodeInitCode({ to, data, account }: RawCall, scene: CallContext): CallEffect {
   const listed = contractAt(scene.context.contracts, scene.chain, to);

@@ -1,7 +1,7 @@
 /**
- * Guesses the token of a numeric argument from the argument names that Uniswap and other contracts commonly
- * use. This helps approvers when the catalog entry defines no units. A guess is only displayed next to the
- * raw number. It never becomes a decoded field, so rules ignore it.
+ * Guesses which token a numeric argument is an amount of. The guess relies on the argument names that Uniswap
+ * and other contracts commonly use. It helps approvers when the configuration defines no units for a
+ * function. A guess is only displayed next to the raw number. Approval rules never see it.
  */
 import { grouped } from '../outflows.js';
 import type { ArgumentLeaf } from './abi.js';
@@ -9,8 +9,9 @@ import type { CallContext } from './action.js';
 import { type AssetUnit, tokenAt, tokens } from './assets.js';
 
 /**
- * Pairs a pattern for the name of a number with the names of the arguments that usually hold its token. If
- * such an argument is a list, such as `path`, `end` says whether the first or the last item applies.
+ * Each row has a pattern for the name of a numeric argument, and the names of the arguments that usually hold
+ * the address of its token. The token argument may be a list, such as `path`. Then `end` says whether the
+ * token is the first or the last item.
  */
 const PAIRS: readonly (readonly [numbers: RegExp, tokens: readonly string[], end?: 'first' | 'last'])[] = [
   [/^amountIn(Max|Maximum)?$/, ['tokenIn', 'path'], 'first'],
@@ -27,8 +28,8 @@ export const isLikelyTime = ({ name, type }: ArgumentLeaf): boolean =>
   type?.startsWith('uint') === true && /(^|\.)(deadline|expiry|expiration)$/.test(name);
 
 /**
- * Whether a value is the maximum of an unsigned type that is wide enough for amounts. Contracts treat that
- * value as "unlimited".
+ * Whether a value is the largest number of its type, for `uint96` and wider unsigned types. In an amount,
+ * contracts treat that number as "unlimited".
  */
 export const isLargest = ({ type = '', value }: ArgumentLeaf): boolean =>
   /^uint(96|\d{3})$/.test(type) && value === 2n ** BigInt(type.slice('uint'.length)) - 1n;
@@ -44,14 +45,14 @@ interface AmountGuess {
   readonly source: string;
   readonly token: AssetUnit;
   /**
-   * Whether the caller spends this amount, as opposed to receiving it. `receiver` is the address that
-   * probably gets the amount, or the proceeds of the swap.
+   * True if the caller spends this amount, and false if the amount is received, as the output of a swap is.
    */
   readonly isSpent: boolean;
+  /** The address that probably gets the amount, or the proceeds of the swap. */
   readonly receiver: string | undefined;
 }
 
-/** Returns a guess for each number that is probably an amount of a listed token. */
+/** Returns a guess for each number that is probably an amount of one of the configured tokens. */
 export function likelyAmounts(
   leaves: readonly ArgumentLeaf[],
   { chain, context }: CallContext,
@@ -64,7 +65,7 @@ export function likelyAmounts(
   for (const leaf of leaves.filter(({ type }) => type?.startsWith('uint'))) {
     const [owner, member] = splitPath(leaf);
     const [, names = [], end] = PAIRS.find(([numbers]) => numbers.test(member)) ?? [];
-    // Items of parallel lists belong together if they have the same index.
+    // In parallel lists, items with the same index belong together: `amounts[2]` is an amount of `tokens[2]`.
     const index = Number(/\[(\d+)\]$/.exec(leaf.path)?.[1] ?? Number.NaN);
     const beside = (list: readonly ArgumentLeaf[] = []): ArgumentLeaf | undefined =>
       list[list.length === 1 ? 0 : index];

@@ -1,6 +1,9 @@
 /**
- * Decodes a call of a function that is listed in the catalog. Approvers see every argument. The catalog entry
- * defines which arguments are the asset, the amount and the recipient.
+ * Decodes a call of a function that is declared in the catalog, which is the configured list of tokens and
+ * contracts. Approvers see every argument. The function's entry in the catalog can say which arguments are
+ * the asset, the amount and the recipient.
+ *
+ * An address is "unlisted" if the configuration gives it no name.
  */
 
 import { decimal } from '../amount.js';
@@ -31,9 +34,12 @@ export interface CallPayment {
   readonly shares: ReadonlyMap<string, bigint>;
 }
 
-/** The custom wording of a built-in function, which a catalog entry cannot express. */
+/**
+ * The wording for a function that ecdsa-mpc knows by itself (see `built-in.ts`), such as "a deposit that
+ * wraps 1 ETH". A catalog entry cannot define such wording.
+ */
 export interface BuiltInWording {
-  /** Returns the beginning of the summary. */
+  /** Returns the beginning of the one-line summary that approvers see. */
   readonly what: (values: readonly AbiValue[], movement: CallPayment) => string;
   /** Whether the text from `what` already mentions the attached native coin. */
   readonly namesCoin?: boolean;
@@ -68,8 +74,9 @@ export function decodeListedCall(
     return roles.to === undefined ? unlistedAddressesText(decoded.leaves, scene) : '';
   };
   const guesses = outflows.filter(({ qualifier }) => qualifier);
-  // Do not repeat a guess that the summary already contains. `mainArgumentsText` shows a single guessed
-  // amount, but shows its recipient only if that address is unlisted.
+  // A guessed payment is added to the summary only if the summary does not contain it yet. If `details` is
+  // empty, the summary uses `mainArgumentsText`. That text already has the amount of a single guess. It has
+  // the recipient only if the recipient is unlisted.
   const isGuessSaid = guesses.every(
     ({ to: { name, isOwn, address } }) =>
       details === '' && guesses.length === 1 && (!name || isOwn || address === to),
@@ -109,8 +116,10 @@ const field = (name: string, value: string | undefined): readonly DisplayField[]
 const sum = (amounts: readonly bigint[]): bigint => amounts.reduce((all, amount) => all + amount, 0n);
 
 /**
- * Extracts the payment from the arguments. Throws `CONTENT` if a value that the catalog entry refers to is
- * missing, or unless the call moves a single known asset.
+ * Extracts the payment from the arguments. Throws a `CONTENT` error in these cases:
+ *
+ * - The catalog entry refers to a list item that the call does not have.
+ * - The arguments that hold the asset name no token, several tokens, or a token that is not in the catalog.
  */
 function movementOf(
   roles: ArgumentRoles,
@@ -168,8 +177,9 @@ function amountsByRecipient({ amount, to }: ArgumentRoles, tree: ArgumentTree): 
 }
 
 /**
- * Returns the outflows that the catalog entry defines, or, if it defines none, the outflows guessed from the
- * argument names. If there is no recipient argument, the contract counts as the recipient.
+ * Returns the payments of the call, for the summary. If the catalog entry defines no amount, the payments are
+ * guessed from the argument names. If an amount cannot be matched to one recipient, the contract counts as
+ * its recipient.
  */
 function outflowsOf(
   { unit, amounts, shares, payees }: CallPayment,
@@ -192,8 +202,9 @@ function outflowsOf(
 }
 
 /**
- * Converts a payment to decoded fields. An empty list of recipients is omitted, because it would satisfy
- * every rule that restricts recipients.
+ * Converts a payment to the decoded fields that approval rules check. If there are no recipients, `to` is
+ * omitted. An empty list would satisfy every rule that restricts recipients, because it contains no forbidden
+ * address.
  */
 function movementFacts({ unit, amounts, payees }: CallPayment): DecodedFields {
   const facts = {
@@ -205,8 +216,9 @@ function movementFacts({ unit, amounts, payees }: CallPayment): DecodedFields {
 }
 
 /**
- * Formats the amount and the recipient for a summary. If there are several recipients, it names the one that
- * receives the most, and the unlisted ones.
+ * Formats the amount and the recipient for a summary. If there are several recipients, the text gives their
+ * number, and names the recipient that gets the most. It also names one unlisted recipient, and counts the
+ * other unlisted ones.
  */
 function movementText(
   { unit, amounts, payees, shares }: CallPayment,

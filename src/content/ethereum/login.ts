@@ -1,7 +1,9 @@
 /**
- * Decodes a Sign-In with Ethereum message (EIP-4361). Sites differ in which deviations from the format they
- * accept. So rules get the decoded field `domain` only if the text has exactly the standard format and names
- * the signing account.
+ * Decodes a Sign-In with Ethereum message (EIP-4361).
+ *
+ * Approval rules can check the site of a login through the decoded field `domain`. That field is set only if
+ * the text has exactly the standard format and names the signing account. For any other text the site is
+ * uncertain, because sites differ in which deviations from the format they accept.
  */
 import { visible } from '../../core/untrusted.js';
 import {
@@ -27,8 +29,8 @@ const CLOCK = String.raw`(?:[01]\d|2[0-3]):[0-5]\d`;
 const TIME = String.raw`\d{4}-\d\d-\d\d[Tt]${CLOCK}:(?:[0-5]\d|60)(?:\.\d+)?(?:[Zz]|[+-]${CLOCK})`;
 
 /**
- * The grammar of EIP-4361. It is relaxed in one respect, to accept what viem writes: the statement and the
- * request id may be any single line.
+ * The grammar of EIP-4361. It is relaxed in one respect, to accept what the viem library writes: the
+ * statement (the free text after the address) and the request id may each be any single line.
  */
 const LOGIN = new RegExp(
   [
@@ -68,8 +70,8 @@ export function decodeLogin(text: string, signer: string, context: DecoderContex
   const optional = (name: string, value: string | undefined): readonly DisplayField[] =>
     value === undefined ? [] : [{ name, value: visible(value) }];
   return {
-    // The summary omits the user part, which could mislead: bank.example@evil.example is a login at
-    // evil.example.
+    // The summary omits the part before an `@`, which could mislead: `bank.example@evil.example` is a login
+    // at `evil.example`.
     summary: `a login at ${scheme === 'http://' ? scheme : ''}${host} with its Ethereum account${access}`,
     fields: [
       { name: 'site', value: scheme + host },
@@ -93,8 +95,8 @@ function partsOf(text: string): LoginParts | undefined {
 }
 
 /**
- * Explains a format error that is caused by invisible whitespace, which an editor or a shell may have added.
- * Returns an empty string if there is no such whitespace.
+ * Returns an addition to the warning about a malformed login, if the text starts or ends with whitespace. An
+ * editor or a shell may have added that whitespace, and it is hard to see. Otherwise returns an empty string.
  */
 function causeOf(text: string): string {
   if (text.endsWith('\n')) return ', as it has a newline at its end';
@@ -102,8 +104,8 @@ function causeOf(text: string): string {
 }
 
 /**
- * Checks the parts that the regular expression cannot: the length of the host, the syntax of an IPv6 address,
- * and that the dates exist.
+ * Checks what the regular expression cannot check: the host is not too long, an IPv6 address is well-formed,
+ * and the dates exist.
  */
 function isValid({ host, issued, start, end }: LoginParts): boolean {
   const isDay = (day: string): boolean => new Date(day).toJSON()?.startsWith(day) === true;

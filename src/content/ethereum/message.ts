@@ -24,12 +24,13 @@ export const ethereumMessage: MessageType = {
   about: 'a text, signed as Ethereum wallets sign messages',
   hash: 'Keccak-256',
   curves: ['secp256k1'],
-  // There are no input formats: a text such as 0x1234 is signed as these six characters, not decoded as hex.
+  // The input is never converted from an encoding such as hex. The text `0x1234` is signed as these six
+  // characters.
   forms: undefined,
   signed: walletSignature,
   read: async (message, context) => {
-    // Requiring a readable text is not enough here. By brute force, an attacker can find a 32-byte hash that
-    // is also a valid text.
+    // A smart account could take a signed 32-byte message for the hash of an order. Requiring a readable text
+    // does not prevent this: by brute force, an attacker can find an order whose hash is also a valid text.
     if (message.length === 32)
       throw refusal(
         'the message has 32 bytes: a Safe or another smart account could take it for the hash of an order',

@@ -1,7 +1,11 @@
 /**
- * Decodes nested calls. It unwraps the wrappers defined in `wrappers.ts`, and collects the innermost calls.
- * If one call cannot be decoded, decoding continues, so that such a call cannot hide a high-risk call that
- * follows it.
+ * Decodes nested calls. A wrapper is a call that contains other calls, such as a batch (see `wrappers.ts`).
+ * This file opens the wrappers, and collects the innermost calls. If one call cannot be decoded, the
+ * remaining calls are still decoded. Otherwise an undecodable call could hide a high-risk call that follows
+ * it.
+ *
+ * The catalog is the configured list of tokens and contracts. "Listed" means that something is in the
+ * catalog.
  */
 import { MpcError } from '../../core/errors.js';
 import { type DisplayField, refusal } from '../message-type.js';
@@ -23,6 +27,9 @@ interface CallNesting {
   readonly depth: number;
   /** The risk flags that the call inherits from those wrappers. */
   readonly riskFlags: readonly RiskFlag[];
+  /**
+   * Calls with the same number share one attached amount of native coin, as the calls of a `multicall` do.
+   */
   readonly purse?: number | undefined;
 }
 
@@ -37,9 +44,14 @@ export const isRefusal = (error: unknown): error is MpcError =>
   error instanceof MpcError && error.code === 'CONTENT';
 
 /**
- * Decodes the calls of one message. The methods throw `CONTENT` only if a limit on depth or count is
- * exceeded. Any other error is recorded in the affected item of `steps`. Display fields use the same call
- * numbers as rules and audit records.
+ * Decodes the calls of one message. The innermost calls are collected in `steps`, and the values that
+ * approvers see are collected in `fields`.
+ *
+ * The methods throw a `CONTENT` error only if the message has too many calls, or nests them too deeply. If a
+ * call cannot be decoded, the error is stored in that call's item of `steps`.
+ *
+ * The names in `fields` number the calls by their position in `steps`, as in "call 2 amount". Approval rules
+ * and audit records use the same numbers.
  */
 export class CallDecoder {
   readonly steps: DecodedCall[] = [];
@@ -111,7 +123,9 @@ export class CallDecoder {
       });
   }
 
-  /** Adds an action of the signing key that was decoded elsewhere, such as a delegation. */
+  /**
+   * Adds an already decoded effect, such as an EIP-7702 delegation, as if it were a call by the signing key.
+   */
   addDecoded(action: CallEffect): void {
     this.#tally(1);
     this.#add(action, this.scene.signer, TOP, this.#nextCall);
@@ -132,8 +146,10 @@ export class CallDecoder {
     const wrapper = WRAPPERS.get(selectorOf(data));
     if (wrapper === undefined || way === 'init') return undefined;
     const contract = contractAt(context.contracts, chain, to);
-    // The key's own address needs no catalog entry for account functions if any delegate is listed for the
-    // chain. The key signs delegations only to listed delegates, so its account cannot have any other code.
+    // The signing key may call an account function, such as `execute`, on its own address. That address need
+    // not be listed, as long as some contract on this chain is listed with `"delegate": true`. The reason is
+    // that the key signs EIP-7702 delegations only to such contracts, so its account cannot have any other
+    // code.
     const isOwn = to === signer && account === signer && wrapper.sort === 'account';
     if (contract === undefined)
       return isOwn && context.contracts?.some((each) => each.chain === chain && each.delegate)
@@ -172,6 +188,8 @@ export class CallDecoder {
     const riskFlags = riskFlagsOf(outer.riskFlags, [
       'calls',
       ...(isDelegated ? (['delegatecalls'] as const) : []),
+      // A top-level call of the account's own `execute` or `executeBatch` is the normal way to use a smart
+      // account, so it is not flagged as a self-call.
       ...(isSelfCall(move) && !(way === 'entry' && sort === 'account') ? (['self-calls'] as const) : []),
       ...(rest.length > 0 ? (['unread-bytes'] as const) : []),
     ]);
@@ -188,8 +206,9 @@ export class CallDecoder {
       ...restFields(rest),
     ]);
     const [first, at] = [this.steps.length + 1, this.fields.length];
-    // Coin attached to the wrapper is a separate payment: the wrapper contract keeps it, or spends it as its
-    // own.
+    // Native coin that is attached to the wrapper is a separate payment to the wrapper's contract. That
+    // contract keeps the coin, or spends it as its own. A `multicall` is an exception, because its inner
+    // calls share the coin.
     if (value !== 0n && !isDelegated && to !== account && contents.moves[0]!.way !== 'shared') {
       const payment = decodeSingleCall({ to, value, data: new Uint8Array() }, { ...scene, account });
       this.#add(payment, account, nesting, this.#nextCall);
@@ -227,14 +246,15 @@ export class CallDecoder {
     { riskFlags, purse }: CallNesting,
     label: string,
   ): void {
-    // Show the payer whenever it differs from that of the previous call. The initial payer is the signing
-    // key.
+    // Show the paying account whenever it differs from the payer of the previous call. For the first call,
+    // show it if it is not the signing key.
     if (account !== (this.#lastPayer ?? this.scene.signer))
       this.#show(label, [{ name: 'by', value: addressText(account, this.scene) }]);
     this.#lastPayer = account;
     this.#show(label, fields);
     const paid = account === this.scene.signer ? facts : { ...facts, account: facts.account ?? account };
-    // Also warn if it is an enclosing wrapper, and not this call, that is a self-call.
+    // A call also gets a warning if a wrapper around it is a self-call, which is a call from an account to
+    // itself.
     const isWarned = riskFlags.includes('self-calls') && !isWarning;
     const text = isWarned ? `a self-call with ${what}` : what;
     this.steps.push({
@@ -282,7 +302,9 @@ export class CallDecoder {
   }
 }
 
-/** Returns the display fields that the enclosing wrapper contributes to a call. */
+/**
+ * Returns the additional values that approvers see for a call because of its wrapper, such as `allowFailure`.
+ */
 function wrapperFieldsOf(
   { fields = [], way, value }: RawCall,
   { chain, context }: CallContext,
@@ -311,8 +333,8 @@ function unlistedWrapper(
 }
 
 /**
- * Returns the risk flags that follow from the way in which a call is made, for a call whose data cannot be
- * decoded.
+ * Returns the risk flags for a call whose data cannot be decoded. They depend only on how the call is made,
+ * for example as a delegatecall.
  */
 function riskFlagsOfUndecoded(move: RawCall): readonly RiskFlag[] {
   return riskFlagsOf(

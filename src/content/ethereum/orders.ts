@@ -1,6 +1,7 @@
 /**
- * Decodes CoW Protocol orders. They provide no decoded fields `asset` and `amount` to rules, because a limit
- * on the amount sold would not protect against a bad price.
+ * Decodes orders of CoW Protocol, a token exchange. An order reports no `asset` and no `amount` to the
+ * approval rules. Otherwise a rule could allow the order by the amount that is sold, although the price may
+ * be arbitrarily bad.
  */
 
 import { recipientText, withGist } from '../outflows.js';

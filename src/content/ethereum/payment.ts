@@ -1,6 +1,6 @@
 /**
- * Decodes payments in the native coin, and calls of `transfer`, `transferFrom` and `approve` of a listed
- * ERC-20 token.
+ * Decodes payments in the native coin. Also decodes calls of `transfer`, `transferFrom` and `approve` of the
+ * ERC-20 tokens that the configuration lists.
  */
 import { decimal } from '../amount.js';
 import type { ListedFunction, Token } from '../catalog.js';
@@ -23,8 +23,8 @@ import {
 import { signatureOf } from './function-entry.js';
 
 /**
- * The risk flags of a payment with extra bytes. The receiving contract treats these bytes as call data, even
- * if they are a readable text.
+ * The risk flags of a payment that carries extra bytes, such as a text reference. A contract that receives
+ * these bytes treats them as call data, even if they are a readable text.
  */
 const WITH_BYTES: readonly RiskFlag[] = ['calls', 'unread-bytes'];
 
@@ -72,8 +72,8 @@ const referenceText = (reference: string | undefined): string =>
   reference === undefined ? '' : ` with the reference ${excerpt(reference)}`;
 
 /**
- * The built-in ERC-20 functions. In each of them, the last two arguments are the recipient (or spender) and
- * the amount.
+ * The ERC-20 functions that need no declaration in the configuration. In each of them, the last two arguments
+ * are the recipient (or spender) and the amount.
  */
 export const TOKEN_FUNCTIONS: readonly ListedFunction[] = [
   { abi: 'transfer(address to, uint256 amount)' },

@@ -1,7 +1,10 @@
 /**
- * Decodes the typed data of Permit2, a contract that holds allowances for many tokens and passes them on to
- * spenders. The types are recognised at Permit2's standard address, which is determined by its code
- * (CREATE2). They are also recognised at listed contracts, to support copies of Permit2 at other addresses.
+ * Decodes the typed data (EIP-712) of Permit2. Permit2 is a contract to which owners give token allowances.
+ * An owner then signs typed data to let a spender use a part of such an allowance.
+ *
+ * The types are recognised at Permit2's standard address. That address is derived from the contract's code
+ * (CREATE2), so no other code can be there. The types are also recognised at any contract that the
+ * configuration lists, to support copies of Permit2 at other addresses.
  */
 import { decimal, unitsOf } from '../amount.js';
 import { countOf, type DecodedFields, type DisplayField } from '../message-type.js';
@@ -72,8 +75,9 @@ const PERMISSIONS = 'TokenPermissions(address token,uint256 amount)';
 const COMMON_MEMBERS = 'address spender,uint256 nonce,uint256 deadline';
 
 /**
- * Returns a pattern for a transfer type that has one more member, the witness. Only the spender checks the
- * witness, so it does not narrow the permit.
+ * Returns a pattern that matches the definition of a transfer type with one additional member, which Permit2
+ * calls the witness. The witness is data for the spender, and only the spender checks it. So it does not
+ * limit what the spender may take.
  */
 function withWitness(beginning: string): RegExp {
   const literal = (text: string): string => text.replace(/[()[\]]/g, '\\$&');
@@ -115,7 +119,8 @@ function decodePermission(
       scene,
     );
   const totals = totalsByToken(grants).map((sum) => describeGrant(sum, unlimited, scene));
-  // The summary names unlimited allowances first, and names every listed token. Several further unlisted
+  // The summary names unlimited allowances first, and then the largest amounts. It always names the first
+  // token, and every token that the configuration lists. In a permit for three or more tokens, the remaining
   // tokens are only counted.
   const sizeOf = ({ facts }: GrantDescription): bigint => unitsOf(facts.amount ?? '0');
   const [first, ...others] = totals.toSorted(
@@ -149,8 +154,8 @@ function decodePermission(
 }
 
 /**
- * Adds up the grants for each token, because a rule's amount limit must apply to the total of all entries for
- * that token.
+ * Adds up the grants for each token. Otherwise a requester could get around the amount limit of an approval
+ * rule by splitting one amount into several grants.
  */
 function totalsByToken(grants: readonly TokenGrant[]): readonly TokenGrant[] {
   const totals = new Map<string, bigint>();

@@ -1,6 +1,6 @@
 /**
- * Decodes the typed data that a token contract itself accepts: permits (EIP-2612, and DAI's older format) and
- * payments (EIP-3009).
+ * Decodes the typed data (EIP-712) that a token contract itself accepts: permits (EIP-2612, and DAI's older
+ * format) and payments (EIP-3009).
  */
 import { decimal } from '../amount.js';
 import type { Token } from '../catalog.js';
@@ -19,8 +19,9 @@ import {
 } from './typed-meaning.js';
 
 /**
- * Defines a type that is decoded only if the verifying contract is a listed token. Any other contract could
- * give the type a different meaning, so approvers get only a warning.
+ * Defines a type that is decoded only if the `verifyingContract` of the typed data is a token that the
+ * configuration lists. Any other contract could give the type a different meaning. For such a contract, the
+ * type is not decoded, and approvers get a warning.
  */
 function ofToken<M>(
   type: string,
@@ -42,8 +43,8 @@ function ofToken<M>(
 }
 
 /**
- * Describes the owner of the tokens if it is not the signing key. This can happen because a smart account can
- * accept the key's signature as its own (ERC-1271).
+ * Describes the account that owns the tokens. The description is empty if the owner is the signing key. The
+ * owner can be another account, because a smart account can accept the key's signature as its own (ERC-1271).
  */
 function payerOf(owner: string, scene: TypedDataContext) {
   const account = owner === scene.signer ? undefined : owner;

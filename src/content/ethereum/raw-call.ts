@@ -1,6 +1,6 @@
 /**
- * The types for the inner calls of a wrapper before they are decoded. A wrapper is a call, or typed data,
- * that contains other calls.
+ * The types for calls that have been taken out of a wrapper, but are not decoded yet. A wrapper is a call, or
+ * a signed EIP-712 message, that contains other calls. A batch is an example.
  */
 
 import type { DisplayField } from '../message-type.js';
@@ -14,26 +14,36 @@ export interface RawCall extends EthereumCall {
   /**
    * How the call is made. Besides an ordinary `call` and a `delegatecall`, there are:
    *
-   * - `entry`: the top-level call of a transaction or user operation. Here an account may call its own
-   *   `execute` without being flagged for a self-call.
+   * - `entry`: the top-level call of a transaction or of a user operation (ERC-4337). A call from an account
+   *   to itself normally gets the risk flag `self-calls`. A top-level call of the account's own `execute`
+   *   does not.
    * - `shared`: a call inside `multicall`. All calls of one `multicall` see the same attached value.
-   * - `init`: the `initCode` of a user operation.
+   * - `init`: the `initCode` of a user operation, which sets up the account.
    */
   readonly way: 'entry' | 'call' | 'shared' | 'delegatecall' | 'init';
-  /** Display fields for the wrapper's other arguments that apply to this call. */
+  /**
+   * Arguments of the wrapper that apply only to this call, such as `allowFailure`. Approvers see them with
+   * the call.
+   */
   readonly fields?: readonly DisplayField[] | undefined;
   readonly riskFlags?: readonly RiskFlag[] | undefined;
 }
 
 export interface WrapperContents {
-  /** Display fields for the wrapper's arguments that do not belong to any one inner call. */
+  /**
+   * Arguments of the wrapper that belong to no single inner call, such as a deadline. Approvers see them with
+   * the wrapper.
+   */
   readonly fields: readonly DisplayField[];
   readonly moves: readonly RawCall[];
-  /** Whether a Safe pays a gas refund, at a price that the message sets. */
+  /**
+   * Whether the wrapper is a Safe transaction that refunds the gas to its sender, at a price that the message
+   * sets.
+   */
   readonly hasRefund?: boolean | undefined;
 }
 
 /** The maximum number of nested wrappers around a call. */
 export const MAX_DEPTH = 4;
-/** The maximum number of calls in a message, including wrappers and delegations. */
+/** The maximum number of calls in a message. Wrappers and EIP-7702 delegations count as calls too. */
 export const MAX_CALLS = 256;

@@ -1,6 +1,7 @@
 /**
- * Decodes the creation of a Safe. The factory receives the owners and the threshold in a `bytes` argument
- * that encodes a call of `setup`.
+ * Decodes the creation of a Safe, which is a multisig smart account. A factory contract creates the Safe. One
+ * `bytes` argument of the factory's function is an encoded call of `setup`, which holds the owners and the
+ * threshold.
  */
 
 import { countOf } from '../message-type.js';
@@ -19,11 +20,11 @@ const SETUP = {
 };
 
 /**
- * If `call` creates a Safe, adds the arguments of `setup` to `action`. Throws `CONTENT` unless their encoding
- * is canonical.
+ * If `call` creates a Safe, adds the arguments of `setup` to `action`. Throws a `CONTENT` error unless those
+ * arguments are encoded canonically.
  *
- * The call keeps its risk flag `unread-bytes`. The requester chooses the code that receives these bytes, and
- * that code may interpret them differently.
+ * The call keeps the risk flag `unread-bytes`, although its `bytes` argument is decoded here. The requester
+ * chooses the code that receives these bytes, and that code need not treat them as a Safe does.
  */
 export function withSafeSetup(action: CallEffect, call: EthereumCall, scene: CallContext): CallEffect {
   const { chain, context, library } = scene;

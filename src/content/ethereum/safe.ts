@@ -1,6 +1,6 @@
 /**
- * The formats of Safe, versions 1.0 to 1.5: the Safe transaction, the MultiSend batch, and the management
- * functions.
+ * The formats of Safe, a multisig smart account, in versions 1.0 to 1.5: the Safe transaction, the MultiSend
+ * batch, and the management functions.
  */
 import { bytesToBigint, toHex } from '../../core/bytes.js';
 import { refusal } from '../message-type.js';
@@ -22,8 +22,8 @@ export const SAFE_FUNCTIONS: readonly string[] = [
 ];
 
 /**
- * By calling this function, an owner approves the Safe transaction with the given hash. The content of that
- * transaction is not visible.
+ * By calling this function, an owner approves the Safe transaction with the given hash. The call holds only
+ * the hash, so approvers cannot see what that transaction does.
  */
 export const APPROVE_HASH = 'function approveHash(bytes32 hashToApprove)';
 
@@ -38,12 +38,13 @@ export const safeInnerCall = (call: EthereumCall, operation: bigint, safe: strin
   fields: operation === 0n ? [] : [{ name: 'operation', value: `${operation} (delegatecall)` }],
 });
 
-/** The size of the header of a packed call: operation, address, value and data length. */
+/** The size of the header of each call in a MultiSend batch: operation, address, value and data length. */
 const HEAD = 1 + 20 + 32 + 32;
 
 /**
- * Splits the argument of `multiSend` into the calls that `account` makes. Stops at one call more than
- * {@link MAX_CALLS}, which is enough for the caller to reject the message.
+ * Splits the argument of `multiSend` into the calls that `account` makes. It returns at most
+ * {@link MAX_CALLS} + 1 calls. That is enough for the caller of this function to see that the limit is
+ * exceeded, and to reject the message.
  */
 export function multiSendCalls(
   packed: Uint8Array,
@@ -70,7 +71,8 @@ export function multiSendCalls(
 
 /**
  * Treats a call to the zero address as a call to the account itself, as MultiSend 1.5 does. Earlier versions
- * really call the zero address, where coins are lost, so such a call must not have a value.
+ * really call the zero address, where coins are lost. The two readings differ in who gets the coins, so such
+ * a call is refused if it has a value.
  */
 function toItself(move: RawCall): RawCall {
   if (move.value !== 0n)

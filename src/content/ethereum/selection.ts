@@ -1,12 +1,13 @@
 /**
- * Selects the argument values that a catalog entry refers to, such as all values of `payments.amount`, and
- * matches values that belong together, such as an amount and its recipient.
+ * Selects values from the arguments of a contract call, such as all values of `payments.amount`. The
+ * configuration uses such paths to say which arguments are the asset, the amount and the recipient. This file
+ * also matches values that belong together, such as an amount and its recipient.
  */
 import type { ArgumentLeaf, ArgumentTree } from './abi.js';
 
 /**
- * A path to one or more argument values. Each step is the index of a tuple member or list item (counted from
- * the end if negative), or `all` for every item of a list.
+ * A path to one or more argument values. Each step is the index of a tuple member or of a list item. A
+ * negative index counts from the end. The step `all` selects every item of a list.
  */
 export type ArgumentSelection = readonly (number | 'all')[];
 
@@ -31,9 +32,12 @@ export function selected(
 }
 
 /**
- * Returns a function that finds the value of `selection` that belongs to the position of another value. That
- * is the selection's only value, or the value at the same index of a parallel list, or the value in the
- * enclosing tuple.
+ * Returns a lookup function. It takes the position of some other value, such as an amount, and returns the
+ * matching value of `selection`, such as the recipient of that amount. For example:
+ *
+ * - A single argument `to` matches every amount.
+ * - `recipients[2]` matches `amounts[2]`.
+ * - `payments[2].to` matches `payments[2].amounts[5]`.
  */
 export function partnersIn(
   selection: ArgumentSelection,

@@ -1,7 +1,8 @@
 /**
- * Parses the declaration of a contract function, in the syntax of Solidity, ethers, viem or cast. A party
- * validates the declarations in its configuration at startup, so this file imports no wallet library, which
- * would slow the start.
+ * Parses the declaration of a contract function, in the syntax of Solidity, ethers, viem or Foundry's `cast`.
+ *
+ * A party runs this code at startup, to validate the declarations in its configuration. So this file imports
+ * no Ethereum library, because loading one would slow the start.
  */
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { toHex } from '../../core/bytes.js';
@@ -57,7 +58,8 @@ const PLAIN: ReadonlySet<string> = new Set([
 const EXAMPLE = 'write it like "function deposit(uint256 assets, address receiver)"';
 
 /**
- * Creates a `CONFIG` error. The message has no subject, because the caller puts the declaration before it.
+ * Creates a `CONFIG` error. `message` is a sentence without a subject, such as "is not a function". The code
+ * that catches the error puts the declaration in front of it.
  */
 const declarationError = (message: string, hint = EXAMPLE): MpcError =>
   new MpcError('CONFIG', message, { hint });

@@ -1,6 +1,9 @@
 /**
- * Decodes the typed data with which an owner authorises the calls of a smart account: Safe transactions, Safe
- * messages and user operations.
+ * Decodes the typed data (EIP-712) with which an owner authorises the calls of a smart account: Safe
+ * transactions, Safe messages and user operations (ERC-4337).
+ *
+ * The catalog is the configured list of tokens and contracts. "Listed" means that something is in the
+ * catalog.
  */
 
 import type { Contract } from '../catalog.js';
@@ -39,8 +42,8 @@ const callContextOf = ({ signer, context, library }: TypedDataContext, chain: nu
 });
 
 /**
- * Returns the catalog entries of the Safe that the typed data is for. If the domain has no chain id, returns
- * the entries for that address on all chains.
+ * Returns the catalog entries of the Safe that the typed data is for. If the typed data names no chain,
+ * returns the entries for the Safe's address on all chains.
  */
 const entriesOf = ({ chain, contract, domain, context }: TypedDataContext): readonly Contract[] =>
   (context.contracts ?? []).filter(
@@ -68,8 +71,9 @@ export function decodeSafeTx(
   if (safe === undefined) return undefined;
   const moves = [safeInnerCall({ to, value, data }, operation, safe)];
   const contents = { fields: [], moves, hasRefund: gasPrice !== 0n };
-  // Before Safe 1.3, the domain has no chain id. The calls are then decoded for the chain on which the Safe
-  // is listed, but they get no decoded field `chain`, because the signature is valid on every chain.
+  // Before Safe 1.3, the typed data names no chain. The calls are then decoded for the chain on which the
+  // Safe is listed. But no `chain` is reported to the approval rules, because the signature is valid on every
+  // chain.
   const isChainless = domain.chainId === undefined;
   const entries = entriesOf(typed);
   if (entries.length === 0) return atUnlistedSafe(contents, safe, typed);
@@ -92,8 +96,8 @@ export function decodeSafeTx(
 }
 
 /**
- * Describes a transaction of a Safe that is not listed. Rules get no decoded fields and no risk flags from
- * its calls, but approvers still see the warnings.
+ * Describes a transaction of a Safe that is not listed. The calls are decoded only for approvers, who see a
+ * summary and any warnings. Approval rules get neither decoded fields nor risk flags from these calls.
  */
 function atUnlistedSafe(contents: WrapperContents, safe: string, typed: TypedDataContext): TypedDataMeaning {
   const { chain = 0, context, plainSummary } = typed;
@@ -146,8 +150,8 @@ export function decodeUserOperation(
 }
 
 /**
- * Builds the result from the decoded calls. `whole` holds the message's decoded fields, which every call
- * inherits.
+ * Builds the result from the decoded calls. `whole` holds the decoded fields that apply to the whole message,
+ * and is copied into each call. `fee` is the warning about a high fee, if there is one.
  */
 function meaningOf(
   { steps, fields, riskFlags }: CallDecoder,
@@ -169,8 +173,9 @@ function meaningOf(
 }
 
 /**
- * Builds the result for a message whose calls cannot all be decoded. It has no inner calls and no additional
- * decoded fields, so it matches no payment rule. It gets `unread-bytes` and the risk flags of all its calls.
+ * Builds the result for a message in which some call cannot be decoded. The result reports no calls and no
+ * payment to the approval rules, so no rule for payments matches it. Its risk flags are `unread-bytes` and
+ * the flags of all the calls.
  */
 function undecodedResult(
   steps: readonly DecodedCall[],
@@ -191,8 +196,11 @@ function undecodedResult(
 }
 
 /**
- * Returns up to three warnings, the worst first: a delegatecall that cannot be decoded, a gas refund, and the
- * riskiest of the other calls that can take control of the account.
+ * Returns at most one warning for each of the following, in this order:
+ *
+ * - a delegatecall that cannot be decoded,
+ * - a gas refund by the Safe,
+ * - the riskiest of the other calls that can take control of the account.
  */
 function warningsOf(steps: readonly DecodedCall[]): readonly string[] {
   const isTakeover = ({ fault: problem, own }: DecodedCall): boolean =>

@@ -1,6 +1,6 @@
 /**
- * Builds the result of `eth_signTransaction` in the format that geth returns and web3.py expects: `{raw,
- * tx}`.
+ * Builds the result of the JSON-RPC method `eth_signTransaction`. The result has the format `{raw, tx}`,
+ * which geth returns and web3.py expects.
  */
 import { loadEthSigner } from '../packages.js';
 import { transactionHash } from './unsigned.js';

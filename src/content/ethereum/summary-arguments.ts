@@ -1,6 +1,8 @@
 /**
- * Selects the arguments to show in a summary when the catalog entry does not define the function's amount or
- * recipient.
+ * Selects the arguments to show in the one-line summary of a contract call. This is needed when the
+ * configuration does not say which argument is the amount or the recipient.
+ *
+ * An address is "unlisted" if the configuration gives it no name.
  */
 import type { ArgumentLeaf } from './abi.js';
 import type { CallContext } from './action.js';
@@ -9,8 +11,8 @@ import { isUnlistedAddress, lossAt, payeeText } from './display.js';
 import { isLargest, isLikelyReceiver, isLikelyTime, likelyAmounts } from './likely-units.js';
 
 /**
- * The number of unlisted addresses, and also the number of amounts, that a summary always shows, whatever
- * their length.
+ * A summary has room for this many unlisted addresses and this many numbers, even if it then exceeds
+ * {@link MAX_LENGTH}.
  */
 const MIN_SHOWN = 2;
 /** Further values are added as long as the whole list has at most this many characters. */
@@ -20,9 +22,9 @@ const isReceiver = (leaf: ArgumentLeaf): boolean =>
   isLikelyReceiver(leaf) || /operator|owner/i.test(leaf.name);
 
 /**
- * Returns the address arguments that are in no list or are recipients that cannot spend funds, without
- * duplicates. Recipients come first, so that the token addresses of a swap path cannot push them out of the
- * summary.
+ * Returns the address arguments that approvers should notice, without duplicates. These are unlisted
+ * addresses, and recipients at which funds would be lost. Recipients come first. Otherwise the token
+ * addresses in the route of a swap could push them out of the summary.
  */
 function unlistedAddressesIn(leaves: readonly ArgumentLeaf[], scene: CallContext): readonly ArgumentLeaf[] {
   const seen = new Set<unknown>();
@@ -52,13 +54,13 @@ function unlistedAddressTexts(unlisted: readonly ArgumentLeaf[], scene: CallCont
 
 const bracketed = (texts: readonly string[]): string => (texts.length === 0 ? '' : ` (${texts.join(', ')})`);
 
-/** Formats only the unlisted addresses among the arguments, for a summary. */
+/** Formats only the addresses that {@link unlistedAddressesIn} finds, for a summary. */
 export const unlistedAddressesText = (leaves: readonly ArgumentLeaf[], scene: CallContext): string =>
   bracketed(unlistedAddressTexts(unlistedAddressesIn(leaves, scene), scene));
 
 /**
  * Formats the most important arguments for a summary: unlisted addresses first, then amounts, then other
- * values that still fit. Strings and bytes appear only in the display fields.
+ * values that still fit. Strings and bytes are left out. Approvers see those in the details of the request.
  */
 export function mainArgumentsText(leaves: readonly ArgumentLeaf[], scene: CallContext): string {
   const unlisted = unlistedAddressesIn(leaves, scene);

@@ -1,6 +1,7 @@
 /**
- * Parses an unsigned transaction, and builds the display fields for the parts that do not belong to a call,
- * such as the chain, gas and nonce. Together with the fields of the call, they reflect every signed byte.
+ * Parses an unsigned Ethereum transaction. Also builds the display fields (the named values that approvers
+ * see) for everything except the call, such as the chain, gas and nonce. These fields and the fields of the
+ * call together cover every signed byte.
  */
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { equalBytes, fromHex } from '../../core/bytes.js';
@@ -34,7 +35,7 @@ export interface ParsedTransaction {
 }
 
 export interface ParsedAuthorization extends Delegation {
-  /** The authorization's signature: r, s and yParity in hex. */
+  /** The authorization's signature: `r`, `s` and `yParity`, concatenated in hex. */
   readonly signature: string;
 }
 
@@ -137,7 +138,7 @@ export function transactionFields(
 
 /**
  * Returns the display fields for the access list (EIP-2930). The list only affects the cost of the
- * transaction, so its size and hash are shown instead of its content.
+ * transaction. So approvers see the size and the hash of the list, and not its content.
  */
 function accessFields(list: ParsedTransaction['accessList'], chain: number): readonly DisplayField[] {
   if (list.length === 0) return [];

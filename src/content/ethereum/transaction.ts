@@ -1,19 +1,20 @@
 /**
- * The message type `ethereum`: an unsigned transaction, in the encoding that is hashed for signing. It may be
- * of type 2 (EIP-1559), type 1 (EIP-2930), type 4 (EIP-7702), or legacy with a chain id (EIP-155). A
- * transaction either deploys a contract or makes one call, which may contain inner calls.
+ * The message type `ethereum`: an unsigned transaction, in the encoding that is hashed for signing. The
+ * transaction may be of type 2 (EIP-1559), type 1 (EIP-2930), type 4 (EIP-7702), or legacy with a chain id
+ * (EIP-155). It either deploys a contract or makes one call. That call may contain inner calls.
  *
  * This folder decodes the four Ethereum message types. The other three are in `typed-data.ts`, `message.ts`
  * and `authorization.ts`.
  *
  * - `decode-transaction.ts` decodes a transaction.
- * - `nested.ts` unwraps the wrappers of `wrappers.ts`, such as Safe transactions and batches.
+ * - `wrappers.ts` defines the calls that contain other calls, such as batches. `nested.ts` takes out their
+ *   inner calls.
  * - `leaf.ts` and `call.ts` decode each innermost call, using `payment.ts`, `listed-call.ts` and
  *   `built-in.ts`.
  * - `signature.ts`, `function-entry.ts` and `abi.ts` parse function declarations and decode arguments.
  * - `call-summary.ts` and `display.ts` write the text that approvers see.
- * - `typed-json.ts` and `typed-values.ts` parse and hash typed data. `permits.ts`, `permit2.ts`, `orders.ts`
- *   and `signed-calls.ts` decode its known types.
+ * - `typed-json.ts` and `typed-values.ts` parse and hash typed data (EIP-712).
+ * - `permits.ts`, `permit2.ts`, `orders.ts` and `signed-calls.ts` decode well-known types of typed data.
  */
 
 import { bytesToBigint } from '../../core/bytes.js';
@@ -46,6 +47,8 @@ function isEnvelope(message: Uint8Array): boolean {
   if (message[0] === AUTHORIZATION) return false;
   const list = message.subarray(message[0]! < 0x20 ? 1 : 0);
   const [first = 0] = list;
+  // A short RLP list starts with 0xc0 + its length. A long list starts with 0xf7 + n, followed by its length
+  // in n bytes.
   if (first <= 0xf7) return first > 0xc0 && list.length === 1 + first - 0xc0;
   const start = 1 + first - 0xf7;
   return list.length > start && BigInt(list.length - start) === bytesToBigint(list.subarray(1, start));

@@ -1,7 +1,7 @@
 /**
  * The message type `ethereum-typed-data`: the JSON that wallets receive for `eth_signTypedData_v4` (EIP-712).
- * Approvers see every value. For the types in {@link KNOWN_TYPES}, the effect of the signature is also
- * decoded for approvers and rules.
+ * Approvers see every signed value. For the types in {@link KNOWN_TYPES}, approvers and approval rules also
+ * learn what the signature does, for example that it permits a payment.
  */
 
 import { quoted, visible } from '../../core/untrusted.js';
@@ -105,7 +105,7 @@ function typedDataContextOf(
   context: DecoderContext,
   library: EthereumLibrary,
 ): TypedDataContext {
-  // The parser has checked that these members have the types of EIP-712.
+  // The parser has checked that these members have the types that EIP-712 prescribes.
   const {
     name,
     chainId,
@@ -118,7 +118,8 @@ function typedDataContextOf(
       : chain === undefined
         ? `chain ${chainId}`
         : chainName(chain, context);
-  // Prefer the contract's name from the catalog, because the requester can put any name into the domain.
+  // Prefer the name that the configuration gives to the contract, because the requester can put any name into
+  // the typed data.
   const title =
     shownName(contractAt(context.contracts, chain ?? 0, contract ?? '')?.name) ??
     (name === undefined ? undefined : excerpt(name));
@@ -138,8 +139,8 @@ function shown({ type, text }: TypedLeaf, scene: TypedDataContext): string {
 const MAX_UNSIGNED_SHOWN = 10;
 
 /**
- * Lists the names of the members that no type declares. Their values are not shown, because they are not
- * signed and could mislead an approver.
+ * Shows approvers the names of the JSON members that no type declares. The values of these members are not
+ * shown, because they are not signed and could mislead an approver.
  */
 function unsignedFields(names: readonly string[]): readonly DisplayField[] {
   if (names.length === 0) return [];

@@ -1,7 +1,7 @@
 /**
  * Parses the JSON of typed data (EIP-712) into its types, domain and message. Wallets and libraries accept
- * many irregular inputs. This parser accepts an input if all of them interpret it in the same way, and
- * rejects it otherwise.
+ * many inputs that deviate from the standard. This parser accepts such an input only if those wallets and
+ * libraries all interpret it in the same way.
  */
 import type { MpcError } from '../../core/errors.js';
 import { isObject, type Json, type JsonObject, parseStrictObject } from '../json.js';
@@ -34,12 +34,16 @@ const DOMAIN: readonly StructMember[] = [
   { name: 'salt', type: 'bytes32' },
 ];
 
-/** Size limits. No approver would read more, and types that refer to one another are slow to hash. */
+/**
+ * Limits on the size of the JSON and on the number of types. No approver would read more. Also, many types
+ * that refer to one another are slow to hash.
+ */
 const MAX_BYTES = 128 * 1024;
 const MAX_TYPES = 100;
 /**
- * The maximum length of a type, or of a value's name such as `message.orders[0].price`. The limit matters
- * because both are repeated for each item of a list.
+ * The maximum length of a type name, and of a value's path such as `message.orders[0].price`. The type and
+ * the path are repeated for each item of a list, so without this limit a short input could produce a huge
+ * output.
  */
 export const MAX_NAME = 256;
 
@@ -87,21 +91,23 @@ function part(name: string, value: Json | undefined): JsonObject {
 }
 
 /**
- * Whether a JSON number has the same integer value for a parser that keeps all digits and for a parser that
- * rounds to 53 bits.
+ * Whether all JSON parsers read the number `token` as the same integer. Some parsers keep all digits, while
+ * others round to 53 bits, as JavaScript does.
  */
 function isExact(token: string): boolean {
   const rounded = Number(token);
-  // A fraction is harmless. No EIP-712 type accepts one, so it can only appear in a member that is not
-  // signed.
+  // A number with a fractional part is harmless. No EIP-712 type accepts one, so it can only appear in a
+  // member that is not signed.
   if (!Number.isInteger(rounded)) return Number.isFinite(rounded);
+  // Compare the significant digits before and after rounding. Zeros at either end and the exponent are
+  // ignored.
   const digits = (text: string): string => /[1-9](?:\d*[1-9])?/.exec(text)?.[0] ?? '';
   return digits(token.replace(/[eE].*/, '').replace('.', '')) === digits(String(BigInt(rounded)));
 }
 
 /**
- * Returns the type of the message. If `primaryType` is missing, it is the only type that no other type refers
- * to, as in ethers.
+ * Returns the type of the message, which `primaryType` normally names. If `primaryType` is missing, this
+ * function does as ethers does: it takes the only type that no other type refers to.
  */
 function primaryOf(named: Json | undefined, types: StructTypes, message: JsonObject): string {
   const held = new Set([...types.values()].flatMap((members) => members.map(({ type }) => itemOf(type))));
@@ -130,8 +136,9 @@ function primaryOf(named: Json | undefined, types: StructTypes, message: JsonObj
 }
 
 /**
- * Returns the members of the domain type. viem hashes the declared type, while ethers derives the type from
- * the domain's values. Throws `CONTENT` if the two would differ.
+ * Returns the members of the domain type. The viem library hashes the type as the JSON declares it. The
+ * ethers library derives the type from the domain's values. Throws a `CONTENT` error if the two libraries
+ * would get different types.
  */
 function domainTypeOf(declared: Json | undefined, domain: JsonObject): readonly StructMember[] {
   const usual = DOMAIN.filter(({ name }) => (domain[name] ?? null) !== null);
@@ -158,9 +165,12 @@ function misfitOf(declared: readonly StructMember[], usual: readonly StructMembe
 }
 
 /**
- * The allowed names of types and members. Names cannot contain commas or brackets, and type names cannot
- * contain spaces, so {@link encodeType} gives different strings for different types. Member names cannot
- * contain dots, so a member cannot be mistaken for a member of a nested structure.
+ * The allowed names of types and members. The restrictions prevent two ambiguities:
+ *
+ * - Names cannot contain commas or brackets, and type names cannot contain spaces. So {@link encodeType}
+ *   never gives the same string for different types.
+ * - Member names cannot contain dots. So a member named `a.b` cannot pose as the member `b` of a structure
+ *   `a`.
  */
 const TYPE_NAME = /^[\w$:]+$/;
 const MEMBER_NAME = /^[\w$]+(?:[ -][\w$]+)*$/;
@@ -171,8 +181,8 @@ const TYPE = /^([\w$:]+)(?:\[(?:[1-9]\d*)?\])*$/;
 const itemOf = (type: string): string => TYPE.exec(type)?.[1] ?? '';
 
 /**
- * Whether `type` is an elementary type. `uint` and `int` without a size are not accepted, because some
- * libraries hash them under these names and others do not.
+ * Whether `type` is an elementary type. `uint` and `int` without a size are not accepted, because libraries
+ * differ in which type name they hash for them.
  */
 function isElementary(type: string): boolean {
   const [, bytes] = /^bytes([1-9]\d?)$/.exec(type) ?? [];

@@ -1,6 +1,6 @@
 /**
- * The input and result types of the decoders for known EIP-712 types. The table of these types is in
- * `typed-data.ts`.
+ * The inputs and results of the decoders for well-known types of typed data (EIP-712), such as token permits.
+ * `typed-data.ts` has the table of these types.
  */
 
 import {
@@ -22,8 +22,8 @@ import type { Struct } from './typed-values.js';
  */
 export interface TypedDataContext {
   /**
-   * The domain's `chainId` and `verifyingContract`. Each is undefined if the signed domain does not include
-   * it.
+   * `chain` and `contract` are the `chainId` and `verifyingContract` of the EIP-712 domain. Each is undefined
+   * if the signed domain does not include it.
    */
   readonly chain: number | undefined;
   readonly contract: string | undefined;
@@ -31,7 +31,7 @@ export interface TypedDataContext {
   readonly domain: Struct;
   /** The address of the key that signs. */
   readonly signer: string;
-  /** The chain for a summary: its name, or "any chain". */
+  /** The chain as the one-line summary for approvers names it, such as "Ethereum" or "any chain". */
   readonly where: string;
   /** The generic summary, which is used if the meaning of the typed data is not known. */
   readonly plainSummary: string;
@@ -43,16 +43,25 @@ export interface TypedDataContext {
 
 export interface TypedDataMeaning extends SummaryWithGist {
   /**
-   * Display fields that are shown before the raw values of the domain and the message. Those values are
-   * always shown too.
+   * Named values for approvers that explain the message. The raw values of the domain and the message are
+   * always shown after them.
    */
   readonly fields: readonly DisplayField[];
-  /** Decoded fields in addition to `chain`, `contract`, `type` and `arguments`, which all typed data has. */
+  /**
+   * Additional decoded fields for approval rules. All typed data already has `chain`, `contract`, `type` and
+   * `arguments`.
+   */
   readonly facts: DecodedFields;
-  /** The part of `facts` that is also visible to rules without `allow`. By default, none of it is. */
+  /**
+   * The part of `facts` that an approval rule sees if the rule has no `allow` field. By default, such a rule
+   * sees none of `facts`.
+   */
   readonly basicFacts?: DecodedFields | undefined;
   readonly riskFlags?: readonly RiskFlag[] | undefined;
-  /** The inner calls. The `chain` and `type` of the typed data are added to each of them later. */
+  /**
+   * The calls that the message contains. `typed-data.ts` adds the `chain` and `type` of the message to each
+   * call.
+   */
   readonly calls?: readonly InnerCall[] | undefined;
 }
 
@@ -63,8 +72,8 @@ export interface KnownType {
    */
   readonly type: string | RegExp;
   /**
-   * Decodes a `message` of this type. Returns undefined if its meaning is unknown in this context, for
-   * example because the contract is not listed.
+   * Decodes a `message` of this type. Returns undefined if the meaning of the message is unknown, for example
+   * because the message is for another contract than the expected one.
    */
   readonly read: (
     message: Struct,
@@ -73,8 +82,8 @@ export interface KnownType {
 }
 
 /**
- * Returns the context for looking up address names. Typed data without a chain uses chain 0, which is never
- * listed, so that no token or contract is found for it.
+ * Returns the context for looking up the names of addresses. If the typed data names no chain, chain 0 is
+ * used. The configuration never has tokens or contracts for chain 0, so none are found.
  */
 export const addressContextOf = ({ chain = 0, signer, context }: TypedDataContext): AddressContext => ({
   chain,
@@ -100,8 +109,8 @@ export const warned = (warning: string, { plainSummary }: TypedDataContext): Typ
 const YEAR_10000 = 253_402_300_800n;
 
 /**
- * Formats a Unix time. Returns undefined from the year 10000 on, which includes the maximum values that mean
- * "never".
+ * Formats a Unix time. Returns undefined for the year 10000 and later. This covers the huge numbers that
+ * contracts use to mean "never".
  */
 export const dateOf = (seconds: bigint): string | undefined =>
   seconds < YEAR_10000 ? timeText(Number(seconds)) : undefined;

@@ -31,13 +31,16 @@ export interface TypedLeaf {
   /** The path of the value, such as `message.orders[0].price`. */
   readonly name: string;
   readonly type: string;
-  /** The value as a string, in the format of {@link Arguments}. Undefined for an empty list or structure. */
+  /**
+   * The value as a string. Integers are decimal, addresses are checksummed, and bytes are hex with `0x`.
+   * Undefined for an empty list or structure.
+   */
   readonly text: string | undefined;
 }
 
 export interface HashedTypedData {
   readonly digest: Uint8Array;
-  /** The signed values of the domain and the message. Undeclared members are removed. */
+  /** The signed values of the domain and the message. JSON members that no type declares are left out. */
   readonly domain: Struct;
   readonly message: Struct;
   readonly leaves: readonly TypedLeaf[];
@@ -212,8 +215,9 @@ const ELEMENTARY = {
 } as const satisfies Record<string, ElementaryType>;
 
 /**
- * Parses and encodes an integer. Returns undefined if it is out of range, which is the case if `fit` changes
- * it. The parser has already checked that JSON numbers are exact.
+ * Parses and encodes an integer. `fit` truncates a number to the bits of its type. If that changes the
+ * number, the number is out of range, and the result is undefined. `typed-json.ts` has already checked that
+ * no JSON number lost digits through rounding.
  */
 function integerOf(json: Json, fit: (value: bigint) => bigint): EncodedValue<bigint> | undefined {
   const isInteger =

@@ -18,7 +18,10 @@ export interface AccessListItem {
   readonly storageKeys: readonly string[];
 }
 
-/** A signed delegation (EIP-7702). */
+/**
+ * A signed EIP-7702 authorization, which makes the signer's account run the code of the contract at
+ * `address`.
+ */
 export interface SignedAuthorization {
   readonly chainId: bigint;
   readonly address: string;
@@ -29,8 +32,8 @@ export interface SignedAuthorization {
 }
 
 /**
- * The fields of a transaction. Addresses and `data` are hex with `0x`. The transaction type is inferred from
- * the fees and from which lists are present.
+ * The fields of a transaction. Addresses and `data` are hex with `0x`. The transaction type follows from the
+ * form of `fees`, and from whether `accessList` and `authorizationList` are defined.
  */
 export interface TransactionFields {
   readonly chain: number;

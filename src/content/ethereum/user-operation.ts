@@ -1,4 +1,7 @@
-/** Unpacks an ERC-4337 user operation in the format of EntryPoint version 0.8. */
+/**
+ * Unpacks a user operation (ERC-4337), which is a signed request for a smart account to make calls. The
+ * format is that of version 0.8 of the EntryPoint contract.
+ */
 import { bytesToBigint, toHex } from '../../core/bytes.js';
 import { type DisplayField, refusal } from '../message-type.js';
 import type { CallContext } from './action.js';
@@ -28,12 +31,15 @@ export interface UnpackedUserOperation {
   readonly moves: readonly RawCall[];
 }
 
-/** The size of the fixed part of `paymasterAndData`: the paymaster's address and its two gas limits. */
+/**
+ * The size of the fixed part of `paymasterAndData`: the address and the two gas limits of the paymaster. A
+ * paymaster is a contract that pays the gas for the account.
+ */
 const PAYMASTER_HEAD = 20 + 16 + 16;
 
 /**
- * Unpacks a user operation into its fee, display fields and calls. Throws `CONTENT` if a packed member is
- * truncated.
+ * Returns the fee of a user operation, the values that approvers see, and the calls. Throws a `CONTENT` error
+ * if `initCode` or `paymasterAndData` is truncated.
  */
 export function unpack(operation: UserOperation, scene: CallContext): UnpackedUserOperation {
   const { sender, initCode, callData, preVerificationGas, paymasterAndData: paid } = operation;

@@ -1,6 +1,7 @@
 /**
- * The wrappers: functions that contain other calls. A wrapper is recognised by its full signature, and only
- * at a listed contract.
+ * The wrappers: contract functions whose arguments contain other calls, such as a batch. A wrapper is
+ * recognised by its full signature. `nested.ts` opens a wrapper only if the configuration lists the contract
+ * whose code runs it.
  */
 import { type DisplayField, refusal } from '../message-type.js';
 import type { CallContext } from './action.js';
@@ -18,7 +19,7 @@ export interface CallWrapper {
    * may be the target of a delegatecall.
    */
   readonly sort: 'account' | 'library' | 'other';
-  /** Extracts the inner calls. `values` are the decoded arguments of `move`. */
+  /** Extracts the inner calls. `move` is the call of the wrapper, and `values` are its decoded arguments. */
   readonly open: (values: readonly unknown[], move: RawCall, scene: CallContext) => WrapperContents;
 }
 
@@ -39,8 +40,8 @@ const field = (name: string, value: bigint | boolean | string): DisplayField => 
 });
 
 /**
- * Unwraps a `multicall`. The contract runs each inner call on itself on behalf of the original caller, and
- * each call sees the whole attached value.
+ * Unwraps a `multicall`. Each inner call goes to the same contract as the `multicall`, and has the same
+ * caller. Each inner call sees the whole attached value.
  */
 const multicall = (
   calls: readonly Bytes[],
@@ -161,8 +162,8 @@ const MULTICALL3: readonly CallWrapper[] = [
 type PackedUserOperation = readonly [string, bigint, Bytes, Bytes, Bytes, bigint, Bytes, Bytes, Bytes];
 
 /**
- * Returns the calls of a user operation that its account has already signed. The operation's display fields
- * are attached to the first call.
+ * Returns the calls of an already signed user operation (ERC-4337). The details of the operation, such as its
+ * gas limits, are shown to approvers with the first call.
  */
 function operationCallsOf(packed: PackedUserOperation, scene: CallContext): readonly RawCall[] {
   const [

@@ -3,8 +3,8 @@ import { base58 } from '@scure/base';
 import type { Point } from '../../crypto/curve/curve.js';
 
 /**
- * The chain's name in configuration files and decoded fields. All Solana networks share it, because a message
- * does not identify its network.
+ * The chain's name in configuration files and approval rules. All Solana networks, such as mainnet and
+ * devnet, share this name, because a message does not identify its network.
  */
 export const SOLANA = 'solana';
 
@@ -19,8 +19,8 @@ export const isSolanaAddress = (text: string): boolean =>
   /^[1-9A-HJ-NP-Za-km-z]{32,44}$/.test(text) && bytesOf(text).length === 32;
 
 /**
- * Returns the Solana address of an Ed25519 key whose message types include `solana`, and undefined for any
- * other key.
+ * Returns the Solana address of a key. Returns undefined unless the key is an Ed25519 key that may sign
+ * messages of the type `solana`.
  */
 export const solanaAddressOf = (publicKey: Point, kinds: readonly string[]): string | undefined =>
   kinds.includes(SOLANA) && publicKey.curve.name === 'Ed25519'

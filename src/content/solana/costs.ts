@@ -1,6 +1,6 @@
 /**
- * Computes the maximum that a transaction can cost the key in addition to its payments. All amounts are in
- * lamports.
+ * Computes the most that a Solana transaction can cost the signing key, in addition to its payments. All
+ * amounts are in lamports (billionths of a SOL).
  */
 import { refusal } from '../message-type.js';
 import type { BudgetSetting, DecodedInstruction } from './instructions.js';
@@ -8,21 +8,28 @@ import type { SolanaMessage } from './message.js';
 
 const PER_SIGNATURE = 5000n;
 /**
- * The deposit that makes a 165-byte token account rent-exempt, at the highest rate that Solana has ever had.
+ * The deposit that a new token account needs, which Solana calls rent. It is computed for the 165 bytes of
+ * such an account, at the highest rate that Solana has ever had.
  */
 export const ACCOUNT_RENT = 2_039_280n;
 const MAX_UNITS = 1_400_000n;
-/** The maximum number of compute units that nodes grant each instruction if the transaction sets no limit. */
+/**
+ * If a transaction sets no limit on compute units, nodes grant at most this many for each instruction.
+ * `budget` applies to the instructions that set the compute budget.
+ */
 const DEFAULT_UNITS = { budget: 3000n, other: 200_000n };
 
 export interface TransactionCosts {
   readonly budget: ReadonlyMap<BudgetSetting, bigint>;
   readonly units: bigint;
-  /** The network fee for signatures and priority. Another signer may be the one who pays it. */
+  /**
+   * The network fee: the fee for the signatures plus the priority fee. The first signer pays it, and that
+   * signer need not be this key.
+   */
   readonly network: bigint;
   /**
-   * The rent for the new accounts that the key pays for. It counts as a cost, because their owners can close
-   * the accounts and keep the rent.
+   * The rent that the key deposits in new token accounts. It counts as a cost, because the owner of such an
+   * account can close the account and keep the rent.
    */
   readonly rent: bigint;
   /** The total that the key pays. */

@@ -1,4 +1,7 @@
-/** Decodes a Solana message into the decoded fields that rules evaluate, and the text that approvers see. */
+/**
+ * Decodes a Solana message. The result has the values that approval rules check, and the text that approvers
+ * see.
+ */
 
 import { visible } from '../../core/untrusted.js';
 import { isSegwit } from '../addresses.js';
@@ -59,8 +62,9 @@ export async function decodeSolanaMessage(
     );
   const steps = await decodeInstructions(message, own, context);
   const [costs, totals] = [costsOf(message, steps, own), totalsOf(steps)];
-  // Reject a recipient that also looks like a SegWit address. Lists compare SegWit addresses without regard
-  // to case, so it could match a different listed address.
+  // Reject a recipient whose address also looks like a Bitcoin SegWit address. The approval policy ignores
+  // upper and lower case when it compares SegWit addresses, but Solana addresses are case-sensitive. So this
+  // recipient could match a different address in the policy.
   const mistaken = totals.flatMap(({ to }) => to).find(isSegwit);
   if (mistaken !== undefined)
     throw refusal(
@@ -74,8 +78,9 @@ export async function decodeSolanaMessage(
   return {
     ...(await summaryOf(transaction, context)),
     fields: [...fieldsOf(transaction, context)],
-    // Amounts of different assets cannot be added up. If there are several assets, each becomes an inner
-    // call, which rules with `allow` evaluate separately.
+    // Amounts of different assets cannot be added up. So if there are several assets, each asset is reported
+    // as a separate item of `calls`. Approval rules that have an `allow` field evaluate these items one by
+    // one.
     facts: parts.length === 1 ? parts[0]! : shared,
     calls: parts.length === 1 ? undefined : parts.map((facts) => ({ facts, riskFlags })),
     riskFlags,
@@ -85,8 +90,9 @@ export async function decodeSolanaMessage(
 }
 
 /**
- * Adds up the transfers of each asset. The owner of a new token account counts as a recipient of that token
- * even without a transfer, because the rent goes to that owner.
+ * Adds up the transfers of each asset. If the message creates a token account, the owner of that account
+ * counts as a recipient of the token, even without a transfer. The reason is that the owner can take the
+ * deposit (rent) that is paid into the new account.
  */
 function totalsOf(steps: readonly DecodedInstruction[]): AssetTotal[] {
   const moves = steps.filter((step) => step.is === 'transfer' || step.is === 'creation');

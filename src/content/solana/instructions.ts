@@ -1,6 +1,9 @@
 /**
- * Decodes the supported instructions. Each instruction must have exactly its standard accounts and data, and
- * may only spend assets that the key owns.
+ * Decodes the supported Solana instructions. Each instruction must have exactly its standard accounts and
+ * data. A transfer may only spend assets that the signing key owns.
+ *
+ * Solana holds tokens in token accounts, each of which belongs to an owner's wallet address. A token is
+ * identified by the address of its mint.
  */
 
 import type { MpcError } from '../../core/errors.js';
@@ -29,8 +32,8 @@ const SETTINGS = ['heap', 'limit', 'price', 'loaded data'] as const;
 export type BudgetSetting = (typeof SETTINGS)[number];
 
 /**
- * A decoded instruction. `to` is always the owner's address, never a token account. If there is no `token`,
- * the amount is in lamports.
+ * A decoded instruction. `to` is always the wallet address of the recipient, never the address of a token
+ * account. If there is no `token`, the amount is in lamports (billionths of a SOL).
  */
 export type DecodedInstruction =
   | { readonly is: 'transfer'; readonly to: string; readonly amount: bigint; readonly token?: Token }
@@ -51,7 +54,8 @@ const refuse = ({ index }: InstructionContext, what: string, hint: string): MpcE
   refusal(`instruction ${index + 1} ${what}`, hint);
 
 /**
- * Whether the instruction's data, in hex, matches `pattern`, and its number of accounts is one of `counts`.
+ * Whether the instruction has the expected shape. Its data, written in hex, must match `pattern`. The number
+ * of its accounts must be one of `counts`.
  */
 const has = ({ data, accounts }: Instruction, pattern: RegExp, ...counts: readonly number[]): boolean =>
   pattern.test(data.toString('hex')) && counts.includes(accounts.length);
@@ -152,6 +156,8 @@ async function tokenTransfer(instructionContext: InstructionContext): Promise<De
       `pays from ${source}, which is not the associated account of the key`,
       `pay from ${associatedAccount(own, mint)}`,
     );
+  // A transfer does not name the owner of the destination. An instruction that creates that token account
+  // does, in its third account.
   const created = message.instructions.filter((each) => isCreation(each) && each.accounts[1] === destination);
   const known = [...created.slice(0, 1).map(({ accounts }) => accounts[2]!), own];
   const to = await ownerOf(destination, mint, known, context);
@@ -197,9 +203,11 @@ function memo(instructionContext: InstructionContext): DecodedInstruction {
 }
 
 /**
- * Describes a recipient, with a warning if funds sent to it would be lost. An address that is not on the
- * curve has no private key. A program may still sign for it, as for a multisig vault, so it gets no warning
- * if it is listed and is not a known token account.
+ * Describes a recipient, with a warning if funds sent to it would be lost.
+ *
+ * An address that is not a point on the Ed25519 curve has no private key. A program may still control such an
+ * address, as with a multisig vault. So the address gets no warning if the approval policy lists it, unless
+ * it is known to be a token account.
  */
 export async function recipientOf(address: string, own: string, context: DecoderContext): Promise<Recipient> {
   if (address === own) return { address, name: 'this key', isOwn: true };
@@ -208,8 +216,8 @@ export async function recipientOf(address: string, own: string, context: Decoder
   const mints = context.tokens?.filter(({ chain }) => chain === SOLANA) ?? [];
   const mint = mints.find((token) => token.address === address);
   if (mint !== undefined) return noWallet(`the mint of ${mint.symbol}`);
-  // The addresses of the incinerator and the native programs are words padded with `1`, which is the base58
-  // digit for zero.
+  // Solana's burn address and the addresses of its native programs are words padded with many `1`s, as in
+  // `ComputeBudget111…`. `1` is the base58 digit for zero.
   if (
     /1{12}/.test(address) ||
     [TOKEN_PROGRAM, TOKEN_2022, ACCOUNT_PROGRAM, ...MEMO_PROGRAMS].includes(address)

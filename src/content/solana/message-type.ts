@@ -1,10 +1,11 @@
 /**
- * The message type `solana`: the message of a legacy or version 0 transaction. Ed25519 signs the whole
- * message. docs/integrations/solana.md lists the supported instructions.
+ * The message type `solana`: the part of a Solana transaction that is signed, which Solana calls its message.
+ * The formats "legacy" and "version 0" are supported. Ed25519 signs the whole message, and not a hash of it.
+ * docs/integrations/solana.md lists the supported instructions.
  *
  * This folder decodes Solana messages. `message.ts` parses the wire format, and `instructions.ts` decodes the
  * instructions. `token-accounts.ts` finds the owners of token accounts, and `costs.ts` computes the fee.
- * `decode.ts` combines their results for rules and approvers.
+ * `decode.ts` combines their results for approval rules and approvers.
  */
 import { onDemand } from '../../core/on-demand.js';
 import { unwrapped } from '../../core/saved-text.js';

@@ -1,6 +1,6 @@
 /**
- * Solana's wire format. A message is legacy or of version 0. A transaction is a list of signatures followed
- * by the message.
+ * Solana's wire format. A transaction is a list of signatures, followed by the message that they sign. Two
+ * message formats are supported: "legacy" and "version 0".
  */
 import { concatBytes } from '../../core/bytes.js';
 import type { MpcError } from '../../core/errors.js';
@@ -25,7 +25,10 @@ export interface SolanaMessage {
   readonly version: 'legacy' | 0;
   /** The signers, in the order of their signatures. The first signer pays the fee. */
   readonly signers: readonly string[];
-  /** A recent block hash, or the value of a durable nonce. */
+  /**
+   * A recent block hash, which makes the transaction expire soon. A transaction that never expires has the
+   * value of a durable nonce here instead.
+   */
   readonly blockHash: string;
   readonly instructions: readonly Instruction[];
 }
@@ -36,6 +39,8 @@ export interface SolanaMessage {
  */
 function signersIn(bytes: Uint8Array): number | undefined {
   const [signers = 0, readOnly = 0, others = 0, accounts = 0] = bytes.subarray(bytes[0]! < VERSIONED ? 0 : 1);
+  // The header counts the signers, the read-only signers, and the read-only accounts that do not sign. The
+  // number of all accounts follows it. The first signer pays the fee, so that signer cannot be read-only.
   const isHeader = readOnly < signers && signers <= MAX_SIGNERS && signers + others <= accounts;
   return isHeader && bytes.length > 32 * accounts ? signers : undefined;
 }
@@ -54,8 +59,9 @@ export const fits = (bytes: Uint8Array): boolean => (signersIn(bytes) ?? transac
 
 /**
  * Extracts the message from a transaction whose signatures are all zeros. Returns any other input unchanged.
- * A plain message cannot be mistaken for such a transaction, because a message that began with these zeros
- * would have no accounts.
+ *
+ * A plain message cannot be mistaken for such a transaction. The zeros would cover the byte that gives the
+ * number of its accounts, and a valid message has at least one account.
  */
 export function withoutEmptySignatures(bytes: Uint8Array): Uint8Array {
   const transaction = transactionIn(bytes);
@@ -77,8 +83,8 @@ const GIVE = 'give the message of the transaction: serializeMessage() or message
 const malformed = (what: string): MpcError => refusal(`the message of Solana ${what}`, GIVE);
 
 /**
- * Parses a message. Throws `CONTENT` unless `bytes` are exactly one canonically encoded message that lists
- * all its accounts itself, without lookup tables.
+ * Parses a message. Throws a `CONTENT` error unless `bytes` are exactly one canonically encoded message. The
+ * message must contain the addresses of all its accounts, and must not refer to lookup tables on the chain.
  */
 export function parseMessage(bytes: Uint8Array): SolanaMessage {
   try {
@@ -155,8 +161,9 @@ class SolanaCursor {
   }
 
   /**
-   * Reads a compact-u16 length, which has seven bits in each byte, the lowest bits first. Two bytes are
-   * enough for any length that fits into a transaction.
+   * Reads a length in Solana's compact-u16 encoding. Each byte holds seven bits, the lowest bits first. The
+   * top bit of a byte says that another byte follows. Two bytes are enough for any length that fits into a
+   * transaction.
    */
   length(): number {
     const low = this.byte();

@@ -1,7 +1,10 @@
 /**
- * Finds the owners of associated token accounts. A transfer names the token account that receives the tokens,
- * but not its owner. The address of that account is a hash of the owner and the mint. So the decoder derives
- * the address for every owner that it knows, and does not have to trust the requester.
+ * Finds the owner of a token account. On Solana, a wallet holds each token in an "associated token account".
+ * The address of that account is a hash of the owner's address and of the token's address (the mint).
+ *
+ * A transfer names the token account that receives the tokens, but not its owner. So this file computes the
+ * token account of every known address, and looks for a match. It need not trust what the requester says
+ * about the owner.
  */
 import { setImmediate } from 'node:timers/promises';
 import { concatBytes } from '../../core/bytes.js';
@@ -16,8 +19,9 @@ export const ACCOUNT_PROGRAM = 'ATokenGPvbdGVxr1b2hvZbsiqW5xWH25efTNsLJA8knL';
 const ENDING = concatBytes(bytesOf(ACCOUNT_PROGRAM), new TextEncoder().encode('ProgramDerivedAddress'));
 
 /**
- * Derives the associated token account of an owner for a mint. It is the first hash that is not a curve
- * point, as the bump byte counts down from 255. Each attempt succeeds with probability 1/2.
+ * Derives the address of an owner's associated token account for a mint. The hashed data includes a counter,
+ * the bump byte, which counts down from 255. The address is the first hash that is not a point on the Ed25519
+ * curve. Each attempt succeeds with probability 1/2.
  */
 export function associatedAccount(owner: string, mint: string): string {
   const seeds = [owner, TOKEN_PROGRAM, mint].map(bytesOf);
@@ -30,8 +34,9 @@ export function associatedAccount(owner: string, mint: string): string {
 type PolicyAddresses = NonNullable<DecoderContext['names' | 'payees']>;
 
 /**
- * Maps the token account of each address in the approval policy to that address. The map is computed once for
- * each policy and mint. The list can be long, so the loop regularly yields to the event loop.
+ * Returns a map from token account to owner, for the given addresses from the approval policy. The map is
+ * computed once for each policy and mint. A policy can have many addresses, so the loop regularly yields to
+ * the event loop.
  */
 const listedOwners = memoized(async (addresses: PolicyAddresses, mint: string) => {
   const owners = new Map<string, string>();
