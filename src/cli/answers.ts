@@ -32,7 +32,8 @@ export class Answers implements Disposable {
 
   constructor(signal: AbortSignal) {
     this.#signal = signal;
-    // Ignore the error here. The next call of `ask` rejects with it.
+    // This listener only keeps the error from crashing the process. The next call of `ask` rejects with the
+    // error.
     this.#text.on('error', () => {});
   }
 

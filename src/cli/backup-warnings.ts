@@ -27,7 +27,9 @@ function missingText({ keys, complete, missing }: BackupStatusReport, most = mis
   return `${named.join(', ')}${more > 0 ? `, and ${more} more` : ''}`;
 }
 
-/** Returns the `BackupStatusReport` lines of `status`. They name at most `most` keys. */
+/**
+ * Returns the lines that `status` prints about backups. At most `most` keys are named as lacking a backup.
+ */
 export function backupStatusLines(backups: BackupStatusReport, most?: number): string[] {
   const { keys, missing, problems = [], hints = [] } = backups;
   const coverage =
@@ -38,8 +40,8 @@ export function backupStatusLines(backups: BackupStatusReport, most?: number): s
 }
 
 /**
- * Warns on standard error if the operation's key lacks a backup afterwards. After a batch operation, checks
- * all keys.
+ * Warns on standard error if an operation has created shares that have no backup. Only the operation's key is
+ * checked. After a batch operation, such as `refresh-all`, all keys are checked.
  */
 export async function warnOfMissingBackups(
   operation: string,
@@ -55,8 +57,8 @@ export async function warnOfMissingBackups(
     warn(`backups are MISSING for ${missingText(backups)}`);
     for (const hint of hints) process.stderr.write(`  hint: ${terminalSafe(withSelf(hint, result.party))}\n`);
   } catch (error) {
-    // The operation has succeeded, so a failed check is only a warning. `USAGE` means that this party no
-    // longer holds the key, which needs no warning.
+    // The operation has succeeded, so a failed check is only a warning. The error code `USAGE` means that
+    // this party does not hold the key any more, as after some resharings. That needs no warning.
     if (!(error instanceof MpcError)) throw error;
     if (error.code !== 'USAGE') warn(`the backups could not be checked: ${error.message}`);
   }

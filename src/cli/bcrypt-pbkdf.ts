@@ -39,8 +39,8 @@ const wordsOf = (bytes: Uint8Array): Int32Array =>
   Int32Array.from({ length: bytes.length / 4 }, (_, at) => viewOf(bytes).getInt32(4 * at));
 
 /**
- * Computes Blowfish's initial state, which is the fractional part of π, with Machin's formula π = 16
- * atan(1/5) − 4 atan(1/239).
+ * Computes Blowfish's initial state, which consists of the binary digits of π after the point. Uses Machin's
+ * formula: π = 16 atan(1/5) − 4 atan(1/239).
  */
 function fractionOfPi(): Int32Array {
   // Compute two extra words of precision, which absorb the rounding errors.
@@ -56,7 +56,9 @@ function fractionOfPi(): Int32Array {
   );
 }
 
-/** Computes one bcrypt hash from 16 words of passphrase and 16 words of salt. Wipes both inputs. */
+/**
+ * Computes one bcrypt hash from 16 words of passphrase and 16 words of salt. Wipes `passphrase` and `salt`.
+ */
 function bcryptHash(initial: Int32Array, passphrase: Int32Array, salt: Int32Array): Secret {
   const state = initial.slice();
   expand(state, passphrase, salt);
@@ -73,7 +75,7 @@ function bcryptHash(initial: Int32Array, passphrase: Int32Array, salt: Int32Arra
   return Secret.own(hash);
 }
 
-/** The key schedule of Eksblowfish. */
+/** The key schedule of Eksblowfish, the variant of Blowfish that bcrypt uses. Changes `state` in place. */
 function expand(state: Int32Array, key: Int32Array, salt?: Int32Array): void {
   for (let at = 0; at < SUBKEYS; at += 1) state[at]! ^= key[at % 16]!;
   const block = new Int32Array(2);

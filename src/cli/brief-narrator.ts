@@ -1,6 +1,6 @@
 /**
- * The default, short output of operations and of the daemon. It shows keys by name and signing policies in
- * words, and omits epochs and internal steps.
+ * Formats events as the short output that commands and the daemon print without `--verbose`. This output
+ * shows keys by name and signing policies in words. It omits epochs and internal steps.
  */
 import type { PartyName } from '../core/errors.js';
 import { policyWords } from '../crypto/access/policy-words.js';
@@ -38,8 +38,8 @@ export class BriefNarrator extends Narrator {
         const summary = briefSummary(event.summary, event.key, this.#name(event.key));
         const [line = '', ...note] = super.format({ ...event, summary });
         if (this.#command === undefined) return [line, ...note];
-        // Omit the summary, which the command has already printed. Print the request only once, although the
-        // event is repeated for each new quorum.
+        // Omit the summary, because the `command` event has already printed it. Print each request only once:
+        // the `request` event is repeated whenever the request is tried with another quorum.
         const isPrinted = this.#request === event.id;
         this.#request = event.id;
         return isPrinted ? [] : [`Request ${shortId(event.id)} of ${requesterOf(event)}`, ...note];

@@ -13,10 +13,13 @@ export const keyLabel = ({
   readonly keyId: string;
 }): string => name ?? keyId.slice(0, 8);
 
-/** Returns the first digits of a request id. Read-only commands accept this short form. */
+/** Returns the first digits of a request id. Commands that only read a request accept this short form. */
 export const shortId = (id: string): string => id.slice(0, 16);
 
-/** Replaces each signing policy formula in `text` with its description from {@link policyWords}. */
+/**
+ * Replaces each signing policy formula in `text`, such as `Threshold(…)`, with the plain words that
+ * {@link policyWords} gives for it.
+ */
 export function withPolicyWords(text: string): string {
   let [done, from, depth] = ['', 0, 0];
   for (const { 0: token, index } of text.matchAll(/\b(?:Threshold|And|Or|Leaf)\(|\)/g)) {
@@ -28,9 +31,9 @@ export function withPolicyWords(text: string): string {
 }
 
 /**
- * Shortens the summary of a request: shows its signing policy in words, and its key by the name that this
- * party has stored. A key without a name keeps its full id, because approvers base their decision on this
- * text.
+ * Shortens the one-line summary of a request. The signing policy is shown in words. The key id `key` is
+ * replaced with `name`, which this party has stored for the key. If the key has no name, its id is not
+ * shortened, because approvers base their decision on this text.
  */
 export const briefSummary = (summary: string, key: string | undefined, name: string | undefined): string =>
   withPolicyWords(key === undefined || name === undefined ? summary : summary.replace(key, name));

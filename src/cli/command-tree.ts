@@ -27,8 +27,9 @@ const OF_CEREMONY = [...OF_CLUSTER, '--multiplication', ...TIMES];
 const ALL = [...OF_KEYS, '--multiplication', ...TIMES];
 
 /**
- * The shared flags that affect each command. A subcommand that is not listed inherits the flags of its
- * parent, and a top-level command that is not listed has all flags.
+ * Shared flags are declared on a parent command, so all of its subcommands accept them. This table lists the
+ * shared flags that have an effect on each command. A subcommand without an entry uses the entry of its
+ * parent. A top-level command without an entry uses `ALL`.
  */
 const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   run: [...OF_CEREMONY, '--self'],
@@ -79,8 +80,8 @@ export const sharedFlagsOf = (command: Command): readonly string[] =>
   SHARED_FLAGS[pathOf(command)] ?? (command.parent ? sharedFlagsOf(command.parent) : ALL);
 
 /**
- * Returns the options of the parent commands that affect `command`. The command also accepts their other
- * options, which have no effect on it.
+ * Returns the options that are declared on the parents of `command` and have an effect on `command`. The
+ * other options of the parents are accepted too, but do nothing.
  */
 export function sharedOptionsOf(command: Command): Option[] {
   const [program, flags] = [programOf(command), sharedFlagsOf(command)];

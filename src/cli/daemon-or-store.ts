@@ -29,8 +29,9 @@ export async function withDaemonOrStore<T>(
   body: (party: PartyKeys) => Promise<T>,
 ): Promise<T> {
   const socket = await findDaemon(access.options, access.self).catch((error) => {
-    // An emergency stop continues even if the search for the daemon fails. If a daemon is running after all,
-    // its lock on the state folder stops this command.
+    // `keys freeze` must work even if the search for the daemon fails, for example because the settings are
+    // damaged. So open the state folder directly. That is safe: if a daemon is running after all, it has
+    // locked the folder, and this command fails.
     if (access.isEmergency) return undefined;
     throw error;
   });
@@ -87,8 +88,8 @@ export interface OperationOptions<Params> extends PartyAccess {
 }
 
 /**
- * Validates the parameters, and has the party run the operation. With `--detach`, prints the request id and
- * returns undefined.
+ * Validates the parameters, and asks the party to run the operation. With `--detach`, prints the request id
+ * and returns undefined, without waiting for the result.
  */
 export async function runOperation<N extends OperationName>(
   name: N,

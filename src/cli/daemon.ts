@@ -1,4 +1,7 @@
-/** Finds the daemon of the party `--self`, and sends it API calls. */
+/**
+ * Finds the daemon of the party `--self`, and sends it API calls. The calls go through the daemon's control
+ * socket, which is a local Unix socket.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loadSetting, type SettingsSource } from '../config/settings.js';
 import { MpcError, type PartyName, throwIfAborted } from '../core/errors.js';
@@ -15,15 +18,18 @@ export const findDaemon = async (options: SharedOptions, self: PartyName): Promi
   await findDaemonOf(settingsSource(options, self));
 
 /**
- * Returns the control socket of a running daemon, even if its settings file has since been changed or
- * damaged. Throws if no daemon is found and the `control` setting cannot be read.
+ * Returns the control socket of the running daemon, or undefined if no daemon is running. The daemon is found
+ * even if its settings file was changed or damaged after it started, because the state folder records where
+ * the socket is. Throws if no daemon is found and the setting `control`, which names the socket, cannot be
+ * read.
  */
 export async function findDaemonOf(source: SettingsSource): Promise<string | undefined> {
   const configured = async (): Promise<string | undefined> => {
     const socket = loadSetting(source, 'control');
     return (await isDaemonRunning(socket)) ? socket : undefined;
   };
-  // Try the file of --settings first, because it may belong to a daemon with a different state folder.
+  // If the user gave --settings, first try the socket that this file names. The file may belong to a daemon
+  // with a different state folder.
   const named = source.file && (await configured().catch(() => undefined));
   if (named) return named;
   for (const socket of socketsOf(source.stateFolder)) if (await isDaemonRunning(socket)) return socket;
@@ -45,8 +51,11 @@ export const noDaemon = (self: PartyName): MpcError =>
 const PAUSE_MILLIS = 250;
 
 /**
- * Makes a command's first call to the daemon, which must be safe to repeat. With `--connect-timeout`, retries
- * for that long (at most for `--timeout`) while the daemon is not running. Without the flag it fails at once,
+ * Makes a command's first call to the daemon, by running `ask`. `ask` may run several times, so it must be
+ * safe to repeat.
+ *
+ * With `--connect-timeout`, the call is retried while the daemon is not running. The retries end after
+ * `--connect-timeout` or `--timeout`, whichever is shorter. Without `--connect-timeout` there is no retry,
  * because the daemon may never have been started.
  */
 export async function whenDaemonIsUp<T>(
@@ -68,8 +77,9 @@ export async function whenDaemonIsUp<T>(
 }
 
 /**
- * Returns the full id of the open or durable request whose id begins with `digits`. Throws `USAGE` unless
- * there is exactly one.
+ * Returns the full id of the request whose id begins with `digits`. The daemon searches its unfinished
+ * requests and its durable requests. Throws `USAGE` unless exactly one request matches. If `digits` is
+ * already a full id, it is returned without a lookup.
  */
 export async function fullRequestId(
   digits: string,

@@ -38,8 +38,9 @@ const requestContinuesHint = (id: string | undefined, self: PartyName): string =
       `\`ecdsa-mpc requests cancel ${id} --self ${self}\` withdraws it`;
 
 /**
- * Returns the interruption error with a hint that the request continues. The original interruption is set as
- * the cause, because `main.ts` prints the hint only in that case.
+ * Returns the error for an interruption such as Ctrl-C, with a hint that the request continues. `main.ts`
+ * prints this error only if its `cause` is the signal's reason. Otherwise it would print the reason itself,
+ * which has no hint.
  */
 function interrupted(id: string | undefined, { self, context: { signal } }: PartyAccess): MpcError {
   const reason: MpcError = signal.reason;
@@ -73,7 +74,10 @@ export async function requestDurable<N extends OperationName>(
 ): Promise<OperationResult<N>> {
   const began = performance.now();
   let id: string | undefined;
-  /** Whether events have reported the request's progress. A repeated call receives only the result. */
+  /**
+   * Whether progress events have shown the user what happened. If not, the result is printed below. There are
+   * no such events if an earlier command has already submitted the request with the same idempotency key.
+   */
   let hasReportedProgress = false;
   const emit: EventSink = (event) => {
     if (event.event === 'lasting') id = event.id;
@@ -87,8 +91,8 @@ export async function requestDurable<N extends OperationName>(
     if (access.context.signal.aborted) throw interrupted(id, access);
     if (id === undefined || !(error instanceof MpcError && error.code === 'UNREACHABLE')) throw error;
     hasReportedProgress = false;
-    // A running daemon enforces the request's time limits itself. Apply the same limits to the wait for a
-    // daemon that is unreachable.
+    // The daemon has become unreachable, so wait for it to come back. A running daemon enforces `--timeout`
+    // and `--connect-timeout` itself. While it is down, this command must enforce them.
     const { timeout = Number.POSITIVE_INFINITY, connectTimeout = MAX_UNREACHABLE_MILLIS } = asking;
     const left = Math.min(connectTimeout, began + timeout - performance.now());
     result = await resultOfEnded<N>(await follow(client.socket, id, access, { connectTimeout: left }));
@@ -99,8 +103,8 @@ export async function requestDurable<N extends OperationName>(
 }
 
 /**
- * Waits until the request has finished, and returns it. `timeout` limits the whole wait, and `connectTimeout`
- * limits how long the daemon may be unreachable.
+ * Waits until the request has finished, and returns its final state. `timeout` limits the whole wait.
+ * `connectTimeout` limits how long the daemon may be unreachable.
  */
 export async function follow(
   socket: string,

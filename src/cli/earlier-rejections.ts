@@ -1,4 +1,4 @@
-/** Formats the warning for a request whose message an approver has rejected before. */
+/** Formats the warning that an approver has rejected the same message in an earlier request. */
 import { folded, quotedText } from '../core/untrusted.js';
 import type { RequestDescription } from '../service/schemas.js';
 

@@ -1,6 +1,7 @@
 /**
- * The example cluster, with alice, bob, charlie and dave on this machine. Certificates are created
- * automatically only for this cluster, and only for the ceremony, which discards its key.
+ * The example cluster, with alice, bob, charlie and dave on this machine. Its certificates are created
+ * automatically, but only for the demo ceremony (`run` and `demo`), which discards its key. No other cluster
+ * gets certificates automatically.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -23,8 +24,11 @@ const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 const LOCK_SCRIPT = join(ROOT, 'scripts', 'alone.js');
 
 /**
- * Whether `cluster` is the example cluster.json of the repository clone that is running, and has not been
- * edited into a real cluster.
+ * Whether `cluster` is the example cluster. That requires all of the following:
+ *
+ * - This program runs from a clone of the repository.
+ * - `cluster` is the cluster.json of that clone.
+ * - Nobody has edited the file to describe a real cluster.
  */
 const isExampleOfClone = ({ path, parties }: ClusterConfig): boolean =>
   path === join(ROOT, 'cluster.json') &&
@@ -34,14 +38,18 @@ const isExampleOfClone = ({ path, parties }: ClusterConfig): boolean =>
   );
 
 /**
- * Creates the certificates of a clone's example cluster if it has no CA yet, and reports that on standard
- * error. Parties in several terminals may start at once, so they take turns under the same lock as `make
- * run-alice`. If the certificates cannot be created, this function does not throw: loading the party's
- * identity then names the missing file.
+ * Creates the certificates of the example cluster if it has no CA yet, and reports that on standard error.
+ * Does nothing for any other cluster.
+ *
+ * Parties in several terminals may start at the same time. So the certificates are created under a lock,
+ * which `make run-alice` also uses.
+ *
+ * This function does not throw if the certificates cannot be created. The party fails later, when it loads
+ * its certificate, and that error names the missing file.
  */
 export async function certifyExample(cluster: ClusterConfig, signal: AbortSignal): Promise<void> {
-  // Check all certificates and not only the CA's, because a party in another terminal may still be writing
-  // the others.
+  // Check that all certificates exist, not only the CA's. A party in another terminal may have written the
+  // CA's certificate, and still be writing the others.
   const files = [cluster.caCertPath, ...cluster.parties.map(({ certPath }) => certPath)];
   if (!isExampleOfClone(cluster) || files.every(exists)) return;
   const certs = [join(ROOT, 'dist', 'cli', 'main.js'), 'certs', '--if-none'];

@@ -23,8 +23,8 @@ const NO_CHAIN_CODE =
   'The file does not cover derived keys, such as the addresses of a wallet: use --xprv for that';
 
 /**
- * Chooses the file format for a key. Throws `USAGE` if an extended private key is requested and the key has
- * none.
+ * Chooses the file format for a key. `isExtended` asks for a BIP-32 extended private key (`--xprv`). Throws
+ * `USAGE` if the key cannot be written in that form.
  */
 export async function formOf(
   { curve, publicKey, history }: Backup['subject'],
@@ -58,8 +58,9 @@ export async function formOf(
 const lineOf = (text: string): Secret => Secret.own(new TextEncoder().encode(`${text}\n`));
 
 /**
- * Writes an Ed25519 key as a hex scalar. PEM is not possible, because it stores a seed, and a key that the
- * parties generated has none. As a check, the text is parsed back in the same way as `import` does.
+ * Writes an Ed25519 key as a scalar in hex. PEM is not possible: it stores the seed from which the scalar is
+ * derived, and a key that the parties generated has no seed. As a check, the text is parsed back as the
+ * command `import` would parse it, and compared with the public key `X`.
  */
 function scalarFile(x: Secret, X: Point): Secret {
   using littleEndian = Secret.own(Uint8Array.from(x.bytes).reverse());

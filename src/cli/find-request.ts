@@ -1,4 +1,8 @@
-/** Resolves a request id prefix for read-only commands. Searches the open, durable and finished requests. */
+/**
+ * Finds a request by the first digits of its id, for commands that only read requests. The daemon knows the
+ * unfinished requests and the durable requests. Finished requests are in the history, which is stored in the
+ * state folder.
+ */
 
 import { MpcError } from '../core/errors.js';
 import { severalRequests } from '../core/several-requests.js';
@@ -17,8 +21,8 @@ export interface FoundRequest {
   /** The history entry, if the request has finished and was looked up by an id prefix. */
   readonly ended?: StoredHistoryEntry | undefined;
   /**
-   * Whether the daemon still has the request, because it is open or is a durable request that is still
-   * retained.
+   * Whether the daemon still has the request. It has all unfinished requests, and keeps a durable request for
+   * some time after it has finished.
    */
   readonly isAtDaemon?: boolean;
 }
@@ -33,8 +37,8 @@ export async function findRequest(
   context: CommandContext,
 ): Promise<FoundRequest> {
   if (digits.length === 64) return { id: digits };
-  // Ask the daemon before the history, so that a request that finishes between the two lookups is found in
-  // the history.
+  // Ask the daemon first and the history second. In the other order, a request that finishes between the two
+  // lookups would be missed by both.
   const { ids } = await askDaemon('request-ids', { digits }, options, context);
   const ended = await endedRequests(digits, options, context);
   const all = [...new Set([...ids, ...ended.map(({ id }) => id)])];
@@ -47,8 +51,9 @@ export async function findRequest(
 }
 
 /**
- * Returns the newest requests in the history whose ids begin with `digits`. Returns none if the history
- * cannot be read, as for a user who has access only to the daemon's socket.
+ * Returns the newest requests in the history whose ids begin with `digits`. Returns an empty list if the
+ * history cannot be read. That happens to a user who may use the daemon's socket but may not read the state
+ * folder.
  */
 export async function endedRequests(
   digits: string,

@@ -1,6 +1,6 @@
 /**
- * Determines the party for a command without `--self`, from the environment or from the files on this
- * machine. If the evidence is ambiguous, no party is chosen.
+ * Finds out which party a command acts as when `--self` is missing. The evidence is the environment variable
+ * `ECDSA_MPC_SELF`, or else the files on this machine. If the evidence is ambiguous, no party is chosen.
  */
 import { dirname, join, resolve, sep } from 'node:path';
 import { loadCluster, partiesOf } from '../config/cluster.js';
@@ -12,14 +12,18 @@ import { SELF_VARIABLE, type SharedOptions } from './options.js';
 import { hasStateFolder, ownerOf, stateFolder } from './party-files.js';
 
 /**
- * The files that may identify the party, in addition to the environment: no files (`none`), its private TLS
- * key (`key`), or that key and its state folder (`all`).
+ * Which files may identify the party if the environment variable is not set:
+ *
+ * - `none`: no files
+ * - `key`: the party's private TLS key
+ * - `all`: the party's private TLS key and its state folder
  */
 export type Evidence = 'none' | 'key' | 'all';
 
 /**
- * Returns the party, or undefined if nothing points to any party. If the evidence is ambiguous or invalid,
- * returns an error, which a command throws only if it needs a party.
+ * Returns the party, or undefined if nothing points to any party. `named` is the value of the environment
+ * variable. If the evidence is ambiguous or invalid, the error is returned and not thrown. The command throws
+ * it later, and only if it needs a party.
  */
 export function findSelf(
   options: SharedOptions,
@@ -64,8 +68,9 @@ function byFiles(options: SharedOptions, evidence: Evidence): PartyName | undefi
   if (owner !== undefined) return owner;
   const { parties, withKey } = knownParties(options, evidence);
   const withState = parties.filter((name) => exists(stateFolder({ ...options, state: undefined }, name)));
-  // A trial cluster has the TLS keys of all parties in one folder, so the keys identify nobody. The existing
-  // state folder decides in that case, unless --state names another one.
+  // In a cluster for trying things out, the TLS keys of all parties are on one machine, so the keys identify
+  // nobody. Therefore ignore the keys if some party has both a key and a state folder here. This does not
+  // apply with --state, because the command then does not use the default state folders.
   const stateTells =
     evidence === 'all' && state === undefined && withState.some((name) => withKey.includes(name));
   const here = [...withState, ...(stateTells ? [] : withKey)];
@@ -83,8 +88,8 @@ function byFiles(options: SharedOptions, evidence: Evidence): PartyName | undefi
 }
 
 /**
- * Returns the parties of the cluster file, and those of them whose TLS key is on this machine. Without a
- * valid cluster file, returns the parties that have a state folder.
+ * Returns the parties of the cluster file as `parties`. `withKey` lists the parties whose private TLS key is
+ * on this machine. Without a valid cluster file, `parties` lists the parties that have a state folder.
  */
 function knownParties(
   options: SharedOptions,
@@ -105,8 +110,9 @@ function knownParties(
 }
 
 /**
- * Returns the parties whose folders the command line seems to name. For example, `--state state/bob` must not
- * be used for alice, even if that folder does not exist yet.
+ * Returns the parties to which the folders in `--state` and `--settings` seem to belong. A folder that does
+ * not exist yet is judged by its name. For example, `--state state/bob` points to bob, so the command must
+ * not guess alice.
  */
 function namedByPaths({ state, settings }: SharedOptions, parties: readonly PartyName[]): PartyName[] {
   const folders = [state, settings && dirname(settings)].filter((folder) => folder !== undefined);

@@ -3,11 +3,14 @@ import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'no
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 /**
- * The maximum growth: a small heap may grow to three times its size. By default, V8 chooses a factor of 1.1
- * to 4 from the rate at which objects are allocated. That rate ignores the megabytes of message buffers, so
- * under load V8 collects three times a second.
+ * The largest allowed growth, in percent: a small heap may grow to three times its size.
  *
- * Measured in alternating runs with and without the flag (Node.js 20, `ot`): with 64 concurrent requests, the
+ * By default, V8 chooses a growth factor between 1.1 and 4, based on how fast objects are allocated. V8 does
+ * not count the megabytes of message buffers in that rate. Under load it therefore runs three full
+ * collections a second.
+ *
+ * The V8 flag `--heap-growing-percent` overrides that choice. Its effect was measured in alternating runs
+ * with and without the flag, on Node.js 20, signing with oblivious transfer. With 64 concurrent requests, the
  * flag saves 8 to 10 % of the CPU time of a signature. With one request at a time, there is no clear gain. A
  * daemon under load uses 30 to 50 MB more memory.
  */
@@ -19,7 +22,10 @@ const MOST_PERCENT = 200;
 const LARGE_BYTES = 192 * 1024 * 1024;
 const LEAST_PERCENT = 10;
 
-/** Returns the allowed growth, in percent, for a heap with `bytes` in use. */
+/**
+ * Returns the allowed growth, in percent, for a heap with `bytes` in use. The heap may grow up to
+ * `LARGE_BYTES`, but the result is always between `LEAST_PERCENT` and `MOST_PERCENT`.
+ */
 const growthOf = (bytes: number): number =>
   Math.min(MOST_PERCENT, Math.max(LEAST_PERCENT, Math.round((100 * (LARGE_BYTES - bytes)) / bytes)));
 

@@ -1,4 +1,7 @@
-/** Fetches from the daemon, and formats, the content that approvers saw when they decided on a request. */
+/**
+ * The daemon keeps what approvers saw when they decided on a request. This file fetches that content and
+ * formats it.
+ */
 
 import { loadSetting, type SettingsSource } from '../config/settings.js';
 import { describe } from '../content/content.js';
@@ -11,8 +14,8 @@ import { findDaemonOf } from './daemon.js';
 export type KeptRequestContent = Omit<CommandResult<'kept-request'>, 'event' | 'party' | 'id'>;
 
 /**
- * Fetches the retained content of a request. Throws `UNREACHABLE` if no daemon is running, and `USAGE` if the
- * daemon has not retained the request.
+ * Fetches the content that the daemon has kept for the request `id`. Throws `UNREACHABLE` if no daemon is
+ * running, and `USAGE` if the daemon has not kept the content.
  */
 export async function fetchKeptContent(
   id: string,

@@ -1,4 +1,7 @@
-/** `history --merge`: verifies the logs of several parties, and reads them into a ledger. */
+/**
+ * Implements `history --merge`: verifies the audit logs of several parties, and merges them into one history
+ * of requests. The code calls this merged history the ledger.
+ */
 import { loadCluster, partiesOf } from '../config/cluster.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { ClusterCheck, logFilesOf } from '../storage/history/log-set.js';
@@ -6,8 +9,9 @@ import type { MergedHistory } from '../storage/history/merged-history.js';
 import { locationOf, verifyFiles } from './actions/audit.js';
 
 /**
- * Verifies the logs and reads them into `ledger`. Returns notes for the user on what the ledger covers.
- * Throws `FILE` if the logs are invalid or belong to several clusters.
+ * Verifies the audit logs that the paths in `given` name, and reads them into `ledger`. Returns notes that
+ * tell the user which logs were merged and what is missing. Throws `FILE` if the logs are invalid or belong
+ * to several clusters.
  */
 export async function readLedger(
   ledger: MergedHistory,
@@ -54,8 +58,8 @@ export async function readLedger(
 }
 
 /**
- * Returns the parties of the cluster file, or none if it cannot be loaded, because an auditor may have only
- * the logs.
+ * Returns the parties of the cluster file. Returns an empty list if the file cannot be loaded, because an
+ * auditor may have only the logs.
  */
 function configuredParties(config: string): readonly PartyName[] {
   try {

@@ -1,6 +1,7 @@
 /**
- * Formats finished requests as human-readable lines. Text from requesters and peers is wrapped with a marker,
- * so that it cannot imitate other lines of the output.
+ * Formats finished requests as human-readable lines. Long lines are broken here, and each continuation begins
+ * with `>`. Otherwise a requester or a peer could write a text that the terminal breaks so that it looks like
+ * another line of the output.
  */
 
 import { countOf } from '../content/message-type.js';
@@ -45,7 +46,8 @@ const pays = (
   payeesOf(facts).some((each) => each.toLowerCase() === payee) || calls.some((call) => pays(call, payee));
 
 /**
- * Formats a message for a list. If the message contains inner calls, they are shown instead of the message.
+ * Formats a message for the list of requests. Some messages only wrap other calls, such as an Ethereum
+ * transaction with a batch of contract calls. Then these calls are shown instead of the message.
  */
 function messageTexts(message: RecordedMessage, payee: string | undefined): string[] {
   const { calls } = message;
@@ -78,7 +80,8 @@ function decisionsText({ people = [], rule, rules, lot: batchOperation }: Stored
 }
 
 /**
- * Returns warnings about the points on which the merged logs of a request disagree, and about missing logs.
+ * Returns the warnings for a request that `history --merge` has built from the logs of several parties. The
+ * warnings say where the logs disagree, and which parties have no record of the request.
  */
 const comparisonLines = ({
   states = {},
@@ -92,7 +95,10 @@ const comparisonLines = ({
     missingLogs && `! no record from ${missingLogs.join(', ')}`,
   ].flatMap((text) => (text ? indented(text) : []));
 
-/** Formats a request for a list. `payee` is the recipient that the user searched for, in lower case. */
+/**
+ * Formats a request for the list of requests. `payee` is the payment recipient that the user searched for, in
+ * lower case.
+ */
 export function listedLines(entry: StoredHistoryEntry, payee?: string): string[] {
   const { time, id, state, operation, key, keyName = key, messages = [], note, code, reason } = entry;
   const what =

@@ -7,19 +7,23 @@ import { pathOf, sharedFlagsOf } from './command-tree.js';
 import type { Evidence } from './find-self.js';
 import { SELF_VARIABLE, type SharedOptions } from './options.js';
 
-/** The commands for which only some files, or none, may identify the party. */
+/**
+ * By default, both a private TLS key and a state folder on this machine may identify the party. The commands
+ * here are exceptions: `key` allows only the TLS key, and `none` allows no files.
+ */
 const EVIDENCE: Readonly<Record<string, Evidence>> = {
-  // These commands do not use an existing state folder. One that exists may belong to another party that was
-  // set up earlier on this machine.
+  // These commands do not use an existing state folder. So an existing folder says nothing about the party:
+  // it may belong to another party that was set up earlier on this machine.
   run: 'key',
   init: 'key',
-  // Without a party, this command writes a starter draft, so no party is implied from files.
+  // This command also works without a party: it then writes a first draft of the approval policy. Files on
+  // this machine must not change that choice.
   'approvals init': 'none',
 };
 
 /**
- * Adds the hook that fills in `--self`. Call this after adding the other hooks of `command`, because they may
- * change `--state`.
+ * Adds the Commander hook that fills in `--self`. Call this function after adding the other hooks of
+ * `command`. Those hooks may change `--state`, and the search for the party depends on `--state`.
  */
 export function implySelf(program: Command, command: Command): void {
   command.hook('preAction', async (_command, chosen) => {

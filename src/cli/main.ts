@@ -24,18 +24,23 @@ import { printError } from './ui.js';
 const GRACE_MILLIS = 800;
 
 const interruption = new AbortController();
-/** Set by a command that runs as a service. */
+/**
+ * Set by a long-running command, such as `serve`, when it calls `becomeService`. This file calls such a
+ * command a service.
+ */
 let service: ServiceControl | undefined;
 /** Whether the command is `serve` or another one. Undefined until the command line has been parsed. */
 let command: 'serve' | 'other' | undefined;
 /**
- * Whether the command only prints a long list, so that its consumer may close the pipe early, as `head` does.
+ * Whether a closed pipe on standard output counts as success. That is so for `history`, which only prints a
+ * long list. A program such as `head` may stop reading the list early.
  */
 let toleratesClosedPipe = false;
-/** Whether the command runs the ceremony, whose output is always verbose. */
+/** Whether the command is `run` or `demo`. These run the demo ceremony, whose output is always verbose. */
 let isCeremony = false;
 /**
- * Whether a SIGHUP has arrived that cannot be handled until the command is known or the service has started.
+ * Whether a SIGHUP has arrived too early to be handled: the command line is not parsed yet, or the daemon is
+ * still starting.
  */
 let hasPendingHangUp = false;
 const program = buildProgram({
@@ -54,8 +59,9 @@ program.hook('preAction', (_program, chosen) => {
 });
 
 /**
- * Handles SIGHUP, which makes a daemon reload its files and interrupts any other command. A daemon that is
- * still starting reloads once it has started, because the files may have changed since it read them.
+ * Handles SIGHUP. The signal makes a daemon reload its settings and its cluster file, and it interrupts any
+ * other command. If the daemon is still starting, the reload is postponed and not dropped: the daemon may
+ * have read the files before they were changed.
  */
 function hangUp(): void {
   hasPendingHangUp = service === undefined && command !== 'other';
@@ -65,7 +71,7 @@ function hangUp(): void {
 
 function interrupt(): void {
   if (!interruption.signal.aborted) endSoon(new MpcError('INTERRUPTED', 'interrupted'));
-  // A service has longer to stop, so a second interruption makes it exit at once.
+  // A service may take a long time to stop. So a second interruption makes it exit at once.
   else if (service !== undefined) process.exit(fail(undefined));
 }
 
@@ -75,8 +81,9 @@ function endSoon(reason: MpcError): void {
 }
 
 /**
- * Prints the fatal error, and returns the exit status. After an interruption, prints the interruption instead
- * of `cause`, with the hint that the command may have added to it.
+ * Prints the fatal error, and returns the exit status. After an interruption, the interruption is printed
+ * instead of `cause`. There is one exception: a command may wrap the interruption in an error that adds a
+ * hint. Then that error is printed.
  */
 function fail(cause: unknown): number {
   const { aborted, reason } = interruption.signal;
@@ -88,8 +95,8 @@ function fail(cause: unknown): number {
 }
 
 async function end(status: number): Promise<void> {
-  // Writes to pipes are asynchronous, so flush them before exiting. An ordinary command waits as long as its
-  // consumer needs, but a service waits only for a short time.
+  // Writes to pipes are asynchronous, so flush them before exiting. An ordinary command waits until the
+  // program at the other end has read everything. A service waits only for `GRACE_MILLIS`.
   const flushed = Promise.all(
     [process.stdout, process.stderr].map((stream) => new Promise((resolve) => stream.write('', resolve))),
   );
@@ -128,8 +135,8 @@ if (process.channel) {
   process.channel.unref();
 }
 process.stdout.on('error', outputFailed);
-// An error on standard error cannot be reported. Without this listener, the attempt to report it would cause
-// another error.
+// Ignore errors in writing to standard error. Without this listener, such an error would become an uncaught
+// exception. Printing that exception to standard error would then fail again.
 process.stderr.on('error', () => {});
 process.on('uncaughtException', (error) => void end(fail(error)));
 

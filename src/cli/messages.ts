@@ -17,16 +17,17 @@ export interface MessageOptions {
 }
 
 /**
- * The limit on input for a daemon. A daemon signs at most 1 MiB, but a file can be larger than its message,
- * for example as space-separated hex in UTF-16.
+ * The maximum total size of the input files when a daemon signs. A daemon signs at most 1 MiB. This limit is
+ * higher because a file can be larger than the message in it, for example if it holds space-separated hex in
+ * UTF-16.
  */
 const MAX_DAEMON_INPUT_BYTES = 8 * 2 ** 20;
 
 const tooLarge = (): Error => Object.assign(new Error('too large'), { code: 'EFBIG' });
 
 /**
- * Whether `file` means standard input. /dev/stdin is not opened as a file, because that fails if standard
- * input is a socket, as it is in child processes of Node.js.
+ * Whether `file` means standard input. /dev/stdin is treated like `-` and is never opened as a file. Opening
+ * it fails if standard input is a socket, as it is when Node.js has started this process.
  */
 const isStandardInput = (file: string): boolean => file === '-' || file === '/dev/stdin';
 
@@ -63,8 +64,9 @@ export async function messagesOf(
       );
     } catch (error) {
       const { code } = Object((error as Error).cause) as NodeJS.ErrnoException;
-      // Report the daemon's size limit only if signing without a daemon would accept the file. A file above
-      // the general limit keeps its original error.
+      // There are two size limits: one for signing through a daemon, and the higher `MAX_MESSAGE_BYTES`.
+      // `tooLong` reports the daemon's limit. Use it only if the file could be signed without a daemon. A
+      // file above both limits keeps its original error.
       const isForCommand = (): boolean => isStandardInput(file) || sizeOf(file) <= MAX_MESSAGE_BYTES;
       throw code === 'EFBIG' && maxBytes === remainingBytes && isForCommand() ? tooLong() : error;
     }

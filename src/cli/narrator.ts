@@ -1,6 +1,6 @@
 /**
- * Formats events as the detailed output of the ceremony, and of other commands with `--verbose`.
- * `src/cli/brief-narrator.ts` produces the shorter default output.
+ * Formats events as detailed text. The demo ceremony (`run` and `demo`) always uses this text, and other
+ * commands use it with `--verbose`. `src/cli/brief-narrator.ts` produces the shorter default output.
  */
 import { formatDuration } from '../core/duration.js';
 import type { PartyName } from '../core/errors.js';
@@ -33,7 +33,7 @@ export const STEP_TITLES: Readonly<Record<StepName, string>> = {
   'backup-again': 'Creating and verifying PVE backup of the refreshed share',
 };
 
-/** Turns the events of one party into lines of text that begin with its name. */
+/** Turns the events of one party into lines of text. Each line begins with the party's name. */
 export class Narrator {
   readonly #party: PartyName;
   #start: StartEvent | undefined;
@@ -121,8 +121,8 @@ export class Narrator {
           : ['✓ Signature created (I am the receiver) and verified', `  Signature: ${event.der}`];
       case 'backup':
         return [
-          // Print this only for the first backup, because the refreshed share is backed up to the same
-          // recovery key.
+          // Announce the new recovery key only with the first backup. The second backup, after the refresh,
+          // uses the same recovery key.
           ...(event.ownKey && event.epoch === 0 ? ['  Backup Encryption Key generated'] : []),
           `✓ Key backed up with PVE (${event.scheme})`,
           `  Backup Label: ${event.label}`,
@@ -224,7 +224,10 @@ export class Narrator {
 export const supersededBackupsLine = (backedUp: boolean): string =>
   `! All earlier backups are now superseded${backedUp ? '' : ': create a new one with `ecdsa-mpc backup setup PUBLIC-KEY`'}`;
 
-/** Formats the requester: the party, followed by its client if the party submitted the request for one. */
+/**
+ * Formats the requester, such as `alice`. If a client submitted the request at that party, the result is like
+ * `alice (client shop)`.
+ */
 export const requesterOf = ({
   from,
   client,
@@ -234,8 +237,8 @@ export const requesterOf = ({
 }) => (client === undefined ? from : `${from} (client ${client})`);
 
 /**
- * Formats the note of a request, which the caller must wrap. It is marked as unverified, because nobody has
- * checked that it is true.
+ * Formats the note that the requester has attached to a request. The note is labelled as unverified, because
+ * nobody has checked that it is true. The result may be a very long line, which the caller must break.
  */
 export const noteLines = ({ note }: { readonly note?: string | undefined }): string[] =>
   note === undefined ? [] : [`  note (unverified): ${quotedText(note, Number.POSITIVE_INFINITY)}`];
@@ -274,7 +277,7 @@ function daemonLines(event: DaemonEvent): string[] {
         `! ${event.peer} has ${event.hash === undefined ? 'no approval policy' : `another approval policy: ${shortId(event.hash)}`}`,
       ];
     case 'lasting':
-      // Scripts read the id from this line.
+      // Print the full id, because scripts read it from this line. "lasts" means that the request is durable.
       return [`Request ${event.id} lasts`];
     case 'request-ended':
       return [
@@ -322,7 +325,8 @@ const because = (reason: string | undefined): string => (reason === undefined ? 
 const parties = (count: number): string => `${count} ${count === 1 ? 'party' : 'parties'}`;
 
 /**
- * The operations that use no share. The curve and the signing policy in their events are only placeholders.
+ * The operations that need no share of a key: changing the approval policy, and lifting a freeze. Their
+ * events do have a curve and a signing policy, but those values are only placeholders.
  */
 export const WITHOUT_SHARES = ['approvals', 'unfreeze'];
 

@@ -56,7 +56,10 @@ class SshFieldReader {
   }
 }
 
-/** Calls `attempt` with passphrases until it returns a key. */
+/**
+ * Gets the passphrase from the user, calls `attempt` with it, and returns the resulting key. `attempt`
+ * returns undefined for a wrong passphrase, and may be called several times.
+ */
 export type Unlock = (attempt: (passphrase: Secret) => Secret | undefined) => Promise<Secret>;
 
 interface SshPublicKey {
@@ -111,8 +114,9 @@ function publicKeyOf(blob: Uint8Array): SshPublicKey {
 }
 
 /**
- * Returns a function that decrypts `sealed` with a passphrase, or returns undefined if decryption fails. For
- * GCM, the authentication tag is read from `after`.
+ * Returns a function that decrypts `sealed` with a passphrase. That function returns undefined if decryption
+ * fails. `after` reads the bytes that follow `sealed` in the file. With GCM, those bytes are the
+ * authentication tag.
  */
 function decryptorOf(
   cipher: string,
@@ -149,8 +153,8 @@ function decryptorOf(
 }
 
 /**
- * Extracts the private key from the decrypted private section of the file. Returns undefined unless it is the
- * private key of `point`.
+ * Extracts the private key from the decrypted private section of the file. Returns undefined unless that key
+ * matches the public key `point`.
  */
 function keyIn(plain: Uint8Array, { curve, point }: SshPublicKey): Secret | undefined {
   let key: Secret | undefined;
@@ -167,8 +171,9 @@ function keyIn(plain: Uint8Array, { curve, point }: SshPublicKey): Secret | unde
 }
 
 function scalarIn(fields: SshFieldReader, curve: CurveName): Secret {
-  // Skip the two check numbers that reveal a wrong passphrase, and then the key type and the public key. The
-  // caller compares the result with the public key, which is a stronger check.
+  // The section begins with two check numbers, which are meant to reveal a wrong passphrase. Skip them,
+  // because the caller makes a stronger check: it compares the private key with the public key. Then skip the
+  // key type, the curve name (only for P-256) and the public key.
   fields.bytes(8);
   for (let left = curve === 'P-256' ? 3 : 2; left > 0; left -= 1) fields.string();
   const secret = fields.string();

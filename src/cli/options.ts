@@ -29,9 +29,12 @@ export interface SharedOptions extends SubmitFlags {
    * The party from `--self`, or else the party that the environment or the files on this machine identify.
    */
   readonly self?: string;
-  /** Whether `self` was inferred instead of being given with the flag. */
+  /** Whether `self` was inferred from the environment or from files, and not given with `--self`. */
   readonly isSelfImplied?: boolean;
-  /** The reason why `self` could not be inferred, if it is more specific than a missing flag. */
+  /**
+   * The error that explains why `self` could not be inferred, for example because this machine has the files
+   * of several parties. Undefined if there was simply nothing to infer it from.
+   */
   readonly selfDoubt?: MpcError;
   readonly verbose?: boolean;
   readonly config: string;
@@ -59,8 +62,9 @@ export interface CommandContext {
   /** Aborts with an `INTERRUPTED` error when the user interrupts the command. */
   readonly signal: AbortSignal;
   /**
-   * Turns the command into a service. A service reloads its files on SIGHUP, keeps running if nobody reads
-   * its output, and has more time to stop after an interruption. A second interruption makes it exit at once.
+   * Declares that the command is a long-running service, such as the daemon. A service reloads its
+   * configuration on SIGHUP, and keeps running if nobody reads its output. It has more time to stop after an
+   * interruption. A second interruption makes it exit at once.
    */
   readonly becomeService: (service: ServiceControl) => void;
 }
@@ -162,8 +166,8 @@ export function requestOption(text: string): string {
 }
 
 /**
- * Parses a request id or id prefix. A prefix is acceptable only for commands that do not approve or reject a
- * request.
+ * Parses a request id, or the first digits of one. Commands that approve or reject a request must use
+ * `requestOption` instead, because a peer can create two requests whose ids begin with the same digits.
  */
 export function digitsOption(text: string): string {
   if (!/^[0-9a-f]{4,64}$/i.test(text))
@@ -172,8 +176,8 @@ export function digitsOption(text: string): string {
 }
 
 /**
- * The maximum number of requests that `requests` lists for one party, so that no party can push the requests
- * of others out of view.
+ * The maximum number of requests that the command `requests` lists for each requesting party. Otherwise one
+ * party could submit so many requests that those of the others scroll out of view.
  */
 export const LISTED_REQUESTS = 5;
 
@@ -193,8 +197,8 @@ export const kindsOption = (otherwise: string): Option =>
   ).argParser(kindsArgument);
 
 /**
- * The names of the Bitcoin networks. They are repeated here so that the help can list them without loading
- * the table of networks.
+ * The names of the Bitcoin networks. This is a copy of the list in `src/core/bitcoin-networks.ts`, so that
+ * printing the help does not load that module.
  */
 export const NETWORK_NAMES = Object.keys({
   mainnet: true,
@@ -210,7 +214,10 @@ export const networkOption = (otherwise: string): Option =>
     `Bitcoin network of the key, which never changes: ${NETWORK_NAMES.join(', ')} (default: ${otherwise})`,
   );
 
-/** The options of `run` and `demo` that give the values of {@link CeremonyOptions}. */
+/**
+ * The options of `run` and `demo`, the two commands that run the demo ceremony. Their values become
+ * {@link CeremonyOptions}.
+ */
 export const ceremonyOptions = (): Option[] =>
   [
     new Option('--message <text>', 'message to sign, the same for every party').default('Hello, MPC World!'),
@@ -247,8 +254,8 @@ export function parseJson(text: string): unknown {
 }
 
 /**
- * The names of all client permissions. They are repeated here so that the help can list them without loading
- * the daemon's code.
+ * The names of all permissions that a client can have. This is a copy of the daemon's list, so that printing
+ * the help does not load the daemon's code.
  */
 export const PERMISSIONS: readonly string[] = Object.keys({
   sign: true,

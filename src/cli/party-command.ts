@@ -12,15 +12,19 @@ import { type CommandContext, LOG_LEVELS, type LogLevel, type SharedOptions } fr
 import { printToStandardError, type Severity } from './standard-error.js';
 import { humanSink, isBeingConsumed, jsonSink, type OutputSink } from './ui.js';
 
-/** The default of `--timeout` for each security level. Generating safe primes takes most of this time. */
+/**
+ * The default of `--timeout` for each security level (112 or 128 bits). Most of this time is needed to
+ * generate safe primes, which takes much longer at the higher level.
+ */
 const TIMEOUT_MILLIS = { 112: 90_000, 128: 300_000 } as const;
 
 /** Default of `--connect-timeout`. */
 const CONNECT_TIMEOUT_MILLIS = 300_000;
 
 /**
- * Returns the party that `--self`, the environment or the files on this machine identify. Throws `USAGE` if
- * there is none.
+ * Returns the party that the command acts as. The party comes from `--self`, or was inferred from the
+ * environment or from the files on this machine. Throws `USAGE` if there is none. `alternative` is appended
+ * to the hint of that error.
  */
 export function requireSelf({ self, selfDoubt }: SharedOptions, alternative = ''): PartyName {
   if (self !== undefined) return self;
@@ -33,9 +37,11 @@ export function requireSelf({ self, selfDoubt }: SharedOptions, alternative = ''
 }
 
 /**
- * Runs `body` with a sink that prints the events of the party `self`. If `body` fails, emits an `error` event
- * and rethrows. Human-readable output goes to the stream `textStream`. `body` can call `nameKeys` to give the
- * sink a function that looks up key names.
+ * Runs `body`, and passes it a function `emit` that prints the events of the party `self`. If `body` fails,
+ * this function emits an `error` event and rethrows. Human-readable output goes to `textStream`.
+ *
+ * To have key names printed instead of key ids, `body` can call `nameKeys` with a function that looks up the
+ * names.
  */
 export async function asParty(
   self: PartyName,
@@ -77,8 +83,9 @@ export function partyOptions(
 const require = createRequire(import.meta.url);
 
 /**
- * Loads the logging library. A daemon does this at start-up, because its first warning may be that no more
- * files can be opened, and then loading would fail too.
+ * Loads the logging library. A daemon calls this at start-up, and does not wait for its first log message.
+ * That message may be the warning that the process can open no more files, and then the library could not be
+ * loaded.
  */
 export const loadPino = (): typeof import('pino') => require('pino');
 
@@ -102,8 +109,8 @@ function createLogger(party: PartyName, level: LogLevel): TransportLogger {
 }
 
 /**
- * Creates the Pino logger. It writes the level as a name and the time in ISO 8601, which are the forms that
- * log collectors recognise.
+ * Creates the Pino logger. It writes the level as a name and the time in ISO 8601, because log collectors
+ * recognise these forms.
  */
 function startPino(party: PartyName, severity: Severity): TransportLogger {
   const { pino } = loadPino();

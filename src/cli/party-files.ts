@@ -14,8 +14,8 @@ export const stateFolder = ({ state, config }: SharedOptions, self: PartyName): 
   state ?? resolve(dirname(config), 'state', self);
 
 /**
- * Returns the party that the header of a state folder names, or undefined if there is no header. Throws
- * `FILE` if the header is damaged.
+ * Returns the party that owns a state folder, according to the folder's header file. Returns undefined if
+ * there is no header file. Throws `FILE` if that file is damaged.
  */
 export function ownerOf(folder: string): PartyName | undefined {
   const path = join(folder, HEADER_FILE);
@@ -23,8 +23,8 @@ export function ownerOf(folder: string): PartyName | undefined {
 }
 
 /**
- * Whether `self` has a state folder. If so, it counts as a party even if the cluster file is missing or no
- * longer lists it.
+ * Whether `self` has a state folder. A name with a state folder is accepted as a party, even if the cluster
+ * file is missing or does not list the name.
  */
 export function hasStateFolder(options: SharedOptions, self: PartyName): boolean {
   if (options.state === undefined) return isPartyName(self) && exists(stateFolder(options, self));
@@ -46,7 +46,10 @@ export const settingsSource = (options: SharedOptions, self: PartyName): Setting
   file: options.settings,
 });
 
-/** Reads the cluster file, and all settings of its party `self`. */
+/**
+ * Reads the cluster file, and all settings of the party `self`. Throws if the cluster file does not list
+ * `self`.
+ */
 export function readFiles(options: SharedOptions, self: PartyName): ServeFiles {
   const cluster = loadCluster(options.config, options);
   clusterParty(cluster, self);

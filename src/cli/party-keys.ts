@@ -15,20 +15,23 @@ export interface KeyProperties {
 }
 
 /**
- * Finds a key by name or id prefix, in the same way as an API call. If `path` is given, the result has the
- * derived public key.
+ * Finds a key by its name or by the first digits of its id, as the daemon's API does. If a derivation `path`
+ * is given, `publicKey` in the result is the public key of the derived key.
  */
 export type FindKey = (key: string | undefined, path: string | undefined) => Promise<KeyProperties>;
 
 /** The API calls of a daemon that can also run directly on a state folder. */
 export type KeyCommand = 'keys' | 'public-key' | 'backup' | 'backup-status' | 'erase' | 'freeze';
 
-/** The keys of a party, whether its daemon holds them or this process has opened its state folder. */
+/**
+ * Access to the keys of a party. The calls go to the party's daemon, or else work directly on its state
+ * folder.
+ */
 export interface PartyKeys {
   run<N extends KeyCommand>(name: N, params: CommandParams<N>): Promise<CommandResult<N>>;
   /**
-   * Runs an operation with the peers. Without a daemon, the peers must run the same command. Returns
-   * undefined with `--detach`.
+   * Runs an operation, such as signing, together with the peers. Without a daemon, the operators of the peers
+   * must run the same command. With `--detach`, does not wait for the result and returns undefined.
    */
   operate<N extends OperationName>(name: N, params: ParamsOf<N>): Promise<OperationResult<N> | undefined>;
   readonly findKey: FindKey;
@@ -48,8 +51,8 @@ export interface PartyAccess {
   /** Whether to create the state folder if it does not exist. */
   readonly create?: boolean;
   /**
-   * Whether to print a reminder, when the state folder is opened, for each deleted key whose share can now be
-   * erased. Default: true.
+   * Whether to print reminders when the state folder is opened. A deleted key has a waiting period before its
+   * share may be erased. There is one reminder for each key whose period is over. Default: true.
    */
   readonly tellsDue?: boolean;
 }

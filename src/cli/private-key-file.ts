@@ -31,8 +31,8 @@ import { looksLikeWif, WRITTEN_NETWORKS, type WrittenNetwork, wifKey } from './w
 
 export interface PrivateKeyFile extends Disposable {
   /**
-   * The 32 bytes of the key. They are the big-endian scalar if the file names a curve, and otherwise the
-   * bytes as written. They are wiped when this object is disposed.
+   * The 32 bytes of the key. If `curve` is set, they are the scalar, big-endian. Otherwise they are in the
+   * same order as in the file. They are wiped when this object is disposed.
    */
   readonly privateKey: Secret;
   /** The curve, if the file names one. */
@@ -52,8 +52,10 @@ const FORMS =
 
 /**
  * Reads the private key in the file at `path`. The caller must dispose the result. If the file is encrypted,
- * asks for its passphrase with `prompt`, which is undefined without a terminal. Throws `FILE` if the
- * passphrase is wrong, or unless the file holds exactly one key on a supported curve.
+ * `prompt` asks for its passphrase. `prompt` is undefined if there is no terminal.
+ *
+ * Throws `FILE` if the passphrase is wrong, or if the file does not hold exactly one key on a supported
+ * curve.
  */
 export async function readPrivateKey(path: string, prompt: Prompt | undefined): Promise<PrivateKeyFile> {
   const ask: Prompt = (question) => {
@@ -105,8 +107,9 @@ function hintFor(word: string): string {
 }
 
 /**
- * Asks for the passphrase of `what`, and returns the result of decrypting with `attempt`. Tolerates spaces
- * that were pasted around the passphrase.
+ * Asks for a passphrase, passes it to `attempt`, and returns what `attempt` has decrypted. `what` names the
+ * encrypted thing in the question. If `attempt` returns undefined, other forms of the passphrase are tried,
+ * such as without spaces that were pasted around it.
  */
 async function unlocked<T>(
   ask: Prompt,
@@ -211,13 +214,16 @@ function listedPair(word: string): Uint8Array {
   return pair;
 }
 
-/** Whether the text looks like the format that Solana wallets export: the same 64 bytes, in base58. */
+/**
+ * Whether the text looks like the format that Solana wallets export: the seed and the public key (64 bytes),
+ * in base58.
+ */
 const isBase58Pair = (word: string): boolean =>
   /^[1-9A-HJ-NP-Za-km-z]{86,88}$/.test(word) && /[^0-9a-f]/i.test(word);
 
 /**
- * Reads a Solana key pair, and wipes `bytes`. The key gets the message type `solana`, because with the
- * default type it would sign payments without decoding them.
+ * Reads a Solana key pair, and wipes `bytes`. The key is limited to the message type `solana`. With the
+ * default message type, the parties would sign Solana payments without decoding them.
  */
 function solanaKey(bytes: Uint8Array): PrivateKeyFile {
   using pair = Secret.own(bytes);
@@ -262,8 +268,9 @@ function bitcoinKey(word: string): PrivateKeyFile {
 }
 
 /**
- * Parses the JSON of an Ethereum keystore, and normalises its hex fields. White space is removed first to
- * join wrapped lines, which is safe because no relevant field contains any.
+ * Parses the JSON of an Ethereum keystore. Long hex values are converted to lower case without `0x`. All
+ * white space is removed first, to join lines that were wrapped in copying. That is safe, because no field
+ * that decryption needs contains white space.
  */
 function keystoreIn(text: string, path: string): unknown {
   const joined = unwrapped(text).replace(
@@ -284,7 +291,7 @@ async function ethereumKey(json: unknown, ask: Prompt): Promise<PrivateKeyFile> 
   const { privFromLegacyKeystore } = await import('micro-eth-signer/keystore.js');
   const privateKey = await unlocked(ask, 'the Ethereum keystore', async ({ bytes }) => {
     try {
-      // Parse leniently, because old wallets capitalise some field names.
+      // The last argument turns on lenient parsing, because old wallets capitalise some field names.
       return await privFromLegacyKeystore(store as never, new TextDecoder().decode(bytes), true);
     } catch {
       return undefined;

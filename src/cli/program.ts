@@ -105,8 +105,8 @@ export async function runProgram(program: Command, args: readonly string[]): Pro
     throw new MpcError('USAGE', 'the command line is not UTF-8', {
       hint: 'use a UTF-8 terminal, or write the message into a file and name the file with --message-file',
     });
-  // A user who types only `ecdsa-mpc` wants help. Do not infer the party from the files here, because that
-  // would start a ceremony.
+  // A user who types only `ecdsa-mpc` wants help. Without this check, the default command `run` could infer
+  // the party from the files on this machine, and start the demo ceremony.
   if (args.length === 0 && !process.env.ECDSA_MPC_SELF)
     throw new MpcError('USAGE', '--self is missing', {
       hint: 'see the commands with ecdsa-mpc --help; for the ceremony say for example --self alice, or run all parties on this machine: ecdsa-mpc demo',

@@ -5,9 +5,9 @@ import { MpcError } from '../core/errors.js';
 export type Prompt = (question: string) => Promise<Secret>;
 
 /**
- * Returns a prompt that asks on standard error and reads the answer from standard input, or undefined if
- * either is not a terminal. The prompt rejects with `INTERRUPTED` on Ctrl-C and Ctrl-D, and with the reason
- * of `signal` when that aborts.
+ * Returns a prompt that asks on standard error and reads the answer from standard input. Returns undefined
+ * unless both streams are terminals. The prompt rejects with `INTERRUPTED` on Ctrl-C and Ctrl-D. If `signal`
+ * aborts, the prompt rejects with the signal's reason.
  */
 export function terminalPrompt(signal: AbortSignal): Prompt | undefined {
   const { stdin, stderr } = process;
@@ -35,7 +35,8 @@ const interrupted = (): MpcError => new MpcError('INTERRUPTED', 'interrupted');
 function unanswered(signal: AbortSignal): Promise<never> {
   return new Promise((_resolve, reject) => {
     signal.addEventListener('abort', () => reject(signal.reason), { once: true });
-    // The input is also paused after an answer, so delay the rejection to let that answer win the race.
+    // Standard input is paused when the input ends, but also after a normal answer. So delay the rejection:
+    // if there is an answer, it then wins the `Promise.race` above.
     process.stdin.once('pause', () => setImmediate(() => reject(interrupted())));
   });
 }

@@ -1,6 +1,7 @@
 /**
- * Checks whether the settings of a recovered party name a recovery key that has been replaced. Used by
- * commands that run without a daemon.
+ * A party that was restored from backups may have an old copy of its settings. These settings may name a
+ * recovery key that has been replaced since. This file detects that case, for commands that run without a
+ * daemon.
  */
 import { loadSetting } from '../config/settings.js';
 import { MpcError, type PartyName } from '../core/errors.js';
@@ -32,8 +33,8 @@ export function replacedKeyOfSettings(
     const error = replacedKeyError(store, recipient);
     return error && { recipient, error };
   } catch (error) {
-    // Unreadable settings need no warning here: no share can be backed up with them, and the daemon checks
-    // them when it starts.
+    // Ignore settings that cannot be read. They cannot cause a backup to the old recovery key, and the daemon
+    // reports them when it starts.
     if (error instanceof MpcError) return undefined;
     throw error;
   }

@@ -6,8 +6,8 @@ import { encodingOf, savedText } from '../core/saved-text.js';
 import { exists, putInPlace, readBytes, removeFile, SECRET } from '../storage/files/files.js';
 
 /**
- * Applies `edit` to the valid JSON at `path`, or to an empty object if there is no file. Returns a function
- * that undoes it.
+ * Passes the text of the file at `path` to `edit`, and writes the result back. The file must hold valid JSON.
+ * If it does not exist, `edit` gets an empty JSON object. Returns a function that undoes the change.
  */
 export function editSettings(path: string, edit: (text: string) => string): () => void {
   if (!exists(path)) {

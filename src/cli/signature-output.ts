@@ -11,13 +11,17 @@ export interface SignatureOutputOptions {
   readonly json?: boolean;
 }
 
-/** Whether standard output holds only the signed messages, so that the next tool can read them. */
+/**
+ * Whether standard output is reserved for signed messages, so that another tool can read them from a pipe. A
+ * signed message (`--format signed`) is a message combined with its signature, such as a transaction that is
+ * ready to send.
+ */
 const isPiped = ({ format, out, json }: SignatureOutputOptions): boolean =>
   format === 'signed' && out === undefined && !json;
 
 /**
- * Returns the stream for progress messages: standard error if standard output is reserved for signed
- * messages, and otherwise undefined, which selects the default.
+ * Returns standard error as the stream for progress messages if standard output is reserved for signed
+ * messages. Otherwise returns undefined, and the caller uses its default stream.
  */
 export const progressStreamOf = (options: SignatureOutputOptions): NodeJS.WriteStream | undefined =>
   isPiped(options) ? process.stderr : undefined;
@@ -27,7 +31,10 @@ export function checkOutputFiles(out: string | undefined, count: number): void {
   if (out !== undefined) for (let at = 0; at < count; at += 1) checkNewFile(fileOf(out, at, count));
 }
 
-/** Prints the result, and writes its files. Throws `FILE` afterwards if a file could not be written. */
+/**
+ * Prints the result. With `--out`, also writes each signature to a file. If a file cannot be written, throws
+ * `FILE`, but only after the signatures have been printed.
+ */
 export async function outputSignatures(
   { signatures, ...result }: OperationResult<'sign'>,
   signers: readonly string[],

@@ -15,8 +15,8 @@ import { type MessageOptions, messagesOf } from './messages.js';
 import type { FindKey } from './party-keys.js';
 
 /**
- * Hex encoders for a bare signature, by format. An encoder returns undefined if the signature scheme has no
- * such format.
+ * The formats that show a signature alone, without its message. Each has a function that encodes the
+ * signature in hex. The function returns undefined if the signature scheme has no such format.
  */
 const ENCODINGS = {
   der: ({ der }) => der,
@@ -40,18 +40,21 @@ export interface SigningOptions extends MessageOptions {
   readonly format?: SignatureFormat | undefined;
 }
 
-/** One signature, or one signed message. */
+/**
+ * One signature, or one signed message. A signed message is a message combined with its signature, such as a
+ * transaction that is ready to send.
+ */
 export interface SignatureOutput {
   readonly text: string;
   /** The bytes to write to a file. */
   readonly bytes: Uint8Array;
-  /** Whether a pipe also receives `bytes` instead of `text`. */
+  /** Whether to write `bytes` instead of `text` when standard output is not a terminal. */
   readonly isBinary?: boolean;
-  /** The recovery id, if the output is a bare signature. */
+  /** The ECDSA recovery id. It is set only if the output is a signature without its message. */
   readonly recovery?: number | undefined;
 }
 
-/** Writes all signatures of a request in one format. */
+/** Encodes all signatures of a request in one format. It does not print or save them. */
 export type SignatureWriter = (signatures: readonly DescribedSignature[]) => Promise<SignatureOutput[]>;
 
 export const signatureWriter =
@@ -64,8 +67,9 @@ export const signatureWriter =
     });
 
 /**
- * Returns a writer that combines the messages with their signatures. `publicKey` is the signing key in hex,
- * in the form that is shown to users. Throws `USAGE` if the messages have no signed form.
+ * Returns a writer that combines the messages with their signatures. `publicKey` is the public key that the
+ * signatures belong to, in the hex form that is shown to users. Throws `USAGE` if these messages cannot be
+ * combined with a signature.
  */
 export async function signedWriter(
   kind: MessageTypeName,
@@ -136,8 +140,9 @@ export class SignCommandRequest {
 }
 
 /**
- * Builds the parameters of the `sign` call. If the message type is known, a message is converted from text to
- * raw bytes here, because its text form may be too long for the daemon's socket.
+ * Builds the parameters of the `sign` call. A message may be given in a text form, such as hex. If the
+ * message type is known, the message is converted to raw bytes here and not in the daemon. The text form is
+ * longer, and may exceed the size limit of the daemon's socket.
  */
 async function paramsOf(
   { derive: path, quorum, receiver }: SigningOptions,

@@ -1,6 +1,7 @@
 /**
- * Handles the two meanings of `--state`. For all commands, the flag names the state folder. Commands that
- * list requests also accept a request state as its value, to filter by.
+ * Handles the two meanings of `--state`. For all commands, the flag names the state folder. In commands that
+ * list requests, the value can also be a request state, such as `failed`. Then only the requests in that
+ * state are listed.
  */
 
 import { type Command, Option } from 'commander';
@@ -10,9 +11,11 @@ import { REQUEST_STATES } from '../core/request-states.js';
 export const STATE_NAMES: readonly string[] = REQUEST_STATES;
 
 /**
- * Adds the `--state` filter to `command`, and returns a function that gives the requested state. The root
- * command parses this flag first and takes every value as a folder. A hook therefore separates the values
- * before the action runs, and leaves only the folder in the root command's options.
+ * Adds the `--state` filter to `command`. Returns a function that gives the request state to filter by.
+ *
+ * The root command has its own `--state` and parses it first, so it takes every value as a folder. A hook
+ * corrects that before the command's action runs: it separates request states from folders, and leaves only
+ * the folder in the root command's options.
  */
 export function stateFilter(
   program: Command,

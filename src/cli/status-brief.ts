@@ -1,6 +1,6 @@
 /**
- * The default, short output of `status`. It shows keys by name, and says little about things that are
- * healthy.
+ * The short output that `status` prints without `--verbose`. It shows keys by name, and says little about
+ * things that are healthy.
  */
 
 import { policyWords } from '../crypto/access/policy-words.js';
@@ -13,8 +13,9 @@ export type StatusLine = readonly [name: string, text: string];
 export const field = (name: string, text: string): StatusLine => [name, text];
 
 /**
- * Shortens the `lines` of the verbose output. Fields that are not replaced below are kept, with key names
- * instead of key ids.
+ * Shortens `lines`, which are the verbose output. The map `instead` replaces all lines with a given label,
+ * and an empty list removes them. Lines with other labels are kept, but key ids in them are replaced with key
+ * names.
  */
 export function briefStatus(status: Status, lines: readonly StatusLine[]): StatusLine[] {
   const instead = new Map([
@@ -47,10 +48,13 @@ function linkText({ peer, up, version, problem }: Status['links'][number], own: 
   return `${peer} is up${version === own ? '' : version === undefined ? ', no daemon' : `, version ${version}`}`;
 }
 
-/** The maximum number of keys with missing backups that are named. */
+/** Of the keys that lack a backup, at most this many are named. */
 const FEW_MISSING = 3;
 
-/** Lists the keys. If there are many, shows only their count and the first keys that need attention. */
+/**
+ * Lists the keys. If there are more than `FEW_KEYS`, shows only how many there are, and up to `FEW_KEYS` keys
+ * that need attention.
+ */
 function keyLines({ keys, moreKeys = 0 }: Status): StatusLine[] {
   const lineOf = (key: Status['keys'][number]): StatusLine =>
     field('Key', [`${key.name ?? key.keyId}, ${policyWords(key.policy)}`, ...remarksOf(key)].join('; '));

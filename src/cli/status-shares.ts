@@ -1,6 +1,7 @@
 /**
- * The lines of `status` about missing, recovered and outdated shares, and about stuck transactions. Each line
- * is a label and a text.
+ * The lines of `status` about missing, recovered and outdated shares. They also cover scheduled refreshes,
+ * stuck transactions, a failing webhook, and key attributes that differ between parties. Each line is a label
+ * and a text.
  */
 import { formatPeriod } from '../core/duration.js';
 import type { Status } from '../service/schemas.js';
@@ -29,8 +30,8 @@ export function shareLines(status: Status): ShareStatusLine[] {
 }
 
 /**
- * Returns one line for a group of keys: either all keys of which a party has no share, or all of which it has
- * only an outdated share.
+ * Returns one line about a group of keys for which one party has the same problem. Either the party has no
+ * share of these keys, or it has only outdated shares of them.
  */
 function staleLine(group: readonly StaleShareStatus[]): ShareStatusLine {
   const { party, epoch, message, hint } = group[0]!;

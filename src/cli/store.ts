@@ -15,11 +15,14 @@ import { terminalPrompt } from './prompt.js';
 export interface StoreOptions extends CommandContext {
   readonly self: PartyName;
   /**
-   * Whether to create the folder if it does not exist, and report that. Set by commands that may be the
-   * party's first, such as `init`.
+   * Whether to create the folder if it does not exist, and tell the user about it. Set by commands that may
+   * be the first one that a party runs, such as `init`.
    */
   readonly create?: boolean;
-  /** Whether to print a reminder for each deleted key whose share can now be erased. Default: true. */
+  /**
+   * Whether to print reminders about deleted keys. A deleted key has a waiting period before its share may be
+   * erased. There is one reminder for each key whose period is over. Default: true.
+   */
   readonly tellsDue?: boolean;
   /** The cluster configuration to use if the cluster file has not been written yet. */
   readonly cluster?: ClusterConfig;

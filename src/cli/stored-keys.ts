@@ -44,8 +44,9 @@ type KeyCommandHandlers = {
 type BackupFields = Partial<Record<'backup' | 'backups', { readonly to: string } | undefined>>;
 
 /**
- * Throws `CONFIG` if the call uses the recovery key from the settings, and the recovered backups suggest that
- * this key was replaced.
+ * Guards a party that was restored from backups against outdated settings. The backups may suggest that the
+ * recovery key in the settings has been replaced with another one. Throws `CONFIG` if the call would encrypt
+ * a backup to that old recovery key.
  */
 function checkRecipient(store: Keystore, params: BackupFields, { options, self }: PartyAccess): void {
   const to = (params.backup ?? params.backups)?.to;

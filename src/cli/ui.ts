@@ -15,8 +15,9 @@ export const printLine = (line: string): void => {
 };
 
 /**
- * Prints a line that may contain untrusted text. The line is wrapped here, so that the text's author cannot
- * choose where the terminal breaks it.
+ * Prints a line that may contain untrusted text. A long line is broken here, and each continuation begins
+ * with `>`. Otherwise the text's author could choose where the terminal breaks the line, and so forge lines
+ * of output.
  */
 export const printFolded = (line: string, begin = ''): void => {
   const indent = /^ */.exec(line)![0];
@@ -38,9 +39,9 @@ export function printError(error: MpcError, debug: boolean, self?: PartyName, is
     (error.code === 'BUG'
       ? 'run the command again with --log-level debug, and report its output'
       : undefined);
-  // Errors with these exit statuses involve peers, and may quote their text. Wrap the message, even if it
-  // goes to a file that is read later. Otherwise a peer could choose where a terminal breaks the line, and so
-  // forge lines of output.
+  // Errors with exit status 3 or 4 involve peers, and may quote text from a peer. Break such a message into
+  // short lines. Otherwise the peer could choose where a terminal breaks it, and so forge lines of output. Do
+  // this even if the output goes to a file, because the file may later be shown on a terminal.
   const width = error.exitStatus === 3 || error.exitStatus === 4 ? WIDTH : Number.POSITIVE_INFINITY;
   const lines = folded(
     terminalSafe(isBrief ? withPolicyWords(error.message) : error.message),
@@ -79,7 +80,7 @@ export function printResult(
   });
 }
 
-/** Prints events, and the result of the ceremony. */
+/** A function that prints events. The result of the demo ceremony (`DoneEvent`) counts as an event too. */
 export type OutputSink = (event: PartyEvent | DoneEvent) => void;
 
 /** Prints each event as one line of JSON. */

@@ -12,8 +12,8 @@ export function usageError(program: Command, error: CommanderError): MpcError {
   const isOfWords = ['commander.excessArguments', 'commander.unknownCommand'].includes(error.code);
   if (word !== undefined && command.commands.length > 0) {
     const names = command.commands.map((each) => each.name());
-    // Commander treats an unknown command as an argument, either of the default command or of a command that
-    // also works without a subcommand.
+    // Commander does not always report an unknown command as such. It may take the word for an argument: of
+    // the default command `run`, or of a command such as `requests` that also works without a subcommand.
     const takesArgument = command.registeredArguments.length > 0;
     if (command === program || (takesArgument ? similarNames(word, names).length > 0 : isOfWords))
       return unknownCommand(command, word);
@@ -37,7 +37,8 @@ function lastCommand(command: Command): { readonly command: Command; readonly wo
   const [first] = command.args;
   const next = command.commands.find((each) => each.name() === first);
   if (next !== undefined) return lastCommand(next);
-  // Options of the default command may come before the word.
+  // If the command line begins with an option, that option belongs to the default command `run`. The word is
+  // then the first argument that `run` has found after its options.
   const [word] = !command.parent && first?.startsWith('-') ? defaultOf(command).args : command.args;
   return { command, word: word?.startsWith('-') ? undefined : word };
 }
@@ -50,7 +51,7 @@ function meantOption(what: string, command: Command): string {
   return similar.length === 0 ? '' : `did you mean ${similar.map((name) => `--${name}`).join(' or ')}? `;
 }
 
-/** Maps other common names to the curves and message types that the user probably means. */
+/** Names that users often type, each with the curves or message types that the user probably means. */
 const MEANT = new Map([
   ['taproot', ['BIP-340', 'bitcoin']],
   ['p2tr', ['BIP-340', 'bitcoin']],

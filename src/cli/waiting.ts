@@ -15,8 +15,8 @@ import { progressStreamOf, type SignatureOutputOptions } from './signature-outpu
  */
 const PAUSE_MILLIS = 500;
 /**
- * The maximum number of pending rules to list. Satisfying any one of them is enough, so the first few
- * suffice.
+ * The maximum number of approval rules to list. A request needs to satisfy only one rule, so it is enough to
+ * show the first few.
  */
 const LISTED_RULES = 3;
 
@@ -82,6 +82,7 @@ export class WaitingReporter {
   async #poll(): Promise<void> {
     const { self, options } = this.#access;
     const { signal } = this.#over;
+    // A batch operation (`--all`) prints its progress on standard error.
     const usual = 'all' in options ? process.stderr : process.stdout;
     const textStream = progressStreamOf(options as SharedOptions & SignatureOutputOptions) ?? usual;
     const begin = `[${self}] `;

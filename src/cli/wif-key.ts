@@ -1,6 +1,7 @@
 /**
- * Reads private keys in Bitcoin's wallet import format (WIF). The format is Base58Check of a network byte,
- * the key, and a final byte 1 if the public key is compressed.
+ * Reads private keys in Bitcoin's wallet import format (WIF). A WIF key is the Base58Check encoding of three
+ * parts: a byte for the network, the 32 bytes of the key, and an optional byte 1. That last byte means that
+ * the public key is compressed.
  */
 
 import { createHash } from 'node:crypto';
@@ -9,13 +10,17 @@ import { bigintToBytes, equalBytes, Secret } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 
 const BASE58 = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
-/** The networks that a serialised key can distinguish. All test networks use the same format. */
+/**
+ * The networks that a WIF key or an extended private key can name. All test networks share one format, so
+ * `testnet` stands for any of them.
+ */
 export const WRITTEN_NETWORKS = ['mainnet', 'testnet'] as const;
 export type WrittenNetwork = (typeof WRITTEN_NETWORKS)[number];
 
 /**
- * Matches more than valid keys, so that a key with a typo is recognised and gets a specific error. The
- * optional prefix is the address type that Electrum adds.
+ * This pattern deliberately matches some invalid keys too, so that a key with a typo is recognised as WIF and
+ * gets a specific error. The optional prefix, such as `p2wpkh:`, is the address type that the Electrum wallet
+ * adds.
  */
 const WIF = /^(?:p2[a-z0-9-]+:)?([59KLc][0-9A-Za-z]{47,54})$/;
 

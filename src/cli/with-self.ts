@@ -1,4 +1,7 @@
-/** Adds `--self` to the commands that a hint names, so that users can paste them. */
+/**
+ * The hint of an error often names a command to run. This file adds `--self` to such commands, so that users
+ * can paste them as they are.
+ */
 import type { PartyName } from '../core/errors.js';
 
 const OF_ONE_PARTY = [
@@ -16,8 +19,8 @@ const OF_ONE_PARTY = [
 const COMMAND = new RegExp(`ecdsa-mpc (?:${OF_ONE_PARTY.join('|')})\\b[^\`;,]*`, 'g');
 
 /**
- * Returns `text` with `--self` added to each command that needs it. Commands that are to be run at other
- * parties are not changed.
+ * Returns `text` with `--self` added to each command that needs it. A command is left unchanged if the words
+ * around it, such as "at all" or "there", say that it must be run at other parties.
  */
 export function withSelf(text: string, self: PartyName | undefined): string {
   if (self === undefined) return text;

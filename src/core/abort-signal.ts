@@ -3,9 +3,11 @@ import { setMaxListeners } from 'node:events';
 import { asMpcError, type MpcError } from './errors.js';
 
 /**
- * Calls `act` with the reason when `signal` is aborted, immediately if it already is. Returns a function that
- * removes the listener. Turns off Node's warning about many listeners: each open session and running job has
- * one.
+ * Calls `act` with the reason when `signal` is aborted. If the signal is already aborted, `act` is called
+ * immediately. Returns a function that removes the listener.
+ *
+ * This function also turns off Node's warning about too many listeners on `signal`. Many listeners are normal
+ * here, because every protocol session and every running job adds one.
  */
 export function whenAborted(signal: AbortSignal | undefined, act: (reason: MpcError) => void): () => void {
   if (!signal) return () => {};
@@ -26,9 +28,9 @@ export interface CombinedSignal extends Disposable {
 }
 
 /**
- * Returns a signal that is aborted as soon as any of `sources` is aborted, with the same reason. Disposing it
- * removes its listeners from the sources. `AbortSignal.any` is not used, because it would leave the listeners
- * there, and a source may live for months.
+ * Returns a signal that is aborted as soon as any of `sources` is aborted, with the same reason. Disposing
+ * the result removes its listeners from the sources. `AbortSignal.any` offers no such clean-up. A source may
+ * live for months, so leftover listeners would pile up on it.
  */
 export function anyOf(...sources: readonly (AbortSignal | undefined)[]): CombinedSignal {
   const controller = new AbortController();

@@ -1,6 +1,6 @@
 /**
  * The names of the Bitcoin networks that a key can belong to. The address formats of each network are in
- * content/networks.ts.
+ * `src/content/networks.ts`.
  */
 
 /** The default network of a key. */
@@ -30,8 +30,8 @@ export function networkNamed(text: string): NetworkName | undefined {
 }
 
 /**
- * The `network` field of requests and records. It is present only for a test network, so that the requests
- * and records of a mainnet key are the same in all versions.
+ * The `network` field of requests and of stored records. The field is omitted for mainnet. That keeps the
+ * requests and records of a mainnet key identical to those of ecdsa-mpc versions that do not know the field.
  */
 export interface OnNetwork {
   readonly network?: TestNetwork;

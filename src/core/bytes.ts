@@ -7,27 +7,30 @@ import { inspect } from 'node:util';
 import { invariant } from './errors.js';
 
 /**
- * Returns `length` uniformly random bytes. `crypto` and `protocol` receive it as an argument, so that tests
- * can replace it.
+ * Returns `length` uniformly random bytes. The code in `src/crypto` and `src/protocol` receives such a
+ * function as an argument, so that tests can replace it.
  */
 export type Random = (length: number) => Uint8Array;
 
-/** The operating system's generator. Makes no second copy of the bytes, so the caller can wipe them. */
+/**
+ * Returns random bytes from the system's secure generator. No second copy of the bytes is made, so the caller
+ * can wipe them.
+ */
 export const randomBytes: Random = (length) => randomFillSync(new Uint8Array(length));
 
 /** `bytes` in lower-case hex. */
 export const toHex = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('hex');
 
-/** The bytes of a hex string in either case, or `undefined` when `text` is not one or has an odd length. */
+/** Decodes hex in upper or lower case. Returns `undefined` if `text` is not hex or has an odd length. */
 export function fromHex(text: string): Uint8Array | undefined {
   if (text.length % 2 !== 0 || !/^[0-9a-fA-F]*$/.test(text)) return undefined;
   return parseHex(text);
 }
 
 /**
- * The bytes of well-formed hex. Does not use `Buffer.from`, which leaves a copy in Node's shared buffer pool,
- * where it cannot be wiped.
+ * Decodes hex that is known to be valid. `Buffer.from(hex, 'hex')` is avoided, because it would leave a copy
+ * of the bytes in Node's shared buffer pool, where that copy cannot be wiped.
  */
 function parseHex(hex: string): Uint8Array {
   const bytes = new Uint8Array(hex.length / 2);
@@ -64,8 +67,9 @@ export const bytesToBigint = (bytes: Uint8Array): bigint =>
   bytes.length === 0 ? 0n : BigInt(`0x${toHex(bytes)}`);
 
 /**
- * A non-negative integer as big-endian bytes: `length` bytes, or without `length` as few as possible (none
- * for 0). Throws `BUG` when `value` is negative or too long.
+ * Encodes a non-negative integer as big-endian bytes. If `length` is given, the result is padded to that
+ * length. Otherwise it is as short as possible, and empty for 0. Throws `BUG` if `value` is negative or does
+ * not fit.
  */
 export function bigintToBytes(value: bigint, length?: number): Uint8Array {
   invariant(value >= 0n, 'bigintToBytes: negative value');
@@ -78,7 +82,10 @@ export function bigintToBytes(value: bigint, length?: number): Uint8Array {
   return parseHex(hex);
 }
 
-/** An integer as a sign byte (1 if negative, else 0) and the minimal bytes of its magnitude. */
+/**
+ * Encodes an integer as a sign byte (1 if negative, else 0), followed by its absolute value in as few
+ * big-endian bytes as possible.
+ */
 export const signedToBytes = (value: bigint): Uint8Array =>
   concatBytes(Uint8Array.of(value < 0n ? 1 : 0), bigintToBytes(value < 0n ? -value : value));
 
@@ -143,7 +150,10 @@ export class Secret implements Disposable {
     return this.#bytes === undefined;
   }
 
-  /** The bytes as a big-endian integer. It cannot be wiped: use it for arithmetic and do not store it. */
+  /**
+   * Returns the bytes as a big-endian integer. A BigInt cannot be wiped, so use the result for arithmetic and
+   * do not store it.
+   */
   toBigint(): bigint {
     return bytesToBigint(this.bytes);
   }

@@ -12,27 +12,40 @@ export interface Clock {
    */
   after(millis: number, act: () => void): Disposable;
   /**
-   * Implemented only by a clock whose time can be uncertain. Use {@link boundsOf} to read the bounds of any
-   * clock.
+   * Only the daemon's clock implements this method, because only that clock compares the system time with the
+   * time of the peers. Use {@link boundsOf} to read the bounds of any clock.
    */
   bounds?(): TimeBounds;
 }
 
 /**
- * Cautious estimates of the wall-clock time, which keep a wrong clock from making anything expire too soon.
- * All values are milliseconds since 1970.
+ * Several estimates of the current wall-clock time. The system clock may be wrong, or may jump. Each purpose
+ * therefore has its own cautious estimate, so that nothing expires too soon. All values are milliseconds
+ * since 1970.
  */
 export interface TimeBounds {
-  /** The time that peers have confirmed. It determines when requests and spend totals expire. */
+  /**
+   * The current time, as far as it is confirmed. A jump of the system clock is ignored until the peers'
+   * clocks confirm it, or until it has lasted for an hour. In a newly started daemon, the value can be 0
+   * until a peer has reported its time. This time decides when a request expires, and when a payment stops
+   * counting towards a spending limit.
+   */
   readonly agreed: number;
   /**
-   * Like `agreed`, but shortly after all clocks have jumped, this is the earlier of the old and the new time.
-   * It determines when results and other stored values expire.
+   * Usually the same as `agreed`. But the clocks of all parties may jump together, and all be wrong. So for a
+   * while after a jump, this is the earlier of the times before and after the jump. It decides when the
+   * results of requests and other stored values expire.
    */
   readonly earliest: number;
-  /** The latest plausible time. A lifetime that begins at this moment is counted from it. */
+  /**
+   * The latest time that it could plausibly be. Use it as the start of a lifetime that begins now, so that
+   * the lifetime does not end too soon.
+   */
   readonly latest: number;
-  /** Data that has expired before this time may be deleted. */
+  /**
+   * Data that has expired before this time may be deleted. This is the same as `earliest`, but 0 while a
+   * newly started daemon does not yet trust its clock enough to delete data.
+   */
   readonly settled: number;
 }
 

@@ -1,8 +1,8 @@
 /**
- * The encoding of all messages and files: canonical CBOR (RFC 8949 §4.2.1) of plain data, and schema fields
- * for integers and lists.
+ * Encodes and decodes the binary messages and files of ecdsa-mpc. The format is canonical CBOR (RFC 8949
+ * §4.2.1). This file also has zod schemas for fields that hold bytes, large integers and lists.
  *
- * Every value has exactly one encoding. The decoder refuses all others.
+ * Every value has exactly one valid encoding. The decoder refuses all other encodings of it.
  */
 import * as cborg from 'cborg';
 import { z } from 'zod';
@@ -12,8 +12,9 @@ import { memoized } from './memoized.js';
 import { misplacedBytes } from './misplaced-bytes.js';
 
 /**
- * Data that can be encoded. Numbers are integers below 2^53 in magnitude; larger ones are encoded as byte
- * strings. No key is `__proto__` or consists of digits only.
+ * Data that can be encoded. A number must be an integer whose absolute value is below 2^53. Larger integers
+ * must be converted to byte strings. An object key must not be `__proto__`, and must not consist of digits
+ * only.
  */
 export type PlainData =
   | null
@@ -28,16 +29,16 @@ export type PlainData =
 const MAX_DEPTH = 8;
 
 /**
- * The maximum number of values in a message, counting all its lists, maps and keys. A value that is encoded
- * in one byte can take hundreds of bytes of memory, so a limit on bytes is not enough. No honest message has
- * more than 6,000 values.
+ * The maximum number of values in a message. Each list, map and map key counts as a value too. A limit on
+ * bytes would not be enough, because a value that is encoded in one byte can take hundreds of bytes of
+ * memory. No message from an honest party has more than 6,000 values.
  */
 const MAX_VALUES = 16_384;
 
 /**
- * The error for input that is not a canonical encoding or does not fit its schema. It names no culprit,
- * because only the caller knows who sent the input. `reason` may quote the input, for example a map key, so
- * its control characters are replaced and its length is limited.
+ * The error for input that is not a canonical encoding or does not fit its schema. It does not say which
+ * party is at fault, because only the caller knows who sent the input. `reason` may quote the input, for
+ * example a map key. Therefore control characters in `reason` are replaced, and its length is limited.
  */
 export class UndecodableError extends Error {
   constructor(reason: string) {
@@ -47,13 +48,15 @@ export class UndecodableError extends Error {
 }
 
 /**
- * Encodes `value` in canonical CBOR. By default cborg sorts keys as in RFC 7049. For string keys this gives
- * the same order as RFC 8949, and is twice as fast.
+ * Encodes `value` in canonical CBOR. The library cborg sorts map keys by the rule of the older RFC 7049,
+ * unless told otherwise. That default is kept: for string keys it gives the same order as RFC 8949, and it is
+ * twice as fast.
  */
 export function encode(value: PlainData): Uint8Array {
   const bytes = cborg.encode(value);
-  // Copy the result if it is a view of Node's shared buffer pool, because the pool must not be retained or
-  // transferred.
+  // The result may be a view into Node's shared buffer pool. Copy it in that case. Otherwise a caller that
+  // keeps the result would keep the whole pool in memory, and a caller that transfers it to another thread
+  // would transfer the whole pool.
   return bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);
 }
 
@@ -71,8 +74,8 @@ class PlainTokenizer extends cborg.Tokenizer {
   readonly #open: { readonly isMap: boolean; lacks: number }[] = [];
 
   constructor(bytes: Uint8Array, maxValues: number) {
-    // Pass a plain `Uint8Array`, because decoded byte strings must be copies and `slice` of a `Buffer` does
-    // not copy.
+    // Pass a plain `Uint8Array`, even if `bytes` is a `Buffer`. cborg extracts byte strings with `slice`, and
+    // they must be copies. The `slice` method of a `Buffer` does not copy.
     super(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length), DECODING);
     this.#valuesLeft = maxValues;
   }
@@ -88,11 +91,12 @@ class PlainTokenizer extends cborg.Tokenizer {
     while (this.#open.at(-1)?.lacks === 0) this.#open.pop();
     const around = this.#open.at(-1);
     const isKey = around?.isMap && around.lacks % 2 === 0;
-    // V8 treats a key of digits as an array index, and allocates memory for all lower indices: 12 kB for
-    // {"999": 0}.
+    // V8 treats a key of digits as an array index, and allocates memory for all lower indices. Even the tiny
+    // map {"999": 0} would take 12 kB.
     if (isKey && typeof value === 'string' && /^\d+$/.test(value))
       throw new UndecodableError('has a key of digits only');
-    // zod silently drops this key from a record, which would give the record a second encoding.
+    // zod silently drops the key `__proto__` from a map. The encodings with and without that key would then
+    // give the same value, but each value must have only one encoding.
     if (isKey && value === '__proto__') throw new UndecodableError('has the key __proto__');
     if (around !== undefined) around.lacks -= 1;
 
@@ -103,11 +107,14 @@ class PlainTokenizer extends cborg.Tokenizer {
   }
 
   /**
-   * Restores a U+FEFF at the start of a string, which cborg drops. Without this, such a string could be
-   * encoded and stored, but would fail the check for canonical encoding when it is decoded.
+   * Restores a byte order mark (U+FEFF) at the start of a string, because cborg drops it in decoding.
+   * Otherwise such a string could be stored but never read again: `decode` encodes its result again, and
+   * refuses the input if the bytes differ.
    */
   #keepByteOrderMark(token: cborg.Token, start: number): void {
     const { data } = this;
+    // The low five bits of the first byte are the string's length if they are below 24. The values 24 to 27
+    // mean that the length follows in 1, 2, 4 or 8 bytes.
     const minor = data[start]! & 31;
     const first = start + 1 + (minor < 24 ? 0 : 1 << (minor - 24));
     if (minor > 0 && data[first] === 0xef)
@@ -117,8 +124,8 @@ class PlainTokenizer extends cborg.Tokenizer {
 
 /**
  * Decodes `bytes` into plain data. Throws {@link UndecodableError} if the input is longer than `maxBytes`,
- * has more than `maxValues` values, or is not a canonical encoding. Only a party's own encrypted files need
- * more values than the default.
+ * has more than `maxValues` values, or is not a canonical encoding. A higher `maxValues` than the default is
+ * needed only for a party's own encrypted files.
  */
 export function decode(bytes: Uint8Array, maxBytes: number, maxValues = MAX_VALUES): PlainData {
   if (bytes.length > maxBytes)
@@ -180,8 +187,9 @@ export const integerField = (bits: number) =>
   );
 
 /**
- * A list of exactly `length` items. It is read-only for the type checker only. zod's `readonly()` is not
- * used, because it freezes any input, even one that is not a list, and throws a TypeError for a byte string.
+ * A list of exactly `length` items. The list is read-only for the type checker, but is not frozen. zod's
+ * `readonly()` is not used, because it tries to freeze any input, even an invalid one. For a byte string,
+ * that throws a TypeError.
  */
 export const listField = <T extends z.ZodType>(
   item: T,
@@ -189,8 +197,8 @@ export const listField = <T extends z.ZodType>(
 ): z.ZodType<readonly z.output<T>[], readonly z.input<T>[]> => z.array(item).length(length);
 
 /**
- * Returns `schema` compiled by zod, and caches the result. Compiling takes milliseconds, which is worthwhile
- * for schemas that are used for every signature.
+ * Compiles `schema` with zod for faster validation, and caches the result. Compiling takes milliseconds. That
+ * is worthwhile for schemas that are used each time a signature is made.
  */
 export const compiled = memoized((schema: z.ZodType) => z.compile(schema)) as <S extends z.ZodType>(
   schema: S,
@@ -214,8 +222,9 @@ export function decodeAs<S extends z.ZodType>(
 
 /**
  * Validates `value` with zod. For some data of the wrong type, such as bytes instead of a list, zod throws
- * instead of reporting an issue; this becomes an {@link UndecodableError}. An {@link MpcError} comes from one
- * of this project's own field schemas, and is rethrown.
+ * instead of reporting an issue. Such an exception becomes an {@link UndecodableError}. But an
+ * {@link MpcError} is rethrown unchanged, because it comes from one of this project's own schemas and not
+ * from zod.
  */
 function parse<S extends z.ZodType>(schema: S, value: PlainData) {
   const path = misplacedBytes(schema, value);
@@ -234,9 +243,9 @@ export const encodeAs = <S extends z.ZodType>(schema: S, value: z.output<S>): Ui
   encode(z.encode(schema, value) as PlainData);
 
 /**
- * A faster {@link encodeAs} for a value that is already plain data, so that `schema` only has to validate it.
- * zod can compile validation, but not encoding. For the frames and messages of a signature, this saves about
- * 6 % of the daemons' CPU time.
+ * A faster {@link encodeAs} for a value that is already plain data. `schema` then only has to validate the
+ * value, and not to convert it. That is faster because zod can compile validation, but not conversion. For
+ * the network messages that signing needs, this saves about 6 % of the daemons' CPU time.
  */
 export const encodePlain = <T extends PlainData>(schema: z.ZodType<T>, value: T): Uint8Array =>
   encode(compiled(schema).parse(value));

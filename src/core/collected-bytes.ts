@@ -1,6 +1,7 @@
 /**
- * Collects bytes that arrive in chunks into one buffer, which is less than twice as long as the data. A list
- * of the chunks would use a hundred times the size of the data if a sender sent one byte per chunk.
+ * Collects bytes that arrive in chunks. They are copied into one buffer, which is always less than twice as
+ * long as the data. Keeping a list of the chunks would be risky: if a sender sent one byte per chunk, the
+ * list would need a hundred times as much memory as the data.
  */
 export class CollectedBytes {
   #buffer = new Uint8Array(0);

@@ -8,11 +8,11 @@ export class Condition {
   readonly #waiting = new Set<() => void>();
 
   /**
-   * Resolves when `isTrue` returns true. It calls `isTrue` immediately and after each {@link changed}. If
-   * `signal` is aborted, it rejects with the signal's reason.
+   * Resolves when `isTrue` returns true. `isTrue` is called immediately, and again after each call of
+   * {@link changed}. If `signal` is aborted, the promise rejects with the signal's reason.
    *
-   * To wait for a free resource, acquire the resource inside `isTrue`. By the time the promise resolves,
-   * another waiter could already have taken it.
+   * To wait for a free resource, acquire the resource inside `isTrue`. Acquiring it after the promise has
+   * resolved would be too late, because another waiter could have taken it by then.
    */
   async until(isTrue: () => boolean, signal: AbortSignal): Promise<void> {
     for (;;) {
@@ -23,8 +23,8 @@ export class Condition {
   }
 
   /**
-   * Resolves at the next call of {@link changed}. This uses little memory, so it suits cases with thousands
-   * of waiters.
+   * Resolves at the next call of {@link changed}. This method needs less memory than {@link until}, which
+   * matters if there are thousands of waiters.
    */
   next(): Promise<void> {
     return new Promise((resolve) => {

@@ -1,6 +1,6 @@
 /**
- * A minimal DER (X.690) parser and encoder. It is just enough to extract and to wrap the signed part of a
- * certificate, a CSR or a CRL.
+ * A minimal parser and encoder for DER (X.690). It can do just enough to take a certificate, a certificate
+ * request (CSR) or a revocation list (CRL) apart, and to put the signed part together with its signature.
  */
 import { concatBytes } from './bytes.js';
 
@@ -11,7 +11,10 @@ export interface DerElement {
   readonly whole: Uint8Array;
 }
 
-/** The elements of a SEQUENCE, or `undefined` when `der` is anything but one SEQUENCE. */
+/**
+ * Returns the elements of the SEQUENCE in `der`. Returns `undefined` unless `der` is exactly one valid
+ * SEQUENCE.
+ */
 export function sequenceOf(der: Uint8Array): readonly DerElement[] | undefined {
   const sequence = firstElement(der);
   if (sequence?.tag !== 0x30 || sequence.whole.length !== der.length) return undefined;
@@ -35,8 +38,8 @@ export function element(tag: number, ...parts: readonly Uint8Array[]): Uint8Arra
 }
 
 /**
- * Parses the element at the beginning of `der`. Returns undefined unless the element is complete, is shorter
- * than 16 MiB, and has a definite length in its shortest encoding.
+ * Parses the element at the beginning of `der`. Returns undefined if the element is incomplete, or has 16 MiB
+ * or more. Also returns undefined if its length is not written in the shortest form, which DER requires.
  */
 export function firstElement(der: Uint8Array): DerElement | undefined {
   const [tag, first] = der;

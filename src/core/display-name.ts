@@ -1,21 +1,23 @@
 /**
- * Defines which display names and titles are valid, and when two of them count as the same. All parties must
- * agree on this, so characters are listed by code point: Unicode's character classes differ between versions
- * of Node.js. untrusted.ts decides how a valid name is shown.
+ * Defines which display names and titles are valid, such as the name of a wallet or of an approval rule, and
+ * when two of them count as the same. All parties must reach the same result. So this file lists characters
+ * by code point, and avoids Unicode's character classes, which differ between versions of Node.js.
+ * `src/core/untrusted.ts` decides how a valid name is shown.
  */
 
 const anyOf = (ranges: string): string => `[${ranges.replace(/(\w+)\s*/g, '\\u{$1}')}]`;
 
 /**
- * The forbidden characters: control, text direction, invisible and private-use characters, unusual spaces,
- * and the remains of a wrong encoding.
+ * The forbidden characters: control characters, marks that change the text direction, invisible characters,
+ * private-use characters and unusual spaces. Also forbidden are characters that result from a wrong encoding,
+ * such as U+FFFD.
  */
 const FORBIDDEN =
   anyOf(`0-1f 7f-9f ad 34f 61c 115f-1160 1680 17b4-17b5 180b-180f 2000-200b 200e-200f 2028-202e 205f-206f
   2800 3164 d800-f8ff fdd0-fdef fe00-fe0d feff ffa0 fff0-ffff 1bca0-1bca3 1d159 1d173-1d17a e0000-10ffff`);
 /**
- * Joiners and variation selectors. They are allowed in some positions, because Persian, Indic scripts and
- * emoji need them.
+ * Joiners and variation selectors, which are invisible characters that change how their neighbours are drawn.
+ * Persian, Indic scripts and emoji need them, so `HIDDEN` allows them there and forbids them elsewhere.
  */
 const JOINER = anyOf('200c-200d fe0e-fe0f');
 const HIDDEN = new RegExp(
@@ -38,8 +40,9 @@ export const isDisplayName = (text: string, max: number): boolean =>
   isDisplayText(text, max) && !/^\s|\s\s|\s$/.test(text);
 
 /**
- * The characters that normalisation changes or reorders. All of them are assigned in Unicode 14, so their
- * normal forms will never change (UAX 15, section 3).
+ * The characters to which `normalName` applies Unicode normalisation, which changes or reorders them. All of
+ * them already exist in Unicode 14, so their normal forms will never change (UAX 15, section 3). The result
+ * is therefore the same in every version of Node.js.
  */
 const STABLE =
   anyOf(`a0-374 37a-37e 384-38a 38c 38e-390 3aa-4f9 587 591-5c7 610-6ed 711-74a 7eb-7f3 7fd-82d 859-85b 898-95f 9bc 9cb-9cd 9dc-9dd
@@ -56,8 +59,8 @@ const STABLE =
 const [STABLE_RUN, JOINERS] = [new RegExp(`${STABLE}+`, 'gu'), new RegExp(JOINER, 'gu')];
 
 /**
- * Normalises a name. Two names give the same result if they differ only in their Unicode normalisation (NFKD)
- * or in joiners.
+ * Normalises a name for comparison. Two names give the same result if they differ only in joiners, or in how
+ * the same characters are encoded (Unicode normal form NFKD).
  */
 export const normalName = (name: string): string =>
   name.replace(JOINERS, '').replace(STABLE_RUN, (run) => run.normalize('NFKD'));
@@ -68,8 +71,8 @@ const LOOK_ALIKES: readonly string[] =
   mМΜ nΝո oоОοΟօᴏ pрРρΡ rг sѕЅꜱ tтТτΤ uսՍ vνѵᴠ wԝԜᴡ xхХΧ× yуУүγΥ`.split(/\s+/);
 
 /**
- * Reduces a name to what a hasty reader would see, for comparison with ASCII text. It converts to lower case,
- * removes accents and replaces look-alike characters.
+ * Reduces a name to what a hasty reader would see, so that it can be compared with ASCII text. Converts the
+ * name to lower case, removes accents, and replaces look-alike characters with their ASCII counterparts.
  */
 export const skeleton = (name: string): string =>
   normalName(name)
@@ -78,8 +81,8 @@ export const skeleton = (name: string): string =>
     .replace(/[^ -~]/g, (other) => LOOK_ALIKES.find((group) => group.includes(other))?.[0] ?? other);
 
 /**
- * Whether all round brackets in the name, including their look-alikes, come in matching pairs that are not
- * nested.
+ * Whether all round brackets in the name come in matching pairs that are not nested. Characters that look
+ * like round brackets count too.
  */
 export const keepsBrackets = (name: string): boolean =>
   !/[()]/.test(skeleton(name).replace(/\([^()]*\)/g, ''));

@@ -1,7 +1,11 @@
 /**
  * The main error class of ecdsa-mpc, its stable codes, and the exit status of each code. There are four kinds
- * of failure: wrong input from the user (usage, configuration, certificate, file, backup), a peer that is
- * absent, a peer that lies or disagrees, and a bug in ecdsa-mpc.
+ * of failure:
+ *
+ * - The user's input is wrong: the command, the configuration, a certificate, a file or a backup.
+ * - A peer is absent.
+ * - A peer lies or disagrees.
+ * - ecdsa-mpc has a bug.
  *
  * This folder holds the basic utilities that all other layers use. Its main files are:
  *
@@ -65,8 +69,8 @@ export interface MpcErrorDetails {
   /** What the user should do, as one imperative clause. */
   readonly hint?: string | undefined;
   /**
-   * The parties that are provably at fault or, for `TIMEOUT`, `UNREACHABLE` and `PEER_LEFT`, did not answer.
-   * The list is empty if no party can be named.
+   * The parties that are provably at fault. For `TIMEOUT`, `UNREACHABLE` and `PEER_LEFT`, these are instead
+   * the parties that did not answer. The list is empty if no party can be named.
    */
   readonly culprits?: readonly PartyName[];
   readonly cause?: unknown;
@@ -104,7 +108,9 @@ export function invariant(condition: unknown, message: string): asserts conditio
   if (!condition) throw new MpcError('BUG', message);
 }
 
-/** `cause` itself when it is an {@link MpcError}, otherwise a `BUG` error with it as cause. */
+/**
+ * Returns `cause` unchanged if it is an {@link MpcError}. Otherwise wraps it in an error with the code `BUG`.
+ */
 export const asMpcError = (cause: unknown): MpcError =>
   cause instanceof MpcError
     ? cause

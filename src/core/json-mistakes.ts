@@ -4,8 +4,9 @@
  */
 
 /**
- * Matches either a string, up to its closing quote or the end of its line, or characters that JSON does not
- * allow outside strings.
+ * Matches either a string or a typical mistake outside a string, such as a comment or a trailing comma. A
+ * string is matched up to its closing quote, or up to the end of the line if that quote is missing. The
+ * capture group holds the closing quote.
  */
 const TOKEN = /"(?:[^"\\\n]|\\.)*("?)|\/[/*]|#|['‘’“”„]|,\s*[}\]]|[\0\ufffd]|\u00a0/g;
 

@@ -1,6 +1,6 @@
 /**
- * Splits a JSON text into the texts of its parts, without parsing them. A part that is passed on as text
- * keeps the digits of large numbers, which `JSON.parse` would round.
+ * Splits the text of a JSON array or object into the texts of its items or fields, without parsing them. A
+ * value that is passed on as text keeps all digits of its large numbers. `JSON.parse` would round them.
  */
 import { endOfString, jsonOf } from './json.js';
 

@@ -9,8 +9,8 @@ import { printable } from './untrusted.js';
 export type JsonPath = readonly (string | number)[];
 
 /**
- * Parses `text`, and returns undefined if it is not JSON. Throws an error with `code` if it has a duplicate
- * field. `source` is the name of the text in that error.
+ * Parses `text`, and returns undefined if it is not JSON. If the text has a duplicate field, throws an error
+ * with the given `code`. The error message refers to the text as `source`, which may be a file name.
  */
 export function jsonOf(text: string, source: string, code: ErrorCode): unknown {
   let value: unknown;
@@ -44,8 +44,8 @@ interface JsonNestingLevel {
 
 /**
  * Returns the path of the first duplicate field, or undefined if there is none. `text` must be valid JSON.
- * Names are compared after unescaping them and applying `fold`. The running time is linear in the length of
- * `text`.
+ * Field names are unescaped before they are compared. `fold` can normalise them further, for example to
+ * ignore case. The running time is linear in the length of `text`.
  */
 export function findDuplicateField(
   text: string,
@@ -97,7 +97,7 @@ export const fieldName = (path: readonly PropertyKey[]): string =>
     '',
   );
 
-/** The maximum number of steps of a path that an error shows, counted from the end. */
+/** An error shows at most this many parts of a path. A longer path loses its first parts. */
 const MAX_SHOWN = 8;
 
 function shownPath(path: JsonPath): string {

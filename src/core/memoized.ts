@@ -1,8 +1,9 @@
 /** Caches values that are expensive to compute and never change, such as the schemas of messages. */
 
 /**
- * Wraps `make`, so that it computes its result only once for each object and key. The results are kept as
- * long as the object is alive, so the number of different keys must be small.
+ * Wraps `make` in a cache. The first argument of `make` is an object, and the other arguments form the key.
+ * The result is computed only once for each combination of object and key. All results for an object are kept
+ * until that object is garbage-collected, so the number of different keys must be small.
  */
 export function memoized<O extends object, K extends readonly (string | number)[], T>(
   make: (of: O, ...key: K) => T,

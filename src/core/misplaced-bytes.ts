@@ -1,7 +1,8 @@
 /**
- * Searches decoded CBOR for byte strings in places where a schema expects a map, before zod sees the data.
- * zod treats a byte string as an object with one key per byte. It would accept an empty byte string as an
- * empty map, and would need most of a second to reject one of a megabyte.
+ * Searches decoded CBOR for byte strings in places where a schema expects a map. This check must run before
+ * zod sees the data, because zod treats a byte string as an object with one key per byte. zod would accept an
+ * empty byte string as an empty map. It would also need most of a second to reject a byte string of one
+ * megabyte.
  */
 import type { z } from 'zod';
 
@@ -9,8 +10,11 @@ type Schema = z.core.$ZodType;
 type DecodedMap = Readonly<Record<string, unknown>>;
 
 /**
- * The path of the first byte string in `value` where `schema` expects a map. zod tries every option of a
- * union without a discriminator, so such a union must not allow both a map and a byte string in one place.
+ * Returns the path of the first byte string in `value` that stands where `schema` expects a map.
+ *
+ * For a union without a discriminator, all options are checked, because zod would try them all. So such a
+ * union must not have a map in one option and a byte string at the same place in another. This function would
+ * then report a valid byte string.
  */
 export function misplacedBytes(schema: Schema | null | undefined, value: unknown): string[] | undefined {
   if (!schema || typeof value !== 'object' || value === null) return undefined;

@@ -1,11 +1,11 @@
 /**
- * Detects misspelt options in calls where unknown names cannot simply be rejected, because existing
- * applications may pass some.
+ * Detects misspelt option names in calls to the SDK and the API. These calls cannot simply reject every
+ * unknown name, because existing applications may pass extra names and must keep working.
  */
 
 /**
- * Returns the option of a durable request that `name` seems to mean, such as `idempotencyKey` for
- * `idempotency_key`.
+ * Returns the request option that `name` seems to mean, such as `idempotencyKey` for `idempotency_key`.
+ * Returns undefined if `name` resembles none of the three options.
  */
 export function optionMeantBy(name: string): 'idempotencyKey' | 'detach' | 'note' | undefined {
   const letters = name.toLowerCase().replace(/[^a-z]/g, '');

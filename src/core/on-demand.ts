@@ -1,18 +1,26 @@
 /**
- * Registers modules that a command loads on first use, but a daemon loads in advance. A daemon cannot rely on
- * a later import: by then the files on disk may belong to another version, or no file descriptor may be free,
- * and Node.js never retries a failed import.
+ * A registry of lazily imported modules. A command loads such a module on first use, but a daemon loads it in
+ * advance.
+ *
+ * A daemon cannot rely on a later import. By then, an upgrade may have replaced the files on disk, or the
+ * process may have run out of file descriptors. And Node.js never retries an import that has failed.
  */
 
 /**
- * The daemons that need a module: all daemons, those with a key for Bitcoin or Ethereum, or those with a key
- * for certificates.
+ * Which daemons need a module:
+ *
+ * - `always`: all daemons
+ * - `chains`: daemons with a key for Bitcoin or Ethereum
+ * - `x509`: daemons with a key for certificates
  */
 export type ModuleNeed = 'always' | 'chains' | 'x509';
 
 const modules: { readonly need: ModuleNeed; readonly load: () => Promise<unknown> }[] = [];
 
-/** Returns a function that loads the module once. Call this at the top level of a file. */
+/**
+ * Registers a module, and returns a function that loads it once. Call `onDemand` at the top level of a file,
+ * so that the module is registered before `preload` runs.
+ */
 export function onDemand<T>(need: ModuleNeed, importer: () => Promise<T>): () => Promise<T> {
   let loaded: Promise<T> | undefined;
   const load = (): Promise<T> => (loaded ??= importer());
@@ -21,8 +29,8 @@ export function onDemand<T>(need: ModuleNeed, importer: () => Promise<T>): () =>
 }
 
 /**
- * Loads all modules that are registered for `need`, including those that get registered while these are
- * loading.
+ * Loads all modules that are registered for `need`. A module may register further modules while it loads, and
+ * those are loaded too.
  */
 export async function preload(need: ModuleNeed): Promise<void> {
   for (const each of modules) if (each.need === need) await each.load();

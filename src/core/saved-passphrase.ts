@@ -1,7 +1,9 @@
 /**
- * Recovers the intended passphrase from a file whose encoding or white space an editor may have changed.
- * State folders are encrypted with the result of {@link cleanPassphrase}, so that result must never change
- * for a given file.
+ * Recovers the intended passphrase from a file, even if an editor has changed the file's encoding or white
+ * space.
+ *
+ * State folders are encrypted with the result of {@link cleanPassphrase}. That function must therefore never
+ * change its result for a given file. Otherwise existing state folders would not open.
  */
 import { isUtf8 } from 'node:buffer';
 import { concatBytes, equalBytes, Secret } from './bytes.js';
@@ -21,8 +23,8 @@ export function cleanPassphrase(given: Secret): Secret {
 }
 
 /**
- * Yields the variants of `given` that should be tried, without duplicates and starting with the unchanged
- * bytes. All variants are wiped when the loop ends.
+ * Yields the variants of the passphrase `given` that the caller should try. The first variant is the
+ * unchanged bytes, and no variant occurs twice. All variants are wiped when the caller's loop ends.
  */
 export function* passphraseForms(given: Secret): Generator<Secret> {
   const forms = [given.clone(), cleanPassphrase(given), ...withSpaces(given), ...fromLatin1(given)];
@@ -35,8 +37,8 @@ export function* passphraseForms(given: Secret): Generator<Secret> {
 
 /** Converts the passphrase to UTF-8 with LF line ends. Returns undefined if it is not text. */
 function decoded({ bytes }: Secret): Secret | undefined {
-  // If the last newline byte was stripped from a UTF-16BE file, half a character remains. Try adding that
-  // byte back.
+  // In UTF-16BE a newline is the two bytes 00 0A. If a final byte 0A was stripped from such a file as a line
+  // end, half a character remains. Try adding that byte back.
   using withNewline = Secret.own(concatBytes(bytes, Uint8Array.of(LF)));
   const saved =
     bytes.length % 2 === 1 && encodingOf(withNewline.bytes) === 'UTF-16BE' ? withNewline.bytes : bytes;
@@ -44,8 +46,9 @@ function decoded({ bytes }: Secret): Secret | undefined {
 }
 
 /**
- * Returns the variant that keeps the spaces around lines. These spaces are significant in an Ethereum
- * keystore and in a state folder from an earlier version.
+ * Returns the variant that keeps the spaces at the beginning and end of each line. Such spaces are part of
+ * the passphrase for an Ethereum keystore, and for a state folder that an earlier version of ecdsa-mpc has
+ * created.
  */
 function withSpaces(given: Secret): Secret[] {
   using text = decoded(given);
@@ -53,8 +56,8 @@ function withSpaces(given: Secret): Secret[] {
 }
 
 /**
- * Returns the variant for a file that Windows has saved as "ANSI" in western Europe, by decoding it as
- * Latin-1.
+ * Returns the variant that reads the bytes as Latin-1. That is needed for a file that was saved with the
+ * encoding "ANSI" on a western European Windows.
  */
 function fromLatin1(given: Secret): Secret[] {
   const { bytes } = given;

@@ -1,6 +1,6 @@
 /**
- * Repairs PEM (RFC 7468) that users have saved in a changed form: indented, quoted in an email, rewrapped, or
- * joined into one line by a password manager.
+ * Repairs PEM text (RFC 7468) that was changed on its way into a file. It may have been indented, quoted in
+ * an email, wrapped at another width, or joined into one line by a password manager.
  */
 import { forgetLastMatch, unwrapped } from './saved-text.js';
 
@@ -9,8 +9,8 @@ const DASHES = '-----';
 const ENCRYPTED = /^\s*Proc-Type:\s*4,ENCRYPTED\s+DEK-Info:\s*(\S+)/;
 
 /**
- * Matches leftovers of line breaks: the `>` with which email quotes a line, and the escaped `\n` or `\r` of
- * JSON and environment files.
+ * Matches leftovers of line breaks. One is the `>` that begins a quoted line in an email. The others are the
+ * escapes `\n` and `\r`, as written in JSON and in environment files.
  */
 const BREAKS = />|\\[nr]/g;
 
@@ -39,8 +39,8 @@ export function savedPem(text: string): string {
 }
 
 /**
- * Builds a PEM block from the three parts between its dashes. Returns undefined if the parts do not form a
- * valid block.
+ * Builds a PEM block from its three parts: `begin` and `end` are the words of the BEGIN and END lines, and
+ * `content` is the text between those lines. Returns undefined if the parts do not form a valid block.
  */
 function blockOf(begin: string, content: string, end: string): string | undefined {
   const label = /^BEGIN ([A-Z0-9 ]+)$/.exec(begin.replace(/\s+/g, ' '))?.[1];

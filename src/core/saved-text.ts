@@ -1,9 +1,9 @@
 /**
- * The single place that decodes text files which users have saved. Editors, shells and email change the
- * encoding and the line ends of a file, and wrap or indent its lines.
+ * The single place that decodes text files which users have saved. It is tolerant, because editors, shells
+ * and email may change the encoding and the line ends of a file, and may wrap or indent its lines.
  *
- * These functions also handle secrets. None of them throws, so no error can quote a secret, and every
- * temporary byte array is wiped. Strings cannot be wiped.
+ * The files may contain secrets. So none of these functions throws, because an error could quote a secret.
+ * Every temporary byte array is wiped, but strings cannot be wiped.
  */
 import { isUtf8 } from 'node:buffer';
 import { fromHex, viewOf } from './bytes.js';
@@ -26,8 +26,8 @@ export function encodingOf(saved: Uint8Array): TextEncoding {
     if (saved[at + 1] === 0) little += 1;
     if (saved[at] === 0) big += 1;
   }
-  // A few zero bytes indicate damaged UTF-8. In UTF-16, every ASCII character has a zero byte, always on the
-  // same side.
+  // In UTF-16, every ASCII character has a zero byte. These zero bytes are all at even positions, or all at
+  // odd positions. Without a clear excess on one side, the text is taken to be damaged UTF-8.
   if (Math.abs(little - big) * 8 < saved.length) return 'UTF-8';
   return little > big ? 'UTF-16LE' : 'UTF-16BE';
 }
@@ -110,8 +110,8 @@ export function savedPieces(): (piece: Uint8Array) => Uint8Array {
 }
 
 /**
- * V8 keeps the text of the last match of any regular expression alive. This replaces that text, which may be
- * a secret.
+ * V8 keeps the input of the most recent regular expression match in memory. That input may be a secret. This
+ * function replaces it, by running a match on an empty string.
  */
 export const forgetLastMatch = (): void => void /^/.test('');
 
@@ -138,7 +138,8 @@ export function savedBase64(text: string): Uint8Array | undefined {
   const padded = unwrapped(text);
   const digits = padded.length % 4 === 0 ? padded.replace(/==?$/, '') : padded;
   if (digits === '' || digits.length % 4 === 1 || /[^\w+/-]/.test(digits)) return undefined;
-  // `Buffer.from(text)` would leave a copy in Node's shared pool.
+  // `Buffer.from(digits, 'base64')` would leave a copy of the bytes in Node's shared buffer pool, where that
+  // copy cannot be wiped.
   const bytes = new Uint8Array(Math.floor((digits.length * 3) / 4));
   Buffer.from(bytes.buffer).write(digits, 'base64');
   return bytes;
@@ -151,6 +152,8 @@ function fromUtf16(saved: Uint8Array, isLittle: boolean): Uint8Array {
   let length = 0;
   for (let at = 0; at < saved.length; at += 2) {
     let point = unitAt(at);
+    // Combine a surrogate pair (D800 to DBFF, then DC00 to DFFF) into one code point. Replace a lone
+    // surrogate.
     if (point >> 10 === 0x36 && unitAt(at + 2) >> 10 === 0x37) {
       at += 2;
       point = 0x10000 + ((point & 0x3ff) << 10) + (unitAt(at) & 0x3ff);

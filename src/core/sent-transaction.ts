@@ -1,6 +1,7 @@
 /**
- * The status of a transaction that was requested with `eth_sendTransaction` (docs/integrations/json-rpc.md).
- * This file has no imports, because the SDK's public types refer to it.
+ * The status of an Ethereum transaction that the daemon signs and sends to the network, after a call of
+ * `eth_sendTransaction` (docs/integrations/json-rpc.md). The SDK's public types refer to this file. It has no
+ * imports, so that those types do not depend on further internal files.
  */
 
 export const TRANSACTION_STATES = [
@@ -22,9 +23,12 @@ export interface SentTransaction {
   readonly replacedBy?: string | undefined;
   /** True if the daemon has stopped sending the transaction. It can still be mined. */
   readonly stopped?: true | undefined;
-  /** The lower nonce that this transaction is waiting for, and the request that uses that nonce. */
+  /**
+   * Set if this transaction cannot be mined yet, because a transaction with a lower nonce must come first.
+   * Gives that nonce and, if known, the id of the request that uses it.
+   */
   readonly behind?: { readonly nonce: number; readonly request?: string | undefined } | undefined;
-  /** The error that the node returned for the latest attempt to send the transaction. */
+  /** The error that the Ethereum node returned for the latest attempt to send the transaction. */
   readonly nodeError?: string | undefined;
 }
 

@@ -1,9 +1,12 @@
-/** Schema fields for times from peers. Every accepted value can be printed, stored and read again. */
+/**
+ * Schema fields for times that peers send. They accept only values that can be printed, stored and read
+ * again.
+ */
 import { z } from 'zod';
 
 /**
- * The last millisecond of the year 9999. `toISOString` gives later years six digits, which no stored format
- * accepts.
+ * The last millisecond of the year 9999. `toISOString` writes later years with six digits, and no file format
+ * of ecdsa-mpc accepts that.
  */
 export const MAX_TIME = 253_402_300_799_999;
 
@@ -17,8 +20,11 @@ export const dateField = z.iso.datetime({ precision: 3 });
 export const timeField = z.int().min(0).max(MAX_TIME);
 
 /**
- * A {@link timeField} whose upper limit is checked only on receipt, and not on sending. Version 0.3.0 stored
- * signed times of any size. The signature prevents changing such a time, and relaying it must not fail.
+ * A time that is covered by a signature, such as the expiry of an approval. It is like {@link timeField}, but
+ * the upper limit is checked only on receiving, and not on sending.
+ *
+ * The reason is that version 0.3.0 stored such times without a limit. A stored time cannot be corrected,
+ * because that would break the signature. Sending it on to a peer must still not throw.
  */
 export const signedTimeField = z.codec(z.int().min(0), z.int().min(0), {
   decode: (millis, { issues }) => {

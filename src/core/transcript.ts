@@ -1,7 +1,9 @@
 /**
- * The hash H(tag; f1, …, fk) of docs/security/protocol.md: SHAKE256 of the fields, encoded unambiguously as
- * in NIST SP 800-185 (encode_string, right_encode). Long outputs are an AES-256-CTR stream with the hash as
- * key.
+ * The hash function of the protocols, which docs/security/protocol.md writes as H(tag; f1, …, fk). The tag
+ * names the purpose of the hash, and f1 to fk are the fields to hash.
+ *
+ * H is SHAKE256 of the tag and the fields. They are encoded unambiguously with `encode_string` and
+ * `right_encode` of NIST SP 800-185. Long outputs are an AES-256-CTR stream whose key is the hash.
  */
 import { createCipheriv, createHash, type Hash } from 'node:crypto';
 import { bigintToBytes, bytesToBigint, signedToBytes } from './bytes.js';
@@ -15,18 +17,20 @@ export interface SignedField {
 }
 
 /**
- * One field: bytes, text in UTF-8, a non-negative integer in minimal big-endian bytes, a {@link SignedField},
- * or a list. A list is hashed as its length, followed by each item as a field of its own.
+ * One input field of the hash. A string is hashed in UTF-8. A `bigint` must not be negative, and is hashed in
+ * as few big-endian bytes as possible. A list is hashed as its length, followed by each item as a field of
+ * its own.
  */
 export type HashField = Uint8Array | string | bigint | SignedField | readonly HashField[];
 
 /**
- * A buffer that collects short fields, because a call into OpenSSL costs more than hashing such a field. The
- * fields may be secret, so the buffer is wiped after use.
+ * A buffer that collects short fields, so that they can be hashed in one call. For a short field, the call
+ * into OpenSSL costs more than the hashing itself. The fields may be secret, so the buffer is wiped after
+ * use.
  */
 const collected = Buffer.alloc(4096);
 
-/** The maximum length of the output of `left_encode` or `right_encode`. */
+/** The maximum number of bytes that the method `length` below writes. */
 const LENGTH_BYTES = 7;
 
 /** Writes the input of one hash. All instances share one buffer, so only one may be in use at a time. */
@@ -85,11 +89,11 @@ class HashInput {
 }
 
 /**
- * H(tag; fields), `length` bytes long (at most 4096).
+ * Returns H(tag; fields) with `length` bytes, at most 4096.
  *
- * The input of SHAKE256 differs whenever the tag, the bytes of a field or the length differ. But the types of
- * fields are not hashed: 'a', the byte 0x61 and the integer 97 count as the same field. So always use a tag
- * with the same types in the same order.
+ * The input of SHAKE256 differs whenever the tag, the bytes of a field or `length` differ. But the types of
+ * the fields are not hashed: the string 'a', the byte 0x61 and the integer 97 count as the same field. So all
+ * calls with the same tag must pass fields of the same types, in the same order.
  */
 export function hash(tag: string, fields: readonly HashField[], length = 32): Uint8Array {
   invariant(length > 0 && length <= 4096, 'hash: use hashStream for long outputs');

@@ -1,15 +1,23 @@
 /**
- * Makes untrusted text safe to show on a terminal, in a log, in an email or in an API response.
+ * Makes untrusted text safe to show on a terminal, in a log, in an email or in an API response. There are two
+ * levels:
  *
- * Identifiers and signed content are reduced to printable ASCII ({@link printable}, {@link visible}). Notes,
- * reasons, names and titles keep their letters in any script ({@link legible}). Every other character is
- * escaped as `\u{…}` with its code point in hex, or as `\u{…*N}` for N repetitions. Spaces that a reader
- * could miss are escaped too: several spaces in a row, and spaces at the beginning or end of a line.
+ * - {@link printable} and {@link visible} keep only printable ASCII. They are for identifiers and for content
+ *   that is signed.
+ * - {@link legible} also keeps the letters of all scripts (writing systems). It is for notes, reasons, names
+ *   and titles.
+ *
+ * Every other character is escaped as `\u{…}` with its code point in hex, or as `\u{…*N}` for N repetitions.
+ * Spaces that a reader could miss are escaped too: several spaces in a row, and spaces at the beginning or
+ * end of a line.
  */
 
 const QUOTE_MAX = 300;
 
-/** Matches the characters that are escaped. */
+/**
+ * Matches what {@link printable} escapes: spaces that a reader could miss, and everything that is not
+ * printable ASCII.
+ */
 const HIDDEN = / {2,}|^ | $|[^ -~]+/gu;
 
 /** Escapes `characters` as code points. Stops once the result is longer than `max`. */
@@ -29,13 +37,13 @@ function spelled(characters: string, max = Number.POSITIVE_INFINITY): string {
 
 /**
  * Escapes `text` for use inside a line of ecdsa-mpc's own output. Text that exceeds `max` characters is cut
- * and ends with `...`. Applying this function again changes nothing, so messages can be passed on from party
- * to party.
+ * and ends with `...`. Applying this function again changes nothing. So an error message can be passed from
+ * party to party, and each party can escape it.
  */
 export function printable(text: string, max = QUOTE_MAX): string {
   let safe = '';
   let end = 0;
-  // Stops early, because the text may be very long.
+  // Stop as soon as `max` is reached, because the text may be very long.
   for (const { 0: hidden, index } of text.matchAll(HIDDEN)) {
     if (safe.length > max) break;
     safe += text.slice(end, index) + spelled(hidden, max);
@@ -52,15 +60,15 @@ function shortened(safe: string, max: number): string {
 }
 
 /**
- * If the length limit is at least `SENTENCE`, text is cut between words, unless the last word is longer than
- * `LONGEST_WORD`.
+ * If the length limit is at least `SENTENCE` characters, `shortened` cuts the text at a space. It cuts inside
+ * a word only if there is no space within the last `LONGEST_WORD` characters before the limit.
  */
 const SENTENCE = 200;
 const LONGEST_WORD = 70;
 
 /**
- * The combinations of scripts that may occur in one word (UTS 39, section 5.2). Scripts that put no spaces
- * around Latin words are combined with Latin.
+ * The combinations of scripts that may occur in one word (UTS 39, section 5.2). Some scripts, such as Chinese
+ * and Thai, put no spaces around a Latin word. These may be mixed with Latin.
  */
 const SCRIPTS: readonly string[] = (
   'Latn+Hani+Hira+Kana Latn+Hani+Hang Latn+Hani+Bopo Latn+Thai Latn+Laoo Latn+Khmr Cyrl Grek Armn Geor Hebr Arab Thaa ' +
@@ -71,13 +79,20 @@ const SCRIPTS: readonly string[] = (
 const ONE_SCRIPT = new RegExp(SCRIPTS.map((each) => `^[${each}\\p{sc=Zyyy}\\p{sc=Zinh}]+$`).join('|'), 'u');
 const WORD = /[\p{L}\p{M}\p{Nd}\p{Nl}\p{Join_Control}]+/gu;
 
-/** A lookahead that excludes invisible characters and the mathematical variants of the alphabet. */
+/**
+ * A lookahead that requires the next character to be visible. It also excludes Unicode's mathematical
+ * variants of letters and digits, which look like the ordinary ones.
+ */
 const SEEN = String.raw`(?![\p{DI}\u2800\u303f\ufffc\u{1d159}\u{1d400}-\u{1d7ff}])`;
 const EMOJI = String.raw`(?=\P{Cn})\p{ExtPict}[\ufe0e\ufe0f\p{EMod}]?`;
 /**
- * Matches either a sequence that can be shown unchanged or, in the capture group, a character to escape
- * together with its repetitions. A letter may have only a few combining marks, and may be followed by a
- * joiner only in Arabic and Indic scripts.
+ * Matches one of two things:
+ *
+ * - A sequence that can be shown unchanged: an emoji, a number, a punctuation mark, a symbol, a space or a
+ *   letter. A letter may have only a few combining marks. A joiner may follow it only in Arabic and Indic
+ *   scripts.
+ * - Any other character, together with its repetitions. The capture group is then set, and the match must be
+ *   escaped.
  */
 const SHOWN_OR_NOT = new RegExp(
   String.raw`[\d#*]\ufe0f?\u20e3|${EMOJI}(?:\u200d${EMOJI}){0,3}|${SEEN}[\p{N}\p{P}\p{S} \xa0\u202f\u3000]|` +
@@ -85,16 +100,16 @@ const SHOWN_OR_NOT = new RegExp(
   'gsu',
 );
 /**
- * Matches spaces that a reader could miss, and the check marks and crosses with which ecdsa-mpc reports
- * results.
+ * Matches spaces that a reader could miss. Also matches check marks and crosses, because ecdsa-mpc reports
+ * results with them and untrusted text must not imitate that.
  */
 const MISLEADING = /[✓✗]+|[ \xa0\u202f\u3000]{2,}|^[ \xa0\u202f\u3000]|[ \xa0\u202f\u3000]$/g;
 
 export const isPrintable = (text: string): boolean => !/[^ -~]/.test(text);
 
 /**
- * Escapes hidden characters, long runs of combining marks, and words that mix scripts. Spaces are left as
- * they are.
+ * Escapes invisible characters, long runs of combining marks, and the non-ASCII letters of a word that mixes
+ * scripts. Other letters and all spaces are left as they are.
  */
 export const withLetters = (text: string): string =>
   text
@@ -102,9 +117,10 @@ export const withLetters = (text: string): string =>
     .replace(SHOWN_OR_NOT, (all, hidden?: string) => (hidden === undefined ? all : spelled(all)));
 
 /**
- * Like {@link printable}, but for human-written text in any language, and for lines that contain such text. A
- * word that mixes scripts is escaped so that it is noticed: `p\u{430}ypal`. The result depends on the Unicode
- * version of Node.js, so never hash or compare it.
+ * Like {@link printable}, but keeps the letters of any language. Use it for human-written text, and for lines
+ * that contain such text. A word that mixes scripts is escaped so that the reader notices it: "paypal" with a
+ * Cyrillic a becomes `p\u{430}ypal`. The result depends on the Unicode version of Node.js, so never hash or
+ * compare it.
  */
 export function legible(text: string, max = QUOTE_MAX): string {
   if (isPrintable(text)) return printable(text, max);
@@ -118,7 +134,10 @@ export const legibleLines = (text: string): string =>
     .replaceAll('\\u{', '\\u{5c}u{')
     .replace(/(?<=\n)\n+(?=\n)|[^\n]+/g, (line) => legible(line, Number.POSITIVE_INFINITY));
 
-/** Matches either a complete quotation inside a text or, in the capture group, an unpaired quotation mark. */
+/**
+ * Matches either a complete quotation in typographic quotation marks, or one such mark that has no partner.
+ * The capture group is set in the second case.
+ */
 const INNER_QUOTES = /[“„”][\p{L}\p{N}][^“”]*(?<!\s)[“”]|([“”])/gu;
 const LIKE_QUOTE = /[ʺ˝ˮ˶᳓‟″‶❝❞〃〝〞＂🙶🙷]|\u05f4(?!\p{sc=Hebr})/gu;
 
@@ -136,8 +155,8 @@ export function quotedText(text: string, max = QUOTE_MAX): string {
 
 const RTL = String.raw`[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}][\p{M}\p{Join_Control}]*`;
 /**
- * Matches a right-to-left phrase. The phrase never includes an amount with its unit or an address, because
- * those contain Latin letters.
+ * Matches a phrase in a right-to-left script, such as Arabic or Hebrew. The match never includes a Latin
+ * letter. So it cannot include an address, or an amount with its unit, and show them in a changed order.
  */
 const RTL_PHRASE = new RegExp(`${RTL}(?:[^A-Za-z"()\n]*${RTL})?(?:[^A-Za-z"(),;:\n]+(?=[")]|$))?`, 'gu');
 
@@ -172,8 +191,8 @@ export const quoted = (text: string, max = QUOTE_MAX): string =>
   `"${printable(text.replaceAll('"', "'"), max)}"`;
 
 /**
- * Applies {@link quoted} to two different texts. Long texts are shown from shortly before their first
- * difference, so that the difference is visible.
+ * Applies {@link quoted} to two texts that differ. If a text is longer than `max`, both are shown starting
+ * shortly before their first difference. Otherwise the difference could be cut off.
  */
 export function quotedPair(first: string, second: string, max = QUOTE_MAX): readonly [string, string] {
   const [one, other] = [
@@ -189,15 +208,17 @@ export function quotedPair(first: string, second: string, max = QUOTE_MAX): read
 }
 
 /**
- * Like {@link HIDDEN}, for several lines. Of three or more line breaks in a row, only the first and the last
- * are kept.
+ * Like {@link HIDDEN}, but for text with several lines. Line breaks do not match, with one exception: in a
+ * run of three or more, those between the first and the last match, and so are escaped.
  */
 const HIDDEN_IN_LINES = /(?<=\n)\n+(?=\n)| {2,}|^ | $|[^ -~\n]+/gmu;
 
 /**
- * Escapes `text` without shortening it, for an approver who decides on it. Different texts always look
- * different, because a `\u{` in the text itself becomes `\u{5c}u{`. Line breaks are kept, but several empty
- * lines in a row are replaced by their number, so that they cannot push the rest of the text off the screen.
+ * Escapes `text` without shortening it, so that an approver can decide on the whole text. Different texts
+ * always look different: a literal `\u{` in the text becomes `\u{5c}u{`, so it cannot pass for an escape.
+ *
+ * Line breaks are kept. But several empty lines in a row become one line with an escape such as `\u{a*20}`,
+ * so that they cannot push the rest of the text off the screen.
  */
 export const visible = (text: string): string =>
   text.replaceAll('\\u{', '\\u{5c}u{').replace(HIDDEN_IN_LINES, (hidden) => spelled(hidden));
@@ -206,17 +227,20 @@ export const visible = (text: string): string =>
 export const WIDTH = 80;
 
 /**
- * Formats {@link visible} text as lines of at most `width` characters that cannot be mistaken for ecdsa-mpc's
- * own output. Each line begins with `indent` and a marker: `| ` for a new line of the text, or `> ` for the
- * continuation of a long line.
+ * Formats the result of {@link visible} as lines of at most `width` characters. Each line begins with
+ * `indent` and a marker, so that it cannot be mistaken for ecdsa-mpc's own output. The marker is `| ` for a
+ * new line of the text, and `> ` for the continuation of a long line.
  */
 export const block = (text: string, indent: string, width = WIDTH): string[] =>
   text.split('\n').flatMap((line) => folded(line, `${indent}| `, `${indent}> `, width));
 
 /**
- * Breaks a line into parts of at most `width` columns. Otherwise the terminal would wrap the line at a
- * position that the author of the text could choose. The first part begins with `first`, and the others with
- * `next`. If the line is broken at a space, the space starts the next part.
+ * Breaks a line into parts of at most `width` columns. Otherwise the terminal would break the line, at a
+ * position that the author of the text could choose. The rest could then look like a line from ecdsa-mpc
+ * itself.
+ *
+ * The first part gets the prefix `first`, and the other parts get the prefix `next`. If the line is broken at
+ * a space, the space starts the next part.
  */
 export function folded(line: string, first: string, next: string, width = WIDTH): string[] {
   const parts: string[] = [];

@@ -5,8 +5,12 @@ export interface ResourceUsage {
 }
 
 /**
- * Returns the usage of the largest user of a shared resource, who is the first to be refused. Each user may
- * take at most as much as remains free afterwards, so that user's limit is half of what the others leave.
+ * Describes a resource that several users share. `ofOwners` lists how much each user has taken, and `limit`
+ * is the total size. Returns the usage and the personal limit of the user who has taken the most, because
+ * that user is the first to be refused.
+ *
+ * The rule for sharing is that a user must leave at least as much free as it has taken. So a user's personal
+ * limit is half of what the other users have not taken.
  */
 export function usageOfLargestUser(ofOwners: readonly number[], limit: number): ResourceUsage {
   const used = Math.max(0, ...ofOwners);

@@ -1,11 +1,14 @@
 /**
- * Determines which party a TLS certificate belongs to. The certificate must be issued directly by the
- * cluster's CA, be currently valid, and allow both TLS roles. Exactly one party name of the cluster must be
- * among its DNS names. The common name (CN) is ignored.
+ * Determines which party a TLS certificate belongs to. The certificate must meet these conditions:
+ *
+ * - The cluster's CA has issued it directly.
+ * - It is valid at the current time.
+ * - It may be used both by a TLS server and by a TLS client.
+ * - Exactly one of its DNS names is the name of a party. The common name (CN) is ignored.
  *
  * Both sides of a connection run these checks after the TLS handshake, and before they read anything from the
- * peer. Node's `rejectUnauthorized` is not used, because it would close the connection without a reason, and
- * the operator at the other side would never learn what is wrong.
+ * peer. Node's `rejectUnauthorized` is not used. It would close the connection without a reason, and the
+ * operator at the other side would never learn what is wrong.
  */
 import type { KeyObject, X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
@@ -18,12 +21,12 @@ import type { ConnectionRefusal } from './refusal.js';
  */
 export const APPLICATION_PROTOCOL = 'ecdsa-mpc';
 
-/** A party's entry in the cluster file, as far as it concerns the party's certificate. */
+/** The fields of a party's entry in the cluster file that are needed to check the party's certificate. */
 export interface KnownParty {
   readonly name: PartyName;
   /**
-   * The SHA-256 hash of the party's certificate in hex, with colons and case ignored. If set, only that
-   * certificate is accepted.
+   * The SHA-256 hash of the party's certificate. If set, only that certificate is accepted. The hash is
+   * written in hex, in upper or lower case, and may contain colons.
    */
   readonly fingerprint?: string | undefined;
 }
@@ -44,7 +47,8 @@ const MIN_RSA_BITS = 2048;
 
 /**
  * Checks a certificate at the time `now`. The same checks apply to this party's own certificate and to those
- * of its peers. `authorities` has one CA, or two while the cluster moves to a new CA.
+ * of its peers. `authorities` normally holds one CA certificate. It holds two while the cluster moves to a
+ * new CA.
  */
 export function evaluateCertificate(
   certificate: X509Certificate,
@@ -63,15 +67,15 @@ function problemOfIssue(
   authorities: readonly X509Certificate[],
   now: Date,
 ): ConnectionRefusal | undefined {
-  // Require the CA itself as the issuer. OpenSSL also accepts a certificate from an intermediate CA if the
-  // peer sends the whole chain. Anybody who can obtain an intermediate from a company's CA could then
-  // impersonate any party.
+  // Require that the CA itself has issued the certificate. OpenSSL alone would also accept a certificate from
+  // an intermediate CA, if the peer sends the whole chain. The cluster may use a company-wide CA. Anybody who
+  // can get an intermediate CA certificate from it could then impersonate any party.
   if (!authorities.some((each) => certificate.checkIssued(each) && certificate.verify(each.publicKey)))
     return 'other-authority';
   if (now.getTime() > Date.parse(certificate.validTo)) return 'expired';
   if (now.getTime() < Date.parse(certificate.validFrom)) return 'not-yet-valid';
-  // Node.js calls the *extended* key usages `keyUsage`. A certificate that has none is valid for every
-  // purpose.
+  // In Node.js, the property `keyUsage` holds the *extended* key usages. A certificate without extended key
+  // usages is valid for every purpose.
   const roles: readonly string[] | undefined = certificate.keyUsage;
   if (roles !== undefined && !(roles.includes(SERVER_AUTH) && roles.includes(CLIENT_AUTH))) return 'purpose';
   return isWeak(certificate.publicKey) ? 'weak-key' : undefined;
@@ -99,8 +103,8 @@ const isNamed = (certificate: X509Certificate, name: string): boolean =>
 
 /** Whether `key` is an RSA key that is too short. TLS 1.3 has no other weak keys. */
 export const isWeak = (key: KeyObject): boolean =>
-  // Do not read the details of an EC key. If the key is the point at infinity, reading them crashes the
-  // process.
+  // Do not read `asymmetricKeyDetails` of an elliptic-curve key. If the key is the point at infinity, reading
+  // that property crashes the process.
   key.asymmetricKeyType !== 'ec' && (key.asymmetricKeyDetails?.modulusLength ?? MIN_RSA_BITS) < MIN_RSA_BITS;
 
 /** Converts a fingerprint from OpenSSL's format to lower-case hex without colons. */
@@ -110,7 +114,7 @@ export const plainFingerprint = (text: string): string => text.replaceAll(':', '
 export const fingerprintOf = (certificate: X509Certificate): string =>
   plainFingerprint(certificate.fingerprint256);
 
-/** The details that are kept of the certificate which a peer has presented. */
+/** The details that this party remembers about a peer's certificate. */
 export interface PresentedCertificate {
   readonly expires: Date;
   /** SHA-256 of the certificate (DER), 64 lower-case hex digits. */
@@ -153,8 +157,8 @@ export function identifyPeer(
 }
 
 function problemOfConnection(socket: TLSSocket): ConnectionRefusal | undefined {
-  // A resumed TLS session would skip the certificate checks. This side never offers resumption, and refuses a
-  // session that was resumed anyway.
+  // A resumed TLS session would skip the certificate checks. This party never offers to resume a session. If
+  // a session was resumed anyway, it is refused here.
   return socket.getProtocol() !== 'TLSv1.3' ||
     socket.isSessionReused() ||
     socket.alpnProtocol !== APPLICATION_PROTOCOL

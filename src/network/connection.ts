@@ -1,4 +1,7 @@
-/** Sends and receives frames over one connected socket. It is independent of who is at the other end. */
+/**
+ * Sends and receives frames over one connected socket. A frame is one length-prefixed unit of the protocol
+ * between parties (see `src/network/frame.ts`). This file does not know or check who is at the other end.
+ */
 import type { Duplex } from 'node:stream';
 import { encodeFrame, type Frame, FrameDecoder, FrameError } from './frame.js';
 
@@ -9,7 +12,7 @@ export interface ConnectionHandler {
   frame(frame: Frame): void;
   /** Called whenever bytes arrive, even if they do not complete a frame. */
   heard(): void;
-  /** Called when the socket's buffer was full and can be written to again. */
+  /** Called when the socket's buffer, which was full, has room again. */
   drained(): void;
 }
 
@@ -93,9 +96,10 @@ export class Connection {
   }
 
   /**
-   * Ends the connection gracefully, after sending the `last` frame if one is given. Further frames from the
-   * peer are ignored, but its bytes are still read. Closing a socket with unread data would reset it, and the
-   * last frame would be lost.
+   * Ends the connection gracefully. If the frame `last` is given, it is sent first.
+   *
+   * Bytes that still arrive from the peer are read and discarded. Otherwise the socket would be closed with
+   * unread data. That causes a TCP reset, and the peer could then miss `last`.
    */
   end(reason: string, last?: Frame): void {
     if (this.#ended) return;
@@ -104,8 +108,9 @@ export class Connection {
     this.#ended = true;
     this.#socket.end();
     this.#socket.resume();
-    // This timer deliberately keeps the process alive. A broken socket may not do so, and a command would
-    // then exit before it prints its result.
+    // This timer is deliberately not `unref`ed, so it keeps the process alive until the socket has closed. A
+    // broken socket may not keep the process alive by itself. A command that waits for `closed` would then
+    // exit before it prints its result.
     this.#linger = setTimeout(() => this.#socket.destroy(), LINGER_MILLIS);
   }
 

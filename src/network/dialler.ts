@@ -1,4 +1,8 @@
-/** The dialling side: connects to one peer, and connects again each time the connection ends. */
+/**
+ * Of two parties, one dials (opens the connection) and the other listens. This file is the dialling side. It
+ * connects to one peer, and connects again each time the connection ends. Each new connection is attached to
+ * the peer's `Link`, the object that delivers messages to that peer across reconnections.
+ */
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -22,14 +26,14 @@ export class Dialler {
   readonly #greet: (socket: TLSSocket) => Promise<Connection>;
   readonly #stopped = new AbortController();
   /**
-   * The sockets that are not attached to the link, because they are still in their handshake or are being
-   * closed after a refusal.
+   * The open sockets that are not attached to the link. Such a socket is still in its handshake, or is being
+   * closed because one side has refused the connection.
    */
   readonly #sockets = new Set<TLSSocket>();
 
   /**
-   * `route` is called before each connection attempt. `greet` runs the handshake on a connected socket, and
-   * attaches it to `link`.
+   * `route` returns the peer's current address, and is called before each connection attempt. `greet` runs
+   * the handshake on a connected socket, and attaches the resulting connection to `link`.
    */
   constructor(
     link: Link,
@@ -50,8 +54,8 @@ export class Dialler {
     for (let failures = 0; !signal.aborted; failures += 1) {
       // Reset the backoff after a connection that worked, because the peer is probably still running.
       if (await this.#dial()) failures = 0;
-      // Half of the pause is random, so that parties that were cut off together do not all dial at the same
-      // time.
+      // The pause is a random value between 50 and 100 % of `longest`. Otherwise parties that lost their
+      // connections at the same moment would all dial again at the same moment.
       const longest = Math.min(redialMaxMillis, redialMillis * 2 ** Math.min(failures, 20));
       await pause(longest * (randomInt(500, 1000) / 1000), undefined, { signal, ref: false }).catch(() => {});
     }
@@ -76,7 +80,8 @@ export class Dialler {
     const timer = setTimeout(late, this.#limits.handshakeMillis).unref();
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));
-    socket.on('error', () => {}); // Errors are reported by `once` below, and later by the connection.
+    // `once` below reports errors while connecting. `Connection` reports later ones.
+    socket.on('error', () => {});
     socket.setNoDelay(true);
     try {
       await once(socket, 'secureConnect');
@@ -87,7 +92,8 @@ export class Dialler {
       return true;
     } catch (error) {
       const level = error instanceof HandshakeError ? 'warn' : 'info';
-      // An `MpcError` is a version mismatch, which the handshake has already reported to the link.
+      // An `MpcError` here means that the peer runs an incompatible version. The handshake has already
+      // recorded that in the link, so do not record it again.
       if (!this.#stopped.signal.aborted && !(error instanceof MpcError))
         this.#link.note(dialProblem(error, formatAddress({ host, port })), level);
       return false;

@@ -16,7 +16,8 @@ const NUMBER_BYTES = 6;
 /**
  * The types of frames:
  *
- * - `hello`: names the sender, and says where to resume (hello.ts). It is sent only as the first frame.
+ * - `hello`: names the sender, and says which messages it has already received (hello.ts). It is sent only as
+ *   the first frame.
  * - `refusal`: says why the connection cannot be used (refusal.ts). It is the sender's last frame.
  * - `message`: carries one application message. Messages are numbered from 1 in each direction.
  * - `ack`: confirms that all messages up to this number were delivered.
@@ -42,8 +43,8 @@ interface FrameLayout {
 }
 
 /**
- * The layout of each type of frame. The codes of `hello` and `refusal` must never change, so that different
- * versions can still refuse each other.
+ * The layout of each type of frame. The codes of `hello` and `refusal` must never change. Parties with
+ * incompatible versions need these two frames to tell each other why they cannot connect.
  */
 const LAYOUTS: Readonly<Record<FrameKind, FrameLayout>> = {
   hello: { code: 1, numbered: false, body: [1, MAX_HELLO_BYTES] },
@@ -80,9 +81,9 @@ export function encodeFrame(frame: Frame): Uint8Array[] {
 }
 
 /**
- * Splits a byte stream into frames. It holds at most one incomplete frame and the latest chunk. They are kept
- * in one buffer, which is at most twice as large as they have ever been together. A peer therefore cannot
- * cause extra cost by sending tiny chunks.
+ * Splits a byte stream into frames. The decoder holds at most one incomplete frame and the latest chunk. It
+ * copies them into one buffer, so a peer cannot waste memory by sending many tiny chunks. The buffer is at
+ * most twice as large as the most data that it has had to hold.
  */
 export class FrameDecoder {
   #buffer = Buffer.alloc(0);
@@ -123,8 +124,9 @@ export class FrameDecoder {
   }
 
   /**
-   * Returns the frame type for the code in a header. Throws if the type is unknown, or if the length or the
-   * position in the stream is not allowed for that type.
+   * Returns the frame type for the code in a header. Throws if the type is unknown, or if the length is not
+   * allowed for that type. Also throws if the order is wrong: the first frame must be a `hello` or a
+   * `refusal`, and no later frame may be a `hello`.
    */
   #checkHeader(code: number, length: number): FrameKind {
     if (length > MAX_FRAME_BYTES) throw new FrameError(`a frame of ${length} bytes announced`);

@@ -4,8 +4,8 @@ import { type AddressInfo, createServer } from 'node:net';
 import { MpcError } from '../core/errors.js';
 
 /**
- * Returns `count` free ports of `host`. They are all bound at the same time, so that they differ. Throws
- * `USAGE` if it is not possible to listen on `host`.
+ * Returns `count` free ports of `host`. All ports are held open until the last one is found, so that the
+ * system cannot return the same port twice. Throws `USAGE` if it is not possible to listen on `host`.
  */
 export async function freePorts(host: string, count: number): Promise<number[]> {
   const servers = Array.from({ length: count }, () => createServer().listen(0, host));

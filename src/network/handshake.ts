@@ -1,8 +1,14 @@
 /**
- * Authenticates a new TLS connection, and attaches it to the {@link Link} of a peer. The dialling side checks
- * the certificate and sends its hello. The listening side checks the certificate and that hello before it
- * sends its own. So when the dialling side sees the connection as up, both sides have accepted it. A side
- * that refuses the connection sends the reason to the other.
+ * Authenticates a new TLS connection, and attaches it to the peer's {@link Link}, the object that delivers
+ * messages to that peer across reconnections.
+ *
+ * Each side begins with a message called the hello. It names the sender, and says which messages the sender
+ * has already received. The side that has dialled (opened the connection) checks the peer's certificate, and
+ * sends its hello first. The listening side checks the peer's certificate and hello, and only then answers
+ * with its own hello.
+ *
+ * So when the dialling side treats the connection as established, both sides have accepted it. A side that
+ * refuses the connection sends the reason to the other side.
  */
 import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
@@ -47,8 +53,9 @@ const refused = (refusal: ConnectionRefusal): HandshakeError =>
   new HandshakeError(refusalOfPeer(refusal), refusal);
 
 /**
- * Runs the handshake at the dialling side. Attaches the connection over `socket` to `link`, and returns it.
- * Throws {@link HandshakeError}, `DISAGREEMENT`, or the error that closed the socket.
+ * Runs the handshake at the dialling side. Wraps `socket` in a connection, attaches that connection to
+ * `link`, and returns it. Throws {@link HandshakeError}, or the error that closed the socket, or
+ * `DISAGREEMENT` if the peer runs an incompatible version.
  */
 export async function handshakeAsDialler(
   cluster: HandshakeCluster,
@@ -63,8 +70,9 @@ export async function handshakeAsDialler(
     const introduction = link.introduction();
     sendHello(cluster, connection, introduction);
     const hello = readHello(link, await connection.next());
-    // This side may have declared the peer lost in the meantime. The incarnation in the hello that it has
-    // sent is then out of date.
+    // While waiting for the answer, this side may have given up on the peer and reset the link. A reset
+    // changes the link's random id (`incarnation`). The hello that was sent above is then out of date, so the
+    // handshake must start again.
     if (!equalBytes(introduction.incarnation, link.introduction().incarnation)) {
       throw new HandshakeError('given up during the handshake');
     }
@@ -120,8 +128,9 @@ function callerOf(
 /** Exchanges hellos with the party that has dialled. */
 async function exchangeHellos(cluster: HandshakeCluster, link: Link, connection: Connection): Promise<void> {
   const hello = await receiveHello(cluster, link, connection);
-  // In each pair of parties, the one whose name sorts later must dial. In version 0.1.0 it was the one listed
-  // later in cluster.json.
+  // In each pair of parties, only the one whose name sorts later may dial. Version 0.1.0 chose by the order
+  // in cluster.json instead. Such a peer does not get here, because `receiveHello` has already reported its
+  // version.
   if (link.peer < cluster.self) throw refused('malformed');
   const refusal = link.acceptHello(hello);
   if (refusal !== undefined) throw refused(refusal);
@@ -134,7 +143,8 @@ async function receiveHello(cluster: HandshakeCluster, link: Link, connection: C
     return readHello(link, frame);
   } catch (error) {
     if (error instanceof MpcError) {
-      // Send a hello anyway, so that the peer's operator also sees the mismatch with both version numbers.
+      // The peer runs an incompatible version. Send a hello anyway, so that the peer can show both version
+      // numbers to its operator too.
       sendHello(cluster, connection, link.introduction());
       // Report the mismatch only after the connection has closed. The process may exit as soon as it learns
       // of the mismatch, and the hello must be sent first.
@@ -153,8 +163,8 @@ function sendHello(
 }
 
 /**
- * Decodes the peer's first frame as a hello. Throws `DISAGREEMENT` if the peer uses another transport
- * version.
+ * Decodes the first data unit (frame) from the peer, which must be a hello. Throws `DISAGREEMENT` if the peer
+ * uses another version of the network protocol.
  */
 function readHello(link: Link, frame: Frame): Hello {
   if (frame.kind === 'refusal') throw new HandshakeError(refusalByPeer(decodeRefusal(frame.body)));
@@ -172,7 +182,9 @@ function readHello(link: Link, frame: Frame): Hello {
   }
 }
 
-/** Ends a connection that cannot be used. If the error carries a refusal, it is sent to the peer. */
+/**
+ * Ends a connection that cannot be used. If `error.refusal` gives a reason, that reason is sent to the peer.
+ */
 function refuseConnection(connection: Connection, error: unknown): void {
   const refusal = error instanceof HandshakeError ? error.refusal : undefined;
   if (refusal === undefined) connection.end('the handshake failed');

@@ -1,6 +1,7 @@
 /**
- * The hello is the first frame that each side of a connection sends. It names the sender, and says which
- * messages the sender has already received.
+ * The hello is the first message that each side of a connection sends. It names the sender, and says which
+ * messages the sender has already received. After a reconnection, the other side can then send only the
+ * missing messages again.
  */
 import { z } from 'zod';
 import { bytesField, decodeAs, encodeAs } from '../core/codec.js';
@@ -8,8 +9,9 @@ import type { PartyName } from '../core/errors.js';
 import { MAX_HELLO_BYTES } from './limits.js';
 
 /**
- * Increase this when the frames, the hello, their meaning or the protocol change. Daemons with different
- * versions must not connect.
+ * The version of the protocol between parties. Daemons with different versions refuse to connect. Increase it
+ * after any change to the format or the meaning of what parties send each other: the hello, the frames of
+ * `src/network/frame.ts`, or the messages inside them.
  */
 export const TRANSPORT_VERSION = 4;
 
@@ -28,13 +30,15 @@ export const helloSchema = z.strictObject({
   version: z.literal(TRANSPORT_VERSION),
   from: name,
   /**
-   * A random value. It changes when the sender's process starts, and each time that the sender declares the
-   * receiver lost.
+   * A random id of the sender's state for this peer. A new id tells the receiver that the sender has
+   * forgotten their earlier messages. The id changes when the sender's process starts. It also changes each
+   * time that the sender gives up on the receiver, for example after a long silence.
    */
   incarnation,
   /**
-   * The receiver's incarnation as the sender knows it, and the number of the last message that the sender has
-   * received from that incarnation.
+   * Where the receiver should continue sending. `incarnation` is the receiver's id, as the sender last saw
+   * it. `received` is the number of the last message that the sender got under that id. Null if the sender
+   * knows no id of the receiver.
    */
   resume: z.strictObject({ incarnation, received: number }).nullable(),
 });

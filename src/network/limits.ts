@@ -1,22 +1,28 @@
-/** The limits of the transport: sizes and times. */
+/**
+ * The size limits and time limits for connections between parties.
+ *
+ * Data is sent in length-prefixed units called frames. The first frame of each side is the hello, in which it
+ * introduces itself. If a peer is *declared lost*, the messages that are queued for it are dropped, and the
+ * operations with it fail.
+ */
 
 /** The maximum value of a frame's length prefix. */
 export const MAX_FRAME_BYTES = 4 * 1024 * 1024;
 
 /**
- * The maximum size of an application message: a frame without its type (one byte) and its sequence number
- * (six bytes).
+ * The maximum size of an application message. This is the maximum size of a frame, minus one byte for the
+ * frame's type and six bytes for its sequence number.
  */
 export const MAX_MESSAGE_BYTES = MAX_FRAME_BYTES - 7;
 
 /**
- * The maximum size of a hello of any version. It is this large because a hello of version 1 lists all
- * parties.
+ * The maximum size of a hello, in any version of the protocol. The limit is this high because a hello of
+ * version 1 lists all parties.
  */
 export const MAX_HELLO_BYTES = 16 * 1024;
 
 export interface TransportLimits {
-  /** The time limit from the TCP connection until the peer's hello arrives. */
+  /** How long the peer may take to send its hello, counted from the start of the TCP connection. */
   readonly handshakeMillis: number;
   /** The interval between pings on an established connection. */
   readonly pingMillis: number;
@@ -28,20 +34,20 @@ export interface TransportLimits {
    */
   readonly goneMillis: number;
   /**
-   * The first pause before dialling again. Each failure doubles the pause, up to `redialMaxMillis`. Half of
-   * each pause is random.
+   * The pause before the first attempt to connect again. Each failure doubles the pause, up to
+   * `redialMaxMillis`. Each pause is shortened by a random amount of up to half.
    */
   readonly redialMillis: number;
   readonly redialMaxMillis: number;
-  /** How long `close` waits by default until queued messages are acknowledged. */
+  /** How long `TlsTransport.close` waits by default for the peers to acknowledge the queued messages. */
   readonly closeMillis: number;
   /** A peer is declared lost if more bytes than this are queued for it. */
   readonly queuedBytes: number;
   /** A peer is declared lost if messages are queued for it, and it has acknowledged none for this long. */
   readonly unacknowledgedMillis: number;
   /**
-   * The maximum number of incoming connections that are not authenticated yet. A further connection evicts an
-   * older one.
+   * The maximum number of incoming connections that are not authenticated yet. When one more arrives, an
+   * older one is dropped.
    */
   readonly unauthenticated: number;
 }
@@ -54,8 +60,8 @@ export const DEFAULT_LIMITS: TransportLimits = {
   redialMillis: 100,
   redialMaxMillis: 2_000,
   closeMillis: 500,
-  // This is several times what honest parties have in flight: at most 16 MiB of requests, and 2 MiB for each
-  // running session.
+  // This is several times more than an honest party leaves unacknowledged. That is at most 16 MiB of
+  // requests, plus 2 MiB for each protocol session that is running.
   queuedBytes: 64 * 1024 * 1024,
   // This is enough to transfer the largest protocol message at 300 kbit/s.
   unacknowledgedMillis: 60_000,

@@ -1,13 +1,18 @@
 /**
  * A link is the logical connection to one peer. It delivers every message exactly once and in order, even if
- * the underlying TLS connection has to be replaced.
+ * the underlying TLS connection has to be replaced. To do so, it numbers the messages, and keeps each one
+ * until the peer has acknowledged it.
  *
- * Each side has a random value for each peer, called its incarnation. It changes when the process starts, and
- * each time that the process declares the peer lost. As long as both sides know each other's incarnation,
- * message numbers continue across connections, and each hello says which messages were received. A hello with
- * a different incarnation means that the peer has lost its state, or has discarded its state about this
- * party. All unacknowledged messages are then dropped, the loss is reported, and the numbers start at 1
- * again.
+ * The peer counts as *lost* if it has restarted, has shut down, or has been silent or unresponsive for too
+ * long. The link then drops all unacknowledged messages, reports the loss, and starts the numbers at 1 again.
+ *
+ * Each side of a link has a random id, called its *incarnation*. A side chooses a new incarnation when its
+ * process starts, and when it gives up on a silent or unresponsive peer.
+ *
+ * Data is sent in units called frames. On each new connection, the first frame of each side is its *hello*.
+ * The hello contains the sender's incarnation, and the number of the last message that the sender has
+ * received. If the incarnations are unchanged, both sides continue where they stopped. If the peer has a new
+ * incarnation, it has forgotten the earlier messages, and so counts as lost.
  */
 import { equalBytes, randomBytes, toHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
@@ -27,12 +32,15 @@ import {
   refusalOfPeer,
 } from './refusal.js';
 
-/** How many earlier incarnations of the peer are remembered, so that a replaced process cannot come back. */
+/**
+ * How many earlier incarnations of the peer are remembered. A hello with one of them is refused, so that an
+ * old process of the peer cannot take the link back from the process that replaced it.
+ */
 const RETIRED = 16;
 
 /**
- * How long an acknowledgement is delayed, so that it can be sent together with a message. Most messages are
- * answered within this time.
+ * How long an acknowledgement is delayed, so that it can be sent together with an outgoing message. Most
+ * incoming messages are answered within this time.
  */
 const ACK_MILLIS = 20;
 
@@ -59,7 +67,7 @@ export class Link {
   /** The peer's incarnation. Set from the peer's first hello until the peer is lost. */
   #known: Uint8Array | undefined;
   #retired: string[] = [];
-  /** Number of the last message received from the known incarnation. */
+  /** The number of the last message that was received from the incarnation in `#known`. */
   #received = 0;
   #connection: Connection | undefined;
   #present: ConnectionDetails | undefined;
@@ -74,7 +82,7 @@ export class Link {
   #ping = { number: 0, sentAt: 0 };
   #roundTripMillis: number | undefined;
   #shortestMillis: number | undefined;
-  /** The frames other than messages that the next flush must send. */
+  /** The frames, other than messages, that the next call of `#flush` must send. */
   #due = { ack: false, ping: false, pong: undefined as number | undefined };
   #ackTimer: NodeJS.Timeout | undefined;
   #flushing = false;
@@ -126,8 +134,8 @@ export class Link {
   }
 
   /**
-   * Stores a problem with a connection that only claims to come from the peer. It is not logged, because
-   * anybody can cause it.
+   * Stores why a connection was refused that only claimed to come from the peer. The problem is not logged,
+   * because anybody on the network can cause it.
    */
   noteUnauthenticatedProblem(problem: string): void {
     if (!this.up) this.#problem = problem;
@@ -147,8 +155,8 @@ export class Link {
     if (this.#outbox.empty) this.#acknowledgedAt = performance.now();
     this.#outbox.add(body);
     this.#flushSoon();
-    // Drop the peer in a later tick, so that the handlers for a lost peer do not run in the middle of the
-    // caller's send.
+    // If the queue is too large, give up on the peer, but only in a later tick. Otherwise the handlers for a
+    // lost peer would run in the middle of the caller's call of `send`.
     if (this.#isOverfull) process.nextTick(() => this.#isOverfull && this.#giveUpUnresponsive());
     return Promise.resolve();
   }
@@ -160,8 +168,9 @@ export class Link {
   }
 
   /**
-   * Handles the peer's hello. Resumes where both sides stopped, or starts from the beginning if the peer has
-   * a new incarnation. Returns a refusal if the connection cannot be used.
+   * Handles the peer's hello. If the peer has a new incarnation, the link starts from the beginning.
+   * Otherwise it continues after the last message that the peer has received. Returns the reason for refusing
+   * the connection, or undefined if the connection can be used.
    */
   acceptHello(hello: Hello): ConnectionRefusal | undefined {
     if (this.#retired.includes(toHex(hello.incarnation))) return 'superseded';
@@ -179,8 +188,8 @@ export class Link {
   }
 
   /**
-   * Makes `connection` the link's connection, replacing any earlier one. It is used at most until the peer's
-   * `certificate` expires. Call this after both hellos have been exchanged.
+   * Makes `connection` the link's connection, and closes any earlier one. The connection is closed when the
+   * peer's `certificate` expires. Call this after both hellos have been exchanged.
    */
   attach(connection: Connection, certificate: PresentedCertificate): void {
     const previous = this.#connection;
@@ -225,9 +234,12 @@ export class Link {
   }
 
   /**
-   * Called at regular intervals. Pings the peer, or closes the connection if the peer has been silent for too
-   * long or its certificate has expired. `heldUp` means that this process was suspended or blocked and could
-   * not receive anything. The timeouts then start again from now.
+   * Must be called at regular intervals. Closes the connection if the peer has been silent for too long or
+   * its certificate has expired. Gives up on a peer that does not acknowledge messages. Otherwise pings the
+   * peer.
+   *
+   * `heldUp` means that this process was suspended or blocked, and so could not receive anything. The silence
+   * is then not the peer's fault, and the timeouts start again from now.
    */
   tick(heldUp: boolean): void {
     if (this.#connection === undefined || this.#present === undefined) return;
@@ -314,8 +326,8 @@ export class Link {
   }
 
   #receiveMessage(connection: Connection, number: number, body: Uint8Array): void {
-    // Only a misbehaving peer skips or repeats a number. TLS preserves the order, and each connection
-    // continues after the last message that was received.
+    // Only a misbehaving peer skips or repeats a number. Within a connection, TLS preserves the order. A new
+    // connection continues after the last message that was received.
     if (number !== this.#received + 1) {
       this.#refuse(connection, 'inconsistent');
       return;
@@ -374,8 +386,8 @@ export class Link {
   }
 
   /**
-   * Declares the peer lost. The peer may still be running and reconnect, so this side changes its incarnation
-   * to show the peer that the state was dropped.
+   * Declares the peer lost. The peer may still be running, and may connect again. So this side changes its
+   * incarnation, which tells the peer that the earlier messages were forgotten.
    */
   #giveUp(message: string): void {
     this.#incarnation = randomBytes(INCARNATION_BYTES);
@@ -391,8 +403,9 @@ export class Link {
   }
 
   /**
-   * Declares a peer lost because it does not acknowledge messages. Such a peer could otherwise request
-   * answers until this party runs out of memory, and block every operation that waits for it.
+   * Declares the peer lost because it does not acknowledge messages. Unacknowledged messages stay in memory.
+   * So a peer that kept asking for answers and acknowledged none could otherwise use up this party's memory.
+   * It could also block every operation that waits for it.
    */
   #giveUpUnresponsive(): void {
     if (this.#connection !== undefined) this.#refuse(this.#connection, 'unacknowledged');
@@ -426,8 +439,9 @@ export class Link {
   }
 
   /**
-   * Flushes in a microtask, so that messages which are sent together go into one write. `process.nextTick`
-   * would be too late: the sender would first compute its next protocol round, while the peer waits.
+   * Calls `#flush` in a microtask, so that messages which are sent together go into one write.
+   * `process.nextTick` would be too late. The caller would first go on to compute its next protocol round,
+   * while the peer is still waiting for these messages.
    */
   #flushSoon(): void {
     if (this.#flushing || this.#connection === undefined) return;
@@ -438,7 +452,9 @@ export class Link {
     });
   }
 
-  /** Writes pending frames until the socket's buffer is full. The remaining messages stay in the outbox. */
+  /**
+   * Writes pending frames until the socket's buffer is full. The remaining messages stay queued in `#outbox`.
+   */
   #flush(): void {
     const connection = this.#connection;
     if (connection === undefined || !connection.writable) return;

@@ -1,8 +1,9 @@
 /**
- * The listening side: accepts TLS connections on this party's port.
+ * Accepts the TLS connections that peers open to this party's port.
  *
- * Until a connection is authenticated, the limits of {@link UnauthenticatedConnections} apply to it. A
- * connection from a party is authenticated within milliseconds.
+ * Until a connection is authenticated, {@link UnauthenticatedConnections} may drop it, because it has taken
+ * too long or because there are too many. That rarely affects a real party, whose connection is authenticated
+ * within milliseconds.
  */
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
@@ -26,8 +27,8 @@ export class Listener {
   readonly #unauthenticated: UnauthenticatedConnections;
 
   /**
-   * `admit` must resolve once it has authenticated a connection as a party's. Otherwise it must end the
-   * connection and reject.
+   * `admit` is called for each new TLS connection. It must resolve once it has verified that the connection
+   * comes from a party. Otherwise it must end the connection and reject.
    */
   constructor(
     tls: TlsOptions,
@@ -51,7 +52,7 @@ export class Listener {
     );
     this.#server.on('secureConnection', (socket) => {
       const name = connectionName(socket);
-      socket.on('error', () => {}); // The 'close' event reports the end.
+      socket.on('error', () => {}); // Ignore errors, because the 'close' event follows and is handled.
       admit(socket).then(
         () => this.#unauthenticated.identified(name),
         (error: Error) => this.#unauthenticated.setCloseReason(name, error.message),

@@ -3,12 +3,15 @@ import type { PartyName } from '../core/errors.js';
 import { Throttle } from './throttle.js';
 
 /**
- * The only fields that are logged. A reason is an error code or a text of ecdsa-mpc itself, and never text
- * from a peer.
+ * The only fields that are logged. `reason` is an error code, or a text that ecdsa-mpc has written itself. It
+ * is never text from a peer.
  */
 export interface LogFields {
   readonly peer?: PartyName;
-  /** The endpoint whose clients caused the line. */
+  /**
+   * If a client has caused the line: the endpoint of the daemon that the client has used, such as the API or
+   * the console.
+   */
   readonly door?: string | undefined;
   readonly address?: string;
   readonly reason?: string;
@@ -36,10 +39,12 @@ const LEFT_OUT =
   'further lines are left out for up to five minutes; `ecdsa-mpc history` has every refusal by a rule or an approver';
 
 /**
- * Returns a logger that writes to `logger`, with a rate limit for each combination of level, peer, endpoint
- * and message. Lines of level `debug` are not limited, because the operator has asked for them. When an
- * endpoint reaches its limit, that is logged immediately, because the users of its clients look in this log
- * for the reasons of failures.
+ * Returns a logger that writes to `logger` with a rate limit. Each combination of level, peer, endpoint
+ * (`door`) and message has its own limit. Lines of level `debug` are not limited, because the operator has
+ * asked for them.
+ *
+ * When an endpoint reaches its limit, a notice immediately says that further lines are left out. People look
+ * in this log to learn why a client's call has failed, so they must know that lines are missing.
  */
 export function limitedLogger(logger: TransportLogger): TransportLogger {
   type Line = readonly [level: 'info' | 'warn' | 'error', fields: LogFields, message: string];

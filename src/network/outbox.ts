@@ -9,15 +9,16 @@ export interface NumberedMessage {
 }
 
 /**
- * The memory that Node.js needs for a small array in addition to its contents. It is counted because a peer
- * can cause a very large number of small messages.
+ * The memory that Node.js needs for a small array in addition to its contents. It is added to the size of
+ * each message. Otherwise a peer could make this party queue a huge number of tiny messages, which would use
+ * far more memory than `bytes` reports.
  */
 const OVERHEAD_BYTES = 512;
 
 const cost = (body: Uint8Array): number => body.length + OVERHEAD_BYTES;
 
 export class Outbox {
-  /** Unacknowledged bodies; the first has number `#acknowledged + 1`. */
+  /** The messages that are not acknowledged yet. The first one has the number `#acknowledged + 1`. */
   #bodies: Uint8Array[] = [];
   #bytes = 0;
   #acknowledged = 0;
@@ -29,7 +30,7 @@ export class Outbox {
     return this.#bodies.length === 0;
   }
 
-  /** Unacknowledged bytes, overhead included. */
+  /** The total size of the unacknowledged messages, including `OVERHEAD_BYTES` for each. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -60,8 +61,8 @@ export class Outbox {
   }
 
   /**
-   * Prepares for a new connection, on which all messages after `number` are sent again. Returns false if
-   * `number` is not a valid acknowledgement.
+   * Prepares for a new connection. `number` is the last message that the peer has received, and `take`
+   * returns all later messages again. Returns false if `number` is not a valid acknowledgement.
    */
   resume(number: number): boolean {
     if (this.acknowledge(number) === undefined) return false;

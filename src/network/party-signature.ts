@@ -1,6 +1,7 @@
 /**
- * Creates and verifies signatures with a party's TLS key. Any peer can relay such a signature
- * (docs/security/protocol.md §12).
+ * Creates and verifies party signatures. A party makes such a signature with its own TLS key, and not with a
+ * shared key. The signature carries the party's certificate, so it can be verified even if another peer has
+ * passed it on (docs/security/protocol.md §12).
  */
 import {
   constants,
@@ -20,13 +21,20 @@ export const partySignatureSchema = partySignature;
 export type PartySignature = z.output<typeof partySignature>;
 
 /**
- * The result of verifying a party signature. `replaced` means that the cluster's CA issued the certificate to
- * that party, but the certificate has expired or the party uses another one.
+ * The result of verifying a party signature:
+ *
+ * - `current`: The signature is correct, and its certificate is valid now.
+ * - `replaced`: The signature is correct, and the cluster's CA has issued its certificate to that party. But
+ *   the certificate is not valid now, or the party uses another one.
+ * - `invalid`: anything else.
  */
 export type SignatureStatus = 'current' | 'replaced' | 'invalid';
 
 export interface PartyIdentity {
-  /** Signs `digest`, which must be a hash with a label that identifies the type of the signed data. */
+  /**
+   * Signs `digest`. The hashed data must include a label that says what type of data it is, so that a
+   * signature for one purpose cannot be used for another.
+   */
   readonly sign: (digest: Uint8Array) => PartySignature;
   /**
    * Checks that `signature.party` has signed `digest`. The caller must check that this is the expected party.
@@ -35,8 +43,9 @@ export interface PartyIdentity {
 }
 
 /**
- * Returns the bytes that are signed. The prefix separates them from everything else that the TLS key signs: a
- * TLS 1.3 handshake signature begins with 64 spaces, and a CSR with the byte 0x30.
+ * Returns the bytes that are signed. Because of the prefix, they cannot be mistaken for anything else that
+ * the TLS key signs. In a TLS 1.3 handshake, the signed bytes begin with 64 spaces. In a certificate request,
+ * they begin with the byte 0x30.
  */
 const messageOf = (party: PartyName, digest: Uint8Array): Buffer =>
   Buffer.concat([Buffer.from(`ecdsa-mpc party signature 1\0${party}\0`), digest]);
@@ -67,8 +76,8 @@ export function partySigner(
 }
 
 /**
- * Returns the attached certificate if it names the party and its key has signed `digest`, and otherwise
- * undefined. The issuer is not checked.
+ * Returns the certificate in `signed`, if that certificate names `signed.party` and its key has signed
+ * `digest`. Otherwise returns undefined. This function does not check who has issued the certificate.
  */
 export function signingCertificate(signed: PartySignature, digest: Uint8Array): X509Certificate | undefined {
   try {
@@ -92,8 +101,8 @@ export interface SignatureTrust {
   readonly authority: X509Certificate;
   readonly parties: readonly KnownParty[];
   /**
-   * The fingerprint of the certificate that the signer is using, if known. It matters in a cluster without
-   * pins.
+   * The fingerprint of the certificate that the signer currently uses, if known. If the cluster file lists no
+   * fingerprints, this is the only way to tell that an unexpired certificate has been replaced.
    */
   readonly inUse: string | undefined;
   readonly now: Date;

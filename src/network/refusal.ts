@@ -1,8 +1,9 @@
 /** The reasons for refusing a connection. Both sides show the reason to their users. */
 
 /**
- * Returns the text for each refusal. Only the property name is sent in a `refusal` frame. `certificate` is
- * the phrase that refers to the refused certificate, which depends on the side that shows the text.
+ * Returns the text for each refusal. Only the key, such as `expired`, is sent to the peer, and each side
+ * looks up the text itself. `certificate` is the phrase for the refused certificate: "its certificate" at the
+ * side that refuses, and "this party's certificate" at the side that is refused.
  */
 const textsOf = (certificate: string) =>
   ({
@@ -34,7 +35,9 @@ export type ConnectionRefusal = keyof typeof REFUSALS;
 export const encodeRefusal = (refusal: ConnectionRefusal): Uint8Array =>
   new Uint8Array(Buffer.from(refusal, 'latin1'));
 
-/** Decodes the body of a `refusal` frame. Returns undefined if this version does not know the refusal. */
+/**
+ * Decodes a refusal that the peer has sent. Returns undefined if this version of ecdsa-mpc does not know it.
+ */
 export function decodeRefusal(body: Uint8Array): ConnectionRefusal | undefined {
   const text = Buffer.from(body).toString('latin1');
   return Object.hasOwn(REFUSALS, text) ? (text as ConnectionRefusal) : undefined;

@@ -1,7 +1,7 @@
 /**
- * Limits the log lines that others can cause, so that nobody can fill the disk. In each time window, the
- * first few lines of each category are written immediately. The rest are held back. At the end of the window,
- * only the latest of them is written, together with their count.
+ * Limits how many log lines peers and clients can cause, so that nobody can fill the disk. In each time
+ * window, the first few lines of each category are written immediately. Further lines are held back. At the
+ * end of the window, only the latest held line is written, together with the number of held lines.
  */
 
 export interface ThrottleLimits {
@@ -34,8 +34,9 @@ export class Throttle<T> {
   }
 
   /**
-   * Writes `item` now, or holds it back. `name` is its category, and the caller must keep the number of
-   * categories bounded. `full` is called for the first item of a category that is held back in a time window.
+   * Writes `item` now, or holds it back. `name` is the item's category. The caller must limit the number of
+   * different categories, because each one uses memory. `full` is called when the category first exceeds its
+   * limit in a time window.
    */
   push(name: string, item: T, full?: () => void): void {
     const kind = this.#kinds.get(name) ?? this.#begin(name);

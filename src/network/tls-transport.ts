@@ -1,16 +1,22 @@
 /**
- * The network of a party: one long-lived TLS 1.3 connection to each peer. Implements `Network` of
- * protocol/session/network.ts.
+ * The network of a party: one long-lived TLS 1.3 connection to each peer. Implements the interface `Network`
+ * of `src/protocol/session/network.ts`.
  *
- * In each pair of parties, the one whose name sorts later dials, and dials again when the connection is lost.
- * The other one listens. The party whose name sorts last also listens, although nobody dials it, so that a
- * second process of that party finds the address in use.
+ * In each pair of parties, the one whose name sorts later dials (opens the connection), and dials again when
+ * the connection ends. The other one listens. Nobody dials the party whose name sorts last, but that party
+ * listens too. If it is started twice by mistake, the second process then fails, because the address is in
+ * use.
  *
- * This folder contains the transport between parties. `dialler.ts` and `listener.ts` open connections, and
- * `handshake.ts` authenticates them with `certificate.ts` and `hello.ts`. `link.ts` and `outbox.ts` deliver
- * messages reliably across reconnections, on top of `connection.ts` and `frame.ts`. `party-signature.ts`
- * signs statements with the TLS key. The folder also has helpers for logging and for limiting connections,
- * which the endpoints use too.
+ * This folder contains the transport between parties:
+ *
+ * - `dialler.ts` and `listener.ts` open connections.
+ * - `handshake.ts` authenticates them, using `certificate.ts` and `hello.ts`.
+ * - `connection.ts` and `frame.ts` send data over one connection.
+ * - `link.ts` and `outbox.ts` deliver messages reliably across reconnections. There is one `Link` for each
+ *   peer.
+ * - `party-signature.ts` signs data with the party's TLS key.
+ * - The other files include helpers for logging and for limiting connections. The daemon's servers for
+ *   clients use them too.
  */
 import { constants, X509Certificate } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
@@ -77,7 +83,10 @@ export class TlsTransport implements Network {
   readonly #links = new Map<PartyName, Link>();
   readonly #diallers: Dialler[] = [];
   readonly #handlers = new Set<NetworkHandler>();
-  /** Emits 'link' (peer, up), and 'change' when something may have happened that {@link ready} waits for. */
+  /**
+   * Emits two events. 'link' has the arguments (peer, up), and means that a peer has connected or
+   * disconnected. 'change' tells {@link ready} to check its conditions again.
+   */
   readonly #events = new EventEmitter();
   readonly #up = new Set<PartyName>();
   #parties: readonly TransportParty[] = [];
@@ -125,7 +134,7 @@ export class TlsTransport implements Network {
     return this.#listener.port;
   }
 
-  /** The peers that are not connected, in cluster order. */
+  /** The peers that are not connected, in the order of the cluster file. */
   get missing(): readonly PartyName[] {
     return this.parties.filter((name) => name !== this.self && !this.#link(name).up);
   }
@@ -135,7 +144,10 @@ export class TlsTransport implements Network {
     return Object.fromEntries(this.missing.map((peer) => [peer, this.#link(peer).problem ?? NO_CONNECTION]));
   }
 
-  /** The shortest round trip to `peer` on its last connection, in milliseconds. */
+  /**
+   * The shortest round-trip time to `peer`, in milliseconds. It was measured on the current connection or, if
+   * there is none, on the last one.
+   */
   roundTripTo(peer: PartyName): number | undefined {
     return this.#link(peer).shortestMillis;
   }
@@ -169,10 +181,10 @@ export class TlsTransport implements Network {
   }
 
   /**
-   * Replaces the list of parties. The new list must contain all current parties, whose addresses and
-   * fingerprints may change, and it may add parties. Only the connections to peers with a changed fingerprint
-   * are replaced. Resolves when these old connections are closed. Throws `INTERRUPTED` after {@link close}
-   * has been called.
+   * Replaces the list of parties. The new list must contain all current parties. It may change their
+   * addresses and certificate fingerprints, and it may add parties. A connection is replaced only if the
+   * peer's fingerprint has changed. Resolves when the replaced connections are closed. Throws `INTERRUPTED`
+   * after {@link close} has been called.
    */
   async change(parties: readonly TransportParty[]): Promise<void> {
     if (this.#closing !== undefined) throw closedError();
@@ -187,8 +199,9 @@ export class TlsTransport implements Network {
 
   /**
    * Queues a message of 1 to {@link MAX_MESSAGE_BYTES} bytes for `to`, and keeps it until the peer has
-   * acknowledged it. Rejects with `PEER_LEFT` while the peer is lost, and with `INTERRUPTED` after
-   * {@link close} has been called.
+   * acknowledged it. A short disconnection does not make this method fail. It rejects with `PEER_LEFT` if the
+   * peer has shut down or has been given up as unreachable, until the peer connects again. It rejects with
+   * `INTERRUPTED` after {@link close} has been called.
    */
   send(to: PartyName, bytes: Uint8Array): Promise<void> {
     invariant(bytes.length >= 1 && bytes.length <= MAX_MESSAGE_BYTES, `a message of ${bytes.length} bytes`);
@@ -209,8 +222,8 @@ export class TlsTransport implements Network {
   }
 
   /**
-   * Resolves when all `peers` are connected. Rejects with the signal's reason, and with `DISAGREEMENT` if a
-   * peer runs another version.
+   * Resolves when all `peers` are connected. Rejects with the signal's reason if `signal` is aborted. Rejects
+   * with `DISAGREEMENT` if a peer runs an incompatible version.
    */
   async ready(signal: AbortSignal, peers = this.parties): Promise<void> {
     invariant(this.#started, 'subscribe before waiting for the peers');
@@ -224,10 +237,12 @@ export class TlsTransport implements Network {
   }
 
   /**
-   * Waits up to `withinMillis` until queued messages are acknowledged, notifies the peers that this party is
-   * shutting down, and closes everything. Nothing keeps the process alive afterwards. A party that has
-   * finished its work can pass a long time, to wait for a disconnected peer. An interrupted party should pass
-   * a short one.
+   * Waits up to `withinMillis` for the peers to acknowledge the queued messages. Then notifies the peers that
+   * this party is shutting down, and closes everything. Afterwards the transport does not keep the process
+   * alive.
+   *
+   * A party that has finished its work can pass a long time, so that a disconnected peer can come back and
+   * get its last messages. An interrupted party should pass a short time.
    */
   close(withinMillis = this.#limits.closeMillis): Promise<void> {
     this.#closing ??= this.#close(withinMillis);
@@ -283,8 +298,8 @@ export class TlsTransport implements Network {
   }
 
   /**
-   * Aborts all handshakes in progress, so that they start again. Their certificates may have been checked
-   * against the old files or the old list of parties.
+   * Aborts all handshakes in progress, so that they start again. Such a handshake may have checked the peer's
+   * certificate against the old TLS files or the old list of parties.
    */
   #restartHandshakes(reason: string): void {
     this.#listener.dropUnauthenticated(reason);
@@ -363,13 +378,15 @@ interface ActiveTls {
 }
 
 /**
- * Calls `use` with the TLS options for listening, and with the options for dialling and the CA certificates.
- * In both roles, OpenSSL checks the peer's certificate against the cluster's CA only, and
- * {@link identifyPeer} acts on the result.
+ * Builds the TLS options from `files`, and calls `use` with them. `listening` has the options for accepting
+ * connections. `tls` has the options for dialling, and the CA certificates. Throws `CERTIFICATE`, without
+ * calling `use`, if TLS refuses the files.
  *
- * The private key must not stay in memory outside of OpenSSL's contexts. A server keeps the options that it
- * was given, so it gets a copy of the key, which is wiped once the context has been created. Throws
- * `CERTIFICATE`, before calling `use`, if TLS refuses the files.
+ * On both sides, OpenSSL checks the peer's certificate against the cluster's CA only. OpenSSL does not close
+ * the connection if the check fails: {@link identifyPeer} acts on the result.
+ *
+ * The private key must not stay in memory outside of OpenSSL. But a Node.js server keeps the options that it
+ * was given. So `listening` gets a copy of the key, and that copy is wiped when `use` returns.
  */
 function withTls<T>(files: TlsFiles, use: (listening: TlsOptions, tls: ActiveTls) => T): T {
   const key = Buffer.from(files.key);

@@ -1,8 +1,10 @@
 /**
- * Limits incoming connections that are not authenticated yet. Each has a time limit, and their number is
- * limited. When there are too many, the oldest connection from the address with the most connections is
- * dropped. A flood therefore evicts its own connections, and a client that authenticates quickly still gets
- * through.
+ * Limits incoming connections that are not authenticated yet. Each connection must authenticate within a time
+ * limit, and the number of such connections is limited too.
+ *
+ * When there are too many, this code finds the IP address with the most connections, and drops the oldest
+ * connection from that address. An attacker who opens many connections therefore pushes out its own, and a
+ * client that authenticates quickly still gets through.
  */
 import type { Socket } from 'node:net';
 

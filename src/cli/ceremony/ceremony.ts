@@ -1,11 +1,13 @@
 /**
- * The steps of the demo ceremony at one party: key generation, pairwise setup, a signature, a backup that is
- * verified and recovered, a refresh, a second signature, and a backup of the refreshed share. The ceremony
- * runs the same operations as for stored keys, but its key store is in memory, so the key is discarded at the
- * end.
+ * The steps of the demo ceremony at one party. The parties generate a key, make the pairwise setup and sign.
+ * Each party backs up its share, verifies the backup and recovers the share from it. Then the parties refresh
+ * the shares, sign again and back up again.
+ *
+ * The ceremony runs the same operations as the commands for real keys. But its key store is in memory, so the
+ * key is discarded at the end.
  *
  * This folder implements the ceremony for the commands `run` and `demo`. `src/cli/ceremony/run.ts` connects a
- * party to its peers and starts these steps, and `src/cli/ceremony/demo-display.ts` shows the progress of all
+ * party to its peers and starts these steps. `src/cli/ceremony/demo-display.ts` shows the progress of all
  * parties.
  */
 import { partiesOf } from '../../config/cluster.js';
@@ -40,7 +42,10 @@ export interface CeremonyInput extends Quorum {
 }
 
 export interface CeremonyResult {
-  /** The summary of the ceremony. Its timings do not include `connect`, which the caller adds. */
+  /**
+   * The summary of the ceremony. Its timings do not include the time to connect to the peers. The caller adds
+   * that.
+   */
   readonly done: CeremonyDone;
   /** Text of the backup file of the refreshed share. */
   readonly backupHex: string;
@@ -99,8 +104,8 @@ class Ceremony {
   }
 
   /**
-   * Checks, before any computation, that all parties were started with the same quorum, receivers and
-   * message.
+   * Checks, before any computation, that all parties were started with the same quorum, message and
+   * receivers. The receivers are the parties that get the signature.
    */
   async #agree(): Promise<void> {
     const { cluster, policy } = this.#session;
@@ -126,8 +131,8 @@ class Ceremony {
       key: keyId,
       quorum: [...quorum],
       receivers: [...receivers],
-      // Sign a raw digest, because the message type `bytes` refuses some messages. That is safe here, because
-      // the key is discarded.
+      // Sign the hash as the message type `digest`. The type `bytes` would refuse some messages that the user
+      // may choose. Signing a raw hash is safe here, because the key is discarded.
       items: [{ kind: 'digest', path: [], message: this.#digest }],
     });
     const der = signatures?.map((signature) => toHex(signature.der))[0];
@@ -178,10 +183,11 @@ class Ceremony {
   }
 
   #context(name: string): RunContext {
-    // Drop `settled` events. All parties take part in every step, so there is no need to report which sharing
-    // they use.
+    // Drop `settled` events, which report the sharing that the parties have agreed to use. That is of no
+    // interest here, because all parties take part in every step and so hold the same sharing.
     const emit = (event: PartyEvent): void => {
-      // Omit the backup status, because the last step of the ceremony backs up the refreshed share.
+      // Omit `backedUp`, so that the user is not told to create a new backup. The last step of the ceremony
+      // creates one.
       if (event.event === 'refreshed') this.input.emit({ ...event, backedUp: undefined });
       else if (event.event !== 'settled') this.input.emit(event);
     };

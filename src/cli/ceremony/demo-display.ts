@@ -58,13 +58,14 @@ function plainDisplay(parties: readonly PartyName[]): DemoDisplay {
 }
 
 /**
- * The maximum number of buffered log lines. They are printed only at the end, because they would corrupt the
- * live display.
+ * The maximum number of log lines that the terminal display keeps. It prints them only at the end, because
+ * they would corrupt the lines that it updates in place.
  */
 const MAX_LOG_LINES = 1_000;
 
 /**
- * Creates a live display with one listr2 task for each party. The task's title shows what the party is doing.
+ * Creates the display for a terminal, with the npm package listr2. Each party is one listr2 task, and the
+ * task's title shows what the party is doing.
  */
 async function terminalDisplay(parties: readonly PartyName[]): Promise<DemoDisplay> {
   const { Listr } = await import('listr2');
@@ -112,15 +113,18 @@ async function terminalDisplay(parties: readonly PartyName[]): Promise<DemoDispl
   };
 }
 
-/** The part of a listr2 task that a row uses. */
+/** The part of a listr2 task that `PartyRow` uses. */
 interface TitledTask {
   title: string;
 }
 
-/** A party's line. It exists before listr2 draws it, so that early events are not lost. */
+/**
+ * One party's line on the terminal. The row stores its text even before listr2 has started the party's task,
+ * so that early events are not lost.
+ */
 class PartyRow {
   readonly label: string;
-  /** The current step, as drawn. */
+  /** The text for the current step, such as `[2/10]` and the step's title. */
   step = '';
   #text = '';
   #task: TitledTask | undefined;

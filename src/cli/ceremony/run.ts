@@ -1,6 +1,7 @@
 /**
- * Connects one party to its peers and runs the whole ceremony. Used by the command `run`, and so by each
- * party of `demo`.
+ * Connects one party to its peers and runs the demo ceremony, in which the parties create a throw-away key,
+ * sign with it, back it up and refresh it. The command `run` calls this code. The command `demo` starts `run`
+ * once for each party.
  */
 
 import { clusterParty, partiesOf } from '../../config/cluster.js';
@@ -43,7 +44,10 @@ const SETUPS = 2;
 
 type CeremonyModules = Awaited<ReturnType<typeof loadSteps>>;
 
-/** Imports the ceremony's code. Loading is slow, so it is done lazily, while the peers connect. */
+/**
+ * Imports the ceremony's code. Loading that code is slow, so it is loaded while the peers connect and not at
+ * start-up.
+ */
 async function loadSteps() {
   const [{ ceremony }, { BackupMaker }, { curveByName }] = await Promise.all([
     import('./ceremony.js'),
@@ -92,7 +96,8 @@ export async function runParty(options: RunOptions): Promise<RunResult> {
   return await withParty(options, async (party) => {
     party.prepareSetups(SETUPS);
     const key = recipient ? Promise.resolve<RecoveryKey>({ recipient }) : newRecoveryKey(party);
-    // Avoid an unhandled rejection. The failure is reported where the key is first needed.
+    // Avoid an unhandled rejection. A failure to create the recovery key is reported later, when `key` is
+    // first awaited.
     key.catch(() => {});
     try {
       const [connectMillis, steps] = await Promise.all([

@@ -1,5 +1,6 @@
 /**
- * Derives from the command tree what a shell can complete after each command: subcommands, flags and values.
+ * Collects what a shell can complete after each command: subcommands, flags and values. The data comes from
+ * the declarations of the commands.
  */
 import type { Argument, Command, Option } from 'commander';
 import { MESSAGE_TYPE_NAMES } from '../../content/message-type-names.js';
@@ -30,8 +31,8 @@ export interface CommandCompletions {
 }
 
 /**
- * The allowed values of options that have a custom parser, indexed by the value's placeholder name in the
- * help.
+ * The values to offer for options that have a custom parser, and so declare no choices. Each key is the
+ * placeholder in the option's declaration, such as `kinds` in `--kinds <kinds>`.
  */
 const WORDS: Readonly<Record<string, readonly string[]>> = {
   kinds: MESSAGE_TYPE_NAMES,

@@ -1,10 +1,10 @@
 /**
- * Generates the scripts that `ecdsa-mpc completion` prints. Each script finds the command among the typed
- * words, skipping the values of options, and then looks up its completions in built-in tables. The scripts
- * never run ecdsa-mpc.
+ * Generates the scripts that `ecdsa-mpc completion` prints. Each script first finds out which command the
+ * user has typed, and skips the values of options for that. It then looks up the completions of that command
+ * in tables that are part of the script. The scripts never run ecdsa-mpc.
  *
  * This folder implements shell completion for bash, zsh and fish. `src/cli/completion/command-completions.ts`
- * collects the data for the tables from the command tree.
+ * collects the data for the tables from the declarations of the commands.
  */
 import type { Command } from 'commander';
 import { allCompletionsOf, type CommandCompletions, type ValueCompletions } from './command-completions.js';
@@ -13,8 +13,13 @@ export const completionScript = (program: Command, shell: 'bash' | 'zsh' | 'fish
   ({ bash, zsh, fish })[shell](allCompletionsOf(program));
 
 /**
- * Generates the lookup functions that the bash and zsh scripts share. For a command, or a command and one of
- * its options, the lookup sets the shell variables `names`, `flags`, `offers` and `paths`.
+ * Generates the lookup functions that the bash and zsh scripts share. The lookup takes a command, optionally
+ * followed by one of its options. It sets these shell variables to what may come next:
+ *
+ * - `names`: subcommands
+ * - `flags`: flags
+ * - `offers`: fixed values
+ * - `paths`: `files`, `folders`, or nothing
  */
 function tables(completions: readonly CommandCompletions[]): string {
   const set = ({ words, paths }: ValueCompletions): string => `offers='${words.join(' ')}' paths='${paths}'`;

@@ -1,4 +1,7 @@
-/** Parses the call that cosign passes to the plug-in, in version 1 of sigstore's plug-in protocol. */
+/**
+ * cosign, the signing tool of sigstore, starts a plug-in to sign with a key of ecdsa-mpc. This file parses
+ * the method call that cosign passes to the plug-in. The format is version 1 of sigstore's plug-in protocol.
+ */
 import { z } from 'zod';
 import { MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
@@ -58,7 +61,7 @@ export function parseCosignCall([version, json = '']: readonly string[]): Cosign
     );
   const { initOptions, methodName: method, signMessage, verifySignature } = data;
   const { rpcOptions, messageOptions } = signMessage?.signOptions ?? verifySignature?.verifyOptions ?? {};
-  // The prefix `mpc://` is optional, because cosign removes it.
+  // The user writes `mpc://NAME`, but cosign removes the prefix `mpc://`. Accept both forms.
   const [, key, path] = /^(?:mpc:\/\/)?\/?([\w.-]+)(?:\/(\d[\d/]*))?$/.exec(initOptions.keyResourceID) ?? [];
   if (key === undefined)
     throw usage(

@@ -12,8 +12,9 @@ import { readBytes } from '../../storage/files/files.js';
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
- * Returns the daemon's endpoint. Throws `USAGE` unless the environment fully configures exactly one of the
- * control socket and HTTPS. Throws `FILE` if the CA certificate cannot be read.
+ * Returns the connection to the daemon. The environment must configure either the daemon's local control
+ * socket, or an HTTPS URL with a client's credentials. Throws `USAGE` if it configures neither or both, or if
+ * the credentials are missing. Throws `FILE` if the CA certificate cannot be read.
  */
 export function endpointOf(environment: Environment): Endpoint {
   const { ECDSA_MPC_SOCKET: socket, ECDSA_MPC_URL: url, ECDSA_MPC_CA_FILE: caFile } = environment;
@@ -33,8 +34,8 @@ export function endpointOf(environment: Environment): Endpoint {
 
 /** Returns the message types that the key with this id may sign. */
 export async function kindsOf(endpoint: Endpoint, id: string): Promise<readonly string[]> {
-  // Keys are listed in the order of their ids, starting after the given text. So a prefix of the id yields a
-  // page that contains the key.
+  // The daemon returns one page of keys, sorted by id and starting after the given text. The id without its
+  // last digit sorts just before the id, so the page contains the wanted key.
   const { keys } = await endpoint.keys(id.slice(0, -1));
   const kinds = keys.find(({ keyId }) => keyId === id)?.kinds;
   if (kinds !== undefined) return kinds;

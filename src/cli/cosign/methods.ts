@@ -1,4 +1,7 @@
-/** The methods of the plug-in for cosign. */
+/**
+ * Implements the methods that the signing tool cosign calls on its plug-in, such as `publicKey` and
+ * `signMessage`.
+ */
 import { createHash } from 'node:crypto';
 import { startsLikeDsse } from '../../content/dsse.js';
 import { equalBytes } from '../../core/bytes.js';
@@ -61,8 +64,8 @@ export async function answer(call: CosignCall, context: PluginContext): Promise<
 }
 
 /**
- * Runs `verify`, and treats an exception as an invalid signature. It throws if the signature is not valid
- * DER.
+ * Runs `verify`, and treats an exception as an invalid signature. `verify` throws if the signature is not
+ * valid DER.
  */
 function isValid(verify: () => boolean): boolean {
   try {
@@ -99,7 +102,10 @@ async function readInput(
   throw usage('the digest that cosign gives is not that of its message', 'sign the file again');
 }
 
-/** Submits one signing request. A refusal is final: the plug-in does not retry with another message type. */
+/**
+ * Submits one signing request. If the request is refused, the plug-in does not retry it with another message
+ * type.
+ */
 async function sign(
   endpoint: Endpoint,
   key: Key,
@@ -117,8 +123,9 @@ async function sign(
 }
 
 /**
- * Chooses the message type under which a key with the types `kinds` signs the input. The choice is
- * unambiguous, because no key may have two of the types that could apply.
+ * Chooses the message type for the input. `kinds` lists the message types that the key may sign. The
+ * candidates are `digest`, `dsse` (an attestation), `text` and `bytes`. The choice is never ambiguous,
+ * because a key may have at most one of these four types.
  */
 function messageFor(name: string, kinds: readonly string[], { digest, message }: MessageInput): Message {
   if (kinds.join() === 'digest') return { kind: 'digest', message: digest };
