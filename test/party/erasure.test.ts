@@ -1,4 +1,5 @@
-// Only one file erases shares, and each erasure is recorded in the audit log before it happens.
+// Only one file erases shares. Each erasure, like each change of a key's attributes or holders, is recorded
+// in the audit log before it happens.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -13,7 +14,7 @@ import { recordOf } from '#src/protocol/stored-sharing.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
 import { replacedBy } from '#src/storage/keystore/replaced.js';
-import { assertAgreement } from '../support/daemons/daemons.js';
+import { assertAgreement, recordsOf } from '../support/daemons/daemons.js';
 import { HOLDERS, type Holders, HoldersOfKey } from '../support/daemons/holders.js';
 import { REPOSITORY } from '../support/processes/command.js';
 
@@ -26,6 +27,20 @@ function markDeleted(holders: Holders): void {
   holders
     .at('alice')
     .keystore.changeAttributes(keyId, { ...attributes, state: 'pending-deletion', deletedAt });
+}
+
+/** Returns a key ring of alice that kills her daemon as soon as it has synced an audit record. */
+function keysKilledAfterSync(holders: Holders): KeyRing {
+  const { keystore, context } = holders.at('alice');
+  return new KeyRing(keystore, {
+    ...NO_LOG,
+    record: context.record,
+    sync() {
+      context.sync();
+      holders.daemons.kill('alice');
+      throw new Error('killed');
+    },
+  });
 }
 
 test("only erasure.ts calls the key store's methods that erase shares", () => {
@@ -85,6 +100,45 @@ test('nothing is erased unless the record is on the disk', async () => {
   markDeleted(holders);
   assert.throws(() => keys.erase(sharing.keyId, 'operator'), /the disk is full/);
   assert.equal(holders.epochs('alice'), '1? 0');
+});
+
+test('a crash after the record of an erasure keeps the share, and the next confirmation erases it', async () => {
+  const holders = await key.start({}, ['alice']);
+  const sharing = holders.attempt(1, ['alice']);
+  assert.throws(() => keysKilledAfterSync(holders).confirm(sharing), /killed/);
+  await holders.daemons.start('alice');
+  assert.deepEqual([holders.epochs('alice'), holders.erasures('alice').length], ['1? 0', 1]);
+  holders.at('alice').context.keys.confirm(sharing);
+  assert.deepEqual([holders.epochs('alice'), holders.erasures('alice').length], ['1', 2]);
+  await assertAgreement(holders.daemons);
+});
+
+test('a crash after the record of new attributes keeps the old attributes', async () => {
+  const holders = await key.start({}, ['alice']);
+  const { keyId, terms: attributes } = holders.key('alice')!;
+  const changed = { ...attributes, name: 'renamed' };
+  assert.throws(() => keysKilledAfterSync(holders).changeAttributes(keyId, changed), /killed/);
+  await holders.daemons.start('alice');
+  assert.match(recordsOf(holders.daemons, 'alice', 'terms').join(), /"name":"renamed"/);
+  assert.deepEqual(holders.key('alice')!.terms, attributes);
+});
+
+test('a crash after the record of new holders leaves their sharing unconfirmed', async () => {
+  const holders = await key.start({}, ['alice']);
+  const { keystore } = holders.at('alice');
+  const sharing = holders.attempt(1, []);
+  {
+    using share = keystore.loadShare(sharing.keyId, holders.sharing.shid);
+    keystore.addSharing({ ...share, sharing }, 'reshare');
+  }
+  assert.throws(() => keysKilledAfterSync(holders).confirm(sharing), /killed/);
+  await holders.daemons.start('alice');
+  assert.deepEqual(
+    [holders.epochs('alice'), recordsOf(holders.daemons, 'alice', 'holders').length],
+    ['1? 0', 1],
+  );
+  holders.at('alice').context.keys.confirm(sharing);
+  assert.equal(holders.epochs('alice'), '1');
 });
 
 test("using an unconfirmed recovered sharing erases the confirmed one, on the operator's authority", async () => {

@@ -112,6 +112,17 @@ test('after an interrupted keygen, a client gets the key only if it both started
   }
 });
 
+test("a client's new key is noted before its share is stored, and the note alone grants nothing", async (t) => {
+  const client = add('interrupted');
+  t.mock.method(daemons.at('alice').keystore, 'addSharing', () => {
+    throw new MpcError('FILE', 'the disk is full');
+  });
+  await assert.rejects(ask(client, 'keygen', {}), /the disk is full/);
+  await hasRequests(daemons.at('bob'), 0);
+  const { clients } = await daemons.restart('alice');
+  assert.deepEqual([clients.withId(client.accessKeyId)!.begun.length, idsOf(client)], [1, [given]]);
+});
+
 test('the message types of a client in file format 1 restrict all its keys', () => {
   const { store } = daemons.at('alice').context;
   const {

@@ -116,6 +116,18 @@ test('a crash at any step of a change is not mistaken for a rollback by the oper
   }
 });
 
+test('a crash after the record of an installed policy keeps the old policy, and records it again', async () => {
+  const { daemons, bob, text } = await missed();
+  bob.context.sync();
+  // The first two disk operations, which succeed, write and sync the audit record.
+  assert.ok(onFaultyDisk(() => bob.context.policyApprovals.install(text), { at: 2, kind: 'dies' }).error);
+  assert.equal((await daemons.restart('bob')).context.policyApprovals.file.policy?.text, FIRST);
+  assert.deepEqual(
+    recordsOf(daemons, 'bob', 'approval-policy').map((line) => JSON.parse(line).text),
+    [FIRST, text, FIRST],
+  );
+});
+
 test('reads the stored changes of earlier releases as applied and without gate records', () => {
   for (const release of ['0.2.0', '0.2.1', '0.3.0']) {
     const folder = join(REPOSITORY, `test/fixtures/release-${release}/alice`);

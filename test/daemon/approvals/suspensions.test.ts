@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { MAX_LIFTINGS } from '#src/approvals/assertion.js';
+import { Enrolments } from '#src/approvals/enrolments.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import type { UnsignedStatement } from '#src/daemon/statements/prohibition-entry.js';
 import { MAX_UNKNOWN } from '#src/daemon/statements/prohibitions.js';
@@ -18,6 +19,7 @@ import {
   installApprovals,
   suspend,
 } from '#src/service/approvals.js';
+import { folderOnDisk } from '#src/storage/files/folder.js';
 import { Authenticator, PEOPLE, policyFile } from '../../support/approvals/approvals.js';
 import {
   approveAt,
@@ -41,6 +43,7 @@ import {
   type TestDaemon,
 } from '../../support/daemons/daemons.js';
 import { testIdentity } from '../../support/daemons/identity.js';
+import { onFaultyDisk } from '../../support/storage/faulty-disk.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
@@ -449,6 +452,27 @@ test('migrates suspensions from version 0.3: their authors sign them, and overru
     [bob.context.statements.suspended.size, isSuspended(await daemons.restart('alice'))],
     [0, false],
   );
+});
+
+test('a crash at any step of the migration from people.json loses no suspension', async () => {
+  for (let at = 0, isDone = false; !isDone; at += 1) {
+    const { daemons } = await shared.make();
+    const { statements, policyApprovals, sync } = (await daemons.start('bob', { policy: FIRST })).context;
+    sync();
+    const folder = daemons.homes.folderOf('bob');
+    const suspensions = [{ person: 'cleo', by: 'alice', times: 1, state: 'stands' }];
+    writeFileSync(join(folder, 'people.json'), JSON.stringify({ version: 2, uses: {}, suspensions }), {
+      mode: 0o600,
+    });
+    // Repeat the part of the start that migrates the file, because only synchronous code can get a faulty disk.
+    Object.assign(policyApprovals, {
+      people: new Enrolments(daemons.at('bob').context, folderOnDisk(folder)),
+    });
+    isDone = onFaultyDisk(() => statements.prohibitions.start(), { at, kind: 'dies' }).error === undefined;
+    assert.ok(isSuspended(await daemons.restart('bob')), `call ${at}`);
+    assert.deepEqual(JSON.parse(readFileSync(join(folder, 'people.json'), 'utf8')).suspensions, []);
+    daemons.kill('bob');
+  }
 });
 
 const rejectAt = (daemon: TestDaemon, id: string) =>

@@ -24,6 +24,7 @@ import {
   assertAgreement,
   assertSigned,
   type DaemonSettings,
+  type Daemons,
   DaemonsWithKey,
   failure,
   hasPresignatures,
@@ -191,6 +192,62 @@ test('the key stays frozen if the disk fails', async () => {
   assert.throws(() => freeze(bob, false), /the disk is full/);
   assert.equal(isFrozen(bob, key), true);
 });
+
+/** Kills bob just after his next write of the file `freezes`, or just before it. */
+function killAtWrite(daemons: Daemons, when: 'before' | 'after'): void {
+  const { keystore } = daemons.at('bob');
+  const writeOwn = keystore.writeOwn.bind(keystore);
+  keystore.writeOwn = (file, content) => {
+    if (file !== 'freezes') return writeOwn(file, content);
+    if (when === 'after') writeOwn(file, content);
+    // The journal may be synced at any moment, so assume that it has all changes so far.
+    daemons.at('bob').journal.sync();
+    daemons.kill('bob');
+    throw new Error('killed');
+  };
+}
+
+test('a crash between a freeze and its audit record leaves the key frozen', async () => {
+  const { daemons, key, alice, bob } = await start();
+  killAtWrite(daemons, 'after');
+  assert.throws(() => freeze(bob));
+  assert.equal(isFrozen(await daemons.start('bob'), key), true);
+  await until(() => shownAt(alice), 'the freeze at alice');
+  assert.deepEqual(recordsOf(daemons, 'bob', 'freeze'), []);
+});
+
+test('a crash after the audit record of a lifting leaves the key frozen until the command is repeated', async () => {
+  const { daemons, key, bob } = await start();
+  freeze(bob);
+  killAtWrite(daemons, 'before');
+  assert.throws(() => freeze(bob, false), /killed/);
+  const restarted = await daemons.start('bob');
+  assert.deepEqual([isFrozen(restarted, key), recordsOf(daemons, 'bob', 'unfreeze').length], [true, 1]);
+  freeze(restarted, false);
+  assert.equal(isFrozen(restarted, key), false);
+  await assertAgreement(daemons);
+});
+
+for (const when of ['before', 'after'] as const)
+  test(`a crash while a lost freeze is restored does not lift it (${when} the file is written)`, async () => {
+    const { daemons, key, alice, bob } = await start();
+    // Bob signed this freeze in a state folder that he has since lost.
+    const lost = signedBy(bob.context.identity, {
+      type: 'operator-freeze',
+      author: 'bob',
+      subject: key,
+      number: 1,
+    });
+    relay('bob', alice, lost);
+    killAtWrite(daemons, when);
+    relay('alice', bob, lost);
+    assert.ok(bob.end.signal.aborted);
+    const restarted = await daemons.start('bob');
+    const held = () =>
+      restarted.context.statements.prohibitions.held('operator-freeze').map(({ type }) => type);
+    assert.deepEqual(held(), when === 'after' ? ['operator-freeze'] : []);
+    await until(() => isFrozen(restarted, key), 'the freeze at bob');
+  });
 
 test('a damaged freezes file causes an error instead of being treated as empty', async () => {
   const { daemons } = await shared.make();

@@ -3,6 +3,7 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { encode } from '#src/core/codec.js';
+import { MpcError } from '#src/core/errors.js';
 import { checkResharing } from '#src/party/freezes/check.js';
 import { freezesOf } from '#src/party/freezes/freezes.js';
 import { reshare } from '#src/party/operations/reshare.js';
@@ -51,6 +52,22 @@ test("a new holder stores the approvers' freezes before its share, and knows whi
     /frozen at \w+ by ann/,
   );
   await assertAgreement(holders.daemons);
+});
+
+test('a new holder that fails just before it stores its share has the freezes already', async () => {
+  const holders = await shared.start({}, ALL);
+  const key = printId(holders.sharing.keyId);
+  const freeze = signedFreeze('ann', { key, policy: 'ab'.repeat(32) }, CONSOLES.alice);
+  holders.at('alice').context.keys.freezer.take(freeze, new Date(), ['bob']);
+  holders.at('dave').keystore.addSharing = () => {
+    throw new MpcError('FILE', 'the disk is full');
+  };
+  const reshareToDave = () => holders.order('alice', 'reshare', { policy: { and: ['charlie', 'dave'] } });
+  await failure(reshareToDave());
+  const dave = await holders.daemons.restart('dave');
+  assert.deepEqual([holders.key('dave'), isFrozen(dave, key)], [undefined, true]);
+  await reshareToDave();
+  assert.deepEqual([holders.key('dave')?.sharings.length, isFrozen(dave, key)], [1, true]);
 });
 
 test('a new holder blames a holder that sends malformed freezes or those of another key, and stores no share', async () => {

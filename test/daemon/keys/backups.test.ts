@@ -2,7 +2,15 @@
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createPublicKey } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -107,6 +115,42 @@ test('a refresh whose backup fails after the folder was checked stores no new sh
   await failure(refresh(daemons, sharing));
   const epochs = keystore.key(sharing.keyId)!.sharings.map(({ sharing: { epoch } }) => epoch);
   assert.deepEqual(epochs, [0]);
+  assertSigned(sharing, await ask(daemons, 'alice', sharing));
+});
+
+test('a crash between the record of a backup and its file is repaired at the next start', async (t) => {
+  const { daemons, sharing } = await shared.make();
+  const backup = { to, folder: mkdtempSync(join(folder, 'crash-')) };
+  const killed = new Promise<void>((resolve) =>
+    t.mock.method(BackupMaker.prototype, 'verify', async () => {
+      daemons.kill('bob');
+      resolve();
+      throw new MpcError('INTERRUPTED', 'killed');
+    }),
+  );
+  await daemons.start('bob', { backup });
+  await killed;
+  t.mock.restoreAll();
+  assert.deepEqual([recordsOf(daemons, 'bob', 'backup').length, readdirSync(backup.folder)], [1, []]);
+  const { keystore, context } = await daemons.start('bob', { backup });
+  await until(() => context.backups.auto!.find(keystore, sharing), 'the backup');
+});
+
+test('a party that fails between the backup and the storing of a refreshed share keeps its old share', async () => {
+  const { daemons, sharing } = await shared.make();
+  const backup = { to, folder: mkdtempSync(join(folder, 'between-')) };
+  await daemons.start('alice');
+  await daemons.start('charlie');
+  (await daemons.start('bob', { backup })).keystore.addSharing = () => {
+    throw new MpcError('FILE', 'the disk is full');
+  };
+  await failure(refresh(daemons, sharing));
+  const { keystore } = await daemons.restart('bob', { backup });
+  assert.match(readdirSync(backup.folder).join(), /-epoch-1-/);
+  assert.deepEqual(
+    keystore.key(sharing.keyId)!.sharings.map(({ sharing: { epoch } }) => epoch),
+    [0],
+  );
   assertSigned(sharing, await ask(daemons, 'alice', sharing));
 });
 

@@ -436,6 +436,65 @@ for (const victim of ['alice', 'bob'])
   );
 
 onKeys(
+  'the amount of a request that is not durable stays counted after a kill before its record',
+  async (payments) => {
+    const alice = payments.daemons.at('alice');
+    atCounting(alice, (count) => {
+      count();
+      alice.context.sync();
+      payments.daemons.kill('alice');
+      return { recorded() {}, takeBack() {} };
+    });
+    const payment = await payments.pay('alice', false);
+    await until(() => alice.end.signal.aborted, 'the kill');
+    await payments.start('alice');
+    assert.deepEqual([payments.logs(payment)[0], payments.sums()[0]], ['failed', 1]);
+  },
+);
+
+onKeys('a partial signature with `isGiven` but no `signing` record is not released yet', async (payments) => {
+  const { audit, journal, end } = payments.daemons.at('alice');
+  const append = audit.append.bind(audit);
+  audit.append = (event, beforeWriting) => {
+    if (event.event !== 'signing') return append(event, beforeWriting);
+    journal.sync();
+    payments.daemons.kill('alice');
+    throw new Error('killed');
+  };
+  const payment = await payments.pay();
+  await until(() => end.signal.aborted, 'the kill');
+  await payments.start('alice');
+  const { partials } = payments.daemons.at('alice').context;
+  assert.equal(payments.tableAt('alice').get(payment.id).isGiven, true);
+  assert.equal(partials.attemptOf(payment.id)?.commitState, 'uncommitted');
+  payments.daemons.kill('alice');
+  await payments.start('alice', payment);
+  await payments.rest();
+  assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', '']);
+  assert.deepEqual(payments.sums(), [1, 1, 0]);
+});
+
+onKeys(
+  'a partial signature that a kill leaves after the final record is erased at the next start',
+  async (payments) => {
+    const { partials, sync } = payments.daemons.at('bob').context;
+    const recorded = partials.recorded.bind(partials);
+    let storedAtKill: string[] | undefined;
+    partials.recorded = (event) => {
+      recorded(event);
+      if (event.event !== 'done') return;
+      sync();
+      storedAtKill = payments.tableAt('bob').keys();
+      payments.daemons.kill('bob');
+    };
+    const payment = await payments.pay();
+    assert.deepEqual(await until(() => storedAtKill, 'the kill'), [payment.id]);
+    await payments.start('bob');
+    assert.deepEqual([payments.logs(payment)[1], payments.tableAt('bob').keys()], ['signing done', []]);
+  },
+);
+
+onKeys(
   'in a session with durable and other requests, the durable one is finished and stays counted',
   async (payments) => {
     await payments.end(await payments.pay());

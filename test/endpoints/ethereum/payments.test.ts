@@ -2,10 +2,12 @@
 // daemon do meanwhile.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
-import { beforeEach, test } from 'node:test';
+import { beforeEach, type TestContext, test } from 'node:test';
 import { Transaction } from 'ethers';
 import { FOUNDRY_MILLIS } from '#src/endpoints/http/ethereum.js';
+import { ClientSession } from '#src/service/clients/session.js';
 import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
+import { transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import { nobody } from '../../support/daemons/daemons.js';
 import { APPROVED } from '../../support/daemons/durable.js';
 import { type Answer, JsonRpcEndpoint, PAYEE, REJECTED, type Way } from '../../support/daemons/json-rpc.js';
@@ -367,6 +369,57 @@ test('a payment continues with its nonce after a restart, and equal calls still 
   await endpoint.restart();
   assert.equal((await pay(1)).result, node.of(account.from)[1]?.hash);
   assert.deepEqual([paid(), asked()], [['1: 2', '0: 1'], 2]);
+});
+
+/** Makes a payment that gets stuck where `hang` is called, and then kills and restarts alice. */
+async function payUntilCrash(t: TestContext, arrange: (hang: () => Promise<never>) => void): Promise<void> {
+  endpoint.decision = APPROVED;
+  const stuck = new Promise<void>((resolve) => arrange(() => new Promise(() => resolve())));
+  const caller = new AbortController();
+  const call = assert.rejects(pay(1, {}, { signal: caller.signal }));
+  await stuck;
+  caller.abort();
+  await call;
+  t.mock.restoreAll();
+  assert.deepEqual(paid(), []);
+  await pair.restart();
+}
+
+const storedHeads = () =>
+  transactionsOf(pair.alice.context)
+    .all.map(({ head }) => head)
+    .filter(({ from }) => from === account.from.toLowerCase());
+
+for (const hasRequest of [false, true])
+  test(`a payment is made once after a crash ${hasRequest ? 'just after' : 'just before'} its signing request is created`, async (t) => {
+    const { signInPlaceOf } = ClientSession.prototype;
+    await payUntilCrash(t, (hang) =>
+      t.mock.method(
+        ClientSession.prototype,
+        'signInPlaceOf',
+        async function (this: ClientSession, ...call: Parameters<typeof signInPlaceOf>) {
+          if (hasRequest) await signInPlaceOf.apply(this, call);
+          return await hang();
+        },
+      ),
+    );
+    assert.equal(storedHeads().length, 1);
+    await endpoint.serve();
+    assert.equal(storedHeads().length, hasRequest ? 1 : 0);
+    assert.equal((await pay(1)).result, node.of(account.from)[0]?.hash);
+    assert.deepEqual([paid(), asked()], [['0: 1'], 1]);
+  });
+
+test('a payment is sent after a crash between marking it as offered and sending it', async (t) => {
+  const { context } = pair.alice;
+  const { synced } = context;
+  await payUntilCrash(t, (hang) =>
+    t.mock.method(context, 'synced', () => (storedHeads()[0]?.offered ? hang() : synced())),
+  );
+  assert.equal(storedHeads()[0]?.offered, true);
+  await endpoint.serve();
+  assert.equal((await pay(1)).result, node.of(account.from)[0]?.hash);
+  assert.deepEqual([paid(), asked()], [['0: 1'], 1]);
 });
 
 test('a signed payment is resent until the node responds, even after a restart', async () => {

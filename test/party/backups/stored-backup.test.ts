@@ -8,10 +8,11 @@ import { after, test } from 'node:test';
 import type { ClusterConfig } from '#src/config/cluster.js';
 import { toHex } from '#src/core/bytes.js';
 import { type ErrorCode, MpcError } from '#src/core/errors.js';
+import { recoveryStateOf } from '#src/party/backups/losses.js';
 import { confirmedOf, storeRecovered } from '#src/party/backups/stored-backup.js';
 import { checkComplete } from '#src/party/choose-key.js';
 import type { BackupSubject } from '#src/protocol/backup/backup-file.js';
-import type { KeyShare } from '#src/protocol/key-share.js';
+import { type KeyShare, printId } from '#src/protocol/key-share.js';
 import { describeKey } from '#src/service/describe.js';
 import type { KeyDescription } from '#src/service/schemas.js';
 import type { Keystore, SharingInfo } from '#src/storage/keystore/keystore.js';
@@ -99,6 +100,21 @@ test('a recovered share is stored with the parties of its policy, and not backed
   assert.equal(described(keystore).share, 'recovered');
   refuses(() => confirmedOf(key!), 'USAGE', /was recovered from a backup/);
   refuses(() => recover(keystore, share), 'BACKUP', /is in .* already/);
+});
+
+test('a recovered key is put on hold before its share is stored, and the recovery can be repeated', async (t) => {
+  const path = join(folder, 'interrupted');
+  using share = testKey().share(0);
+  {
+    using keystore = await openKeystore(path);
+    t.mock.method(keystore, 'addSharing', () => assert.fail('killed'));
+    assert.throws(() => recover(keystore, share), /killed/);
+  }
+  using keystore = await openKeystore(path);
+  const stage = () => recoveryStateOf(keystore).stageOf(printId(share.sharing.keyId));
+  assert.deepEqual([keystore.keys().length, stage()], [0, 'single']);
+  recover(keystore, share);
+  assert.deepEqual([keystore.keys().length, stage()], [1, 'single']);
 });
 
 test('refuses a backup that is superseded, is another party’s, has unknown parties, or is forged', async () => {
