@@ -263,7 +263,9 @@ async function live(t: TestContext, { parties, quorum, multiplication }: Cluster
   count(t, 'keys’ parties killed', lives.kills);
 }
 
-describe('parties that are killed at any moment still sign under the same public key', { concurrency: 2 }, () => {
+describe('parties that are killed at any moment still sign under the same public key', {
+  concurrency: 2,
+}, () => {
   const pair: Cluster = { parties: ['alice', 'bob'], quorum: 2, multiplication: 'ot' };
   test('two of two parties', (t) => live(t, pair));
   const trio: Cluster = { parties: ['alice', 'bob', 'charlie'], quorum: 2, multiplication: 'paillier' };

@@ -163,25 +163,29 @@ test(
   },
 );
 
-test('OpenSSL runs a root CA and an issuing CA, and bob sees every message decoded', withProvider, async () => {
-  await openssl(
-    'req -new -x509 -key pkcs11:object=root -subj /CN=Root -days 3650 -extensions authority -out issued/root.pem',
-  );
-  assertRead(/^certificate: .*Root.*$/);
-  await openssl('req -new -key pkcs11:object=issuing -subj /CN=Issuing -out issuing.csr');
-  assertRead(/^certificate-request: .*Issuing.*$/);
-  await openssl(
-    'x509 -req -in issuing.csr -CA issued/root.pem -CAkey pkcs11:object=root -extfile pkcs11.cnf -extensions authority -out issued/issuing.pem',
-  );
-  assertRead(/^certificate: .*Issuing.*$/);
-  await run(
-    'openssl req -new -newkey rsa:2048 -noenc -keyout www.key -subj /CN=www.example.com -out www.csr',
-  );
-  write('index.txt', '');
-  await openssl('ca -batch -notext -in www.csr -extensions server -out www.pem');
-  assertRead(/^certificate: .*www\.example\.com.*$/);
-  await run('openssl verify -CAfile issued/root.pem -untrusted issued/issuing.pem www.pem');
-});
+test(
+  'OpenSSL runs a root CA and an issuing CA, and bob sees every message decoded',
+  withProvider,
+  async () => {
+    await openssl(
+      'req -new -x509 -key pkcs11:object=root -subj /CN=Root -days 3650 -extensions authority -out issued/root.pem',
+    );
+    assertRead(/^certificate: .*Root.*$/);
+    await openssl('req -new -key pkcs11:object=issuing -subj /CN=Issuing -out issuing.csr');
+    assertRead(/^certificate-request: .*Issuing.*$/);
+    await openssl(
+      'x509 -req -in issuing.csr -CA issued/root.pem -CAkey pkcs11:object=root -extfile pkcs11.cnf -extensions authority -out issued/issuing.pem',
+    );
+    assertRead(/^certificate: .*Issuing.*$/);
+    await run(
+      'openssl req -new -newkey rsa:2048 -noenc -keyout www.key -subj /CN=www.example.com -out www.csr',
+    );
+    write('index.txt', '');
+    await openssl('ca -batch -notext -in www.csr -extensions server -out www.pem');
+    assertRead(/^certificate: .*www\.example\.com.*$/);
+    await run('openssl verify -CAfile issued/root.pem -untrusted issued/issuing.pem www.pem');
+  },
+);
 
 test('OpenSSL signs a file with SHA-256, and cannot use another hash', withProvider, async () => {
   await openssl('pkey -in pkcs11:object=notes -pubout -out notes.pem');

@@ -141,7 +141,9 @@ before(async () => {
   await cosign('signing-config', 'create', '--out=no-log.json');
 });
 
-test('cosign signs a text that an approver has read, and verifies it without a network', { skip }, async () => {
+test('cosign signs a text that an approver has read, and verifies it without a network', {
+  skip,
+}, async () => {
   assert.equal(
     await cosign('public-key', '--key=mpc://release'),
     readFileSync(join(daemons.cwd, 'release.pub'), 'utf8'),
@@ -156,7 +158,9 @@ test('cosign signs a text that an approver has read, and verifies it without a n
   assert.deepEqual(outside, []);
 });
 
-test('cosign attests a large file over HTTPS, and an approver sees the in-toto statement', { skip }, async () => {
+test('cosign attests a large file over HTTPS, and an approver sees the in-toto statement', {
+  skip,
+}, async () => {
   const rest = ['--type=slsaprovenance1', '--bundle=shop.bundle', 'shop.tar'];
   const args = ['attest-blob', '--key=mpc://attestations', ...SIGN, '--predicate=provenance.json', ...rest];
   const shown = await approvedBy(launch('cosign', args, https).ended);
@@ -378,7 +382,9 @@ test('jose verifies a JWT with the published JWKS, and other key sets need authe
   });
 });
 
-test('the exported SSH key matches what ssh-keygen creates from the PEM', { skip: lacks('ssh-keygen') }, async () => {
+test('the exported SSH key matches what ssh-keygen creates from the PEM', {
+  skip: lacks('ssh-keygen'),
+}, async () => {
   const line = await succeeds(launch('ssh-keygen', ['-i', '-m', 'PKCS8', '-f', 'tokens.pub']).ended);
   assert.ok((await succeeds(exported('tokens', 'ssh'))).startsWith(`${line.trim()} `));
   assert.match((await exported('coins', 'ssh')).stderr, /SSH knows no keys on secp256k1/);

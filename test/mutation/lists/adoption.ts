@@ -1,7 +1,11 @@
 /** The first approval policy, and the commands that change a policy. */
 import type { Mutant } from '../mutant.js';
 
-const VOUCHING = { file: 'approvals/adoption', test: 'approvals/adoption', named: 'accepts an offered policy only if two parties vouch for its passkeys' };
+const VOUCHING = {
+  file: 'approvals/adoption',
+  test: 'approvals/adoption',
+  named: 'accepts an offered policy only if two parties vouch for its passkeys',
+};
 
 export const mutants: readonly Mutant[] = [
   { name: 'one party vouches for an offered policy', edits: [['.length >= 2', '.length >= 1']], ...VOUCHING },

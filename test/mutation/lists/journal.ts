@@ -35,7 +35,12 @@ export const mutants: readonly Mutant[] = [
       ['cipher.setAAD(Buffer.from(binding));', ''],
     ],
   },
-  stored('damage is cut off like a torn write', SEGMENT, ['this.#isTorn(offset)', 'true'], 'detects a change of any byte, and does not truncate the file because of it'),
+  stored(
+    'damage is cut off like a torn write',
+    SEGMENT,
+    ['this.#isTorn(offset)', 'true'],
+    'detects a change of any byte, and does not truncate the file because of it',
+  ),
   stored('a file can be left out', SEGMENT, ['segment.first !== next', 'false'], 'a file that is missing'),
   stored(
     'a file can be shortened',
@@ -49,7 +54,12 @@ export const mutants: readonly Mutant[] = [
     ['this.sync(); this.#guarded(() => { staged', 'this.#guarded(() => { staged'],
     'a compaction drops an old value only after its replacement is durable',
   ),
-  crashed('two frames can be torn', FILES, ['this.#file?.sync();', ''], 'a power failure at any write loses nothing that was synced, and restores no deleted value'),
+  crashed(
+    'two frames can be torn',
+    FILES,
+    ['this.#file?.sync();', ''],
+    'a power failure at any write loses nothing that was synced, and restores no deleted value',
+  ),
   ordered(
     'a record that is made during a sync overtakes its put',
     'storage/files/append',

@@ -29,8 +29,18 @@ export const mutants: readonly Mutant[] = [
     ['earlier !== undefined', 'false'],
     'a rejected message is not submitted again, neither as another message type nor in parts',
   ),
-  mutant('a message has no limit', 'signing', ['> MAX_MESSAGE_BYTES', '> Infinity'], 'limits the message size, and a rejected part ends the operation'),
-  mutant('a frame has no limit', 'wire', ['> MAX_FRAME_BYTES', '> Infinity'], 'closes the connection as soon as a frame header announces too large a frame'),
+  mutant(
+    'a message has no limit',
+    'signing',
+    ['> MAX_MESSAGE_BYTES', '> Infinity'],
+    'limits the message size, and a rejected part ends the operation',
+  ),
+  mutant(
+    'a frame has no limit',
+    'wire',
+    ['> MAX_FRAME_BYTES', '> Infinity'],
+    'closes the connection as soon as a frame header announces too large a frame',
+  ),
   mutant(
     'sessions have no limit',
     'application',
@@ -67,5 +77,10 @@ export const mutants: readonly Mutant[] = [
     ['application.held', '0'],
     'limits the total size of unfinished messages, and disconnects the application that holds',
   ),
-  mutant('the list of keys is ignored', 'token', ['(isNamed ?? true)', 'true'], 'a token that is configured with a list of keys shows no other keys'),
+  mutant(
+    'the list of keys is ignored',
+    'token',
+    ['(isNamed ?? true)', 'true'],
+    'a token that is configured with a list of keys shows no other keys',
+  ),
 ];

@@ -115,7 +115,9 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'holders need not satisfy the policy',
     file: 'party/operations/reshare',
-    edits: [['const isConsistent = isSatisfied(sharing.policy, new Set(holders)) &&', 'const isConsistent =']],
+    edits: [
+      ['const isConsistent = isSatisfied(sharing.policy, new Set(holders)) &&', 'const isConsistent ='],
+    ],
     test: 'daemon/keys/forged-records',
     named: 'refuses a resharing whose lists of parties are inconsistent',
   },

@@ -1,7 +1,11 @@
 /** Attestations, the headers of tokens, the JWKS, and the plug-in for cosign. */
 import type { Mutant } from '../mutant.js';
 
-const ofStatements = { file: 'content/in-toto', test: 'content/dsse', named: 'rejects a statement that is invalid, or that consumers could interpret in two ways' };
+const ofStatements = {
+  file: 'content/in-toto',
+  test: 'content/dsse',
+  named: 'rejects a statement that is invalid, or that consumers could interpret in two ways',
+};
 const ofEnvelopes = { file: 'content/dsse', test: 'content/dsse' };
 const ofHeaders = {
   file: 'content/jwt-header',

@@ -53,11 +53,16 @@ export const mutants: readonly Mutant[] = [
     'associatedAccount(owner, mint) === account',
     'true',
   ]),
-  ...of('content/solana/costs', 'rejects unknown instructions, and known ones with unusual accounts or data', [
-    'a second price hides the first',
-    'budget.size < settings.length',
-  ]),
-  ...of('content/solana/costs', 'the fee includes the signature fees, priority fee and rent that the key pays', ['rent costs nothing', 'step.payer === own']),
+  ...of(
+    'content/solana/costs',
+    'rejects unknown instructions, and known ones with unusual accounts or data',
+    ['a second price hides the first', 'budget.size < settings.length'],
+  ),
+  ...of(
+    'content/solana/costs',
+    'the fee includes the signature fees, priority fee and rent that the key pays',
+    ['rent costs nothing', 'step.payer === own'],
+  ),
   ...of(
     'content/solana/decode',
     'rules add up all transfers of an asset, and evaluate each asset separately',

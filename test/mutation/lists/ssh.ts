@@ -22,7 +22,12 @@ export const mutants: readonly Mutant[] = [
       'false',
       'rejects a certificate that is malformed, ambiguous or too broad',
     ],
-    ['an SSH principal may have a comma', "name.includes(',')", 'false', 'rejects a certificate that is malformed, ambiguous or too broad'],
+    [
+      'an SSH principal may have a comma',
+      "name.includes(',')",
+      'false',
+      'rejects a certificate that is malformed, ambiguous or too broad',
+    ],
   ),
   ...inFile('content/ssh/options', 'content/ssh-certificate', [
     'an SSH option may occur twice',
@@ -45,8 +50,18 @@ export const mutants: readonly Mutant[] = [
       'false',
       'verifies and shows a claimed server, and keeps the risk flag',
     ],
-    ['a claim hides a token', 'if (startsLikeToken(signed))', 'if (false)', 'accepts a session id that begins like a JWT by chance, but rejects one that is a JWT'],
-    ['a claimed SSH server is the host', 'claimedHost: host', 'host', 'verifies and shows a claimed server, and keeps the risk flag'],
+    [
+      'a claim hides a token',
+      'if (startsLikeToken(signed))',
+      'if (false)',
+      'accepts a session id that begins like a JWT by chance, but rejects one that is a JWT',
+    ],
+    [
+      'a claimed SSH server is the host',
+      'claimedHost: host',
+      'host',
+      'verifies and shows a claimed server, and keeps the risk flag',
+    ],
   ),
   ...inFile(
     'content/ssh/server',
@@ -57,7 +72,12 @@ export const mutants: readonly Mutant[] = [
       'false',
       'names a server with a certificate by its known host key, or by the principals that a',
     ],
-    ['an SSH authority names any server', 'fitsList(name, list))', 'true)', 'names a server with a certificate by its known host key, or by the principals that a'],
+    [
+      'an SSH authority names any server',
+      'fitsList(name, list))',
+      'true)',
+      'names a server with a certificate by its known host key, or by the principals that a',
+    ],
   ),
   ...inFile(
     'approvals/ssh-conditions',

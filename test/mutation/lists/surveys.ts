@@ -14,7 +14,12 @@ const REMOVAL: readonly Row[] = [
     ['possibleHolders(key)', 'inForce(key).sharing.parties'],
     'only peers know',
   ],
-  ['silence vouches for a key', HOLDINGS, ['?? true', '?? false'], 'reshares a key if one of its holders does not answer the survey in time'],
+  [
+    'silence vouches for a key',
+    HOLDINGS,
+    ['?? true', '?? false'],
+    'reshares a key if one of its holders does not answer the survey in time',
+  ],
   [
     'a stale party skips the key',
     HOLDINGS,
@@ -34,7 +39,12 @@ const REMOVAL: readonly Row[] = [
     'is to be deleted',
   ],
   ['new keys go unnoticed', LEFTOVERS, ['removal.concerns(key)', 'false'], 'while the batch waits'],
-  ['keys of peers go unnoticed', LEFTOVERS, ['of removal.foreign', 'of []'], 'reports a key that only peers share with dave, by the first half of its id'],
+  [
+    'keys of peers go unnoticed',
+    LEFTOVERS,
+    ['of removal.foreign', 'of []'],
+    'reports a key that only peers share with dave, by the first half of its id',
+  ],
   [
     'the removed party makes up keys',
     LEFTOVERS,
@@ -44,8 +54,18 @@ const REMOVAL: readonly Row[] = [
 ];
 
 const SCHEDULED: readonly Row[] = [
-  ['denied keys join the batch', SCHEDULE, ['deniedBy.length > 0', 'false'], 'skips and reports a key that the rules of … deny, until a rule allows it'],
-  ['a denied key takes every turn', SCHEDULE, ['retryAt(one) - retryAt(other)', '0'], 'a denied key does not starve a key that has other holders'],
+  [
+    'denied keys join the batch',
+    SCHEDULE,
+    ['deniedBy.length > 0', 'false'],
+    'skips and reports a key that the rules of … deny, until a rule allows it',
+  ],
+  [
+    'a denied key takes every turn',
+    SCHEDULE,
+    ['retryAt(one) - retryAt(other)', '0'],
+    'a denied key does not starve a key that has other holders',
+  ],
   [
     'all keys wait for approvers',
     SCHEDULE,

@@ -9,7 +9,11 @@ const inReader = (name: string, file: string, from: string, to: string, named: s
   named,
 });
 
-const [CHANGE, SCRIPTS, OTHERS] = ['counts an output as change only if it pays to the key or a derived key, without scripts', 'rejects an input with scripts or an annex', 'inputs of other keys'];
+const [CHANGE, SCRIPTS, OTHERS] = [
+  'counts an output as change only if it pays to the key or a derived key, without scripts',
+  'rejects an input with scripts or an annex',
+  'inputs of other keys',
+];
 
 export const mutants: readonly Mutant[] = [
   inReader('a named key is believed', 'taproot', '&& equalBytes(lock.script, script)', '', CHANGE),
@@ -32,7 +36,13 @@ export const mutants: readonly Mutant[] = [
     'false',
     'rejects sighash types other than the default',
   ),
-  inReader('secp256k1 takes it for change', 'own-keys', '&& this.isTaproot ?', '?', 'rejects a mix of Taproot and other inputs, with a key on either curve'),
+  inReader(
+    'secp256k1 takes it for change',
+    'own-keys',
+    '&& this.isTaproot ?',
+    '?',
+    'rejects a mix of Taproot and other inputs, with a key on either curve',
+  ),
   {
     name: 'a negated private key is imported on the other curve',
     file: 'party/operations/import',

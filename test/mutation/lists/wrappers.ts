@@ -57,7 +57,12 @@ export const mutants: readonly Mutant[] = [
       [', ...steps.map(({ riskFlags }) => riskFlags)', ''],
       'an undecodable SafeTx adds no decoded fields, starts with a warning, and keeps all risk',
     ],
-    ['the address 0 is not the Safe', 'safe', ['to === ZERO_ADDRESS ?', 'false ?'], 'every kind of self-call gets the risk flag self-calls'],
+    [
+      'the address 0 is not the Safe',
+      'safe',
+      ['to === ZERO_ADDRESS ?', 'false ?'],
+      'every kind of self-call gets the risk flag self-calls',
+    ],
     [
       'a self-call is not grave',
       'leaf',
@@ -102,14 +107,24 @@ export const mutants: readonly Mutant[] = [
       ['isOwn && context.contracts', 'context.contracts'],
       'decodes a wrapper only at a listed contract that lists no other function with the same',
     ],
-    ['wrappers have any depth', 'nested', ['depth >= MAX_DEPTH', 'false'], 'allows at most 4 nested wrappers and 256 calls in a message'],
+    [
+      'wrappers have any depth',
+      'nested',
+      ['depth >= MAX_DEPTH', 'false'],
+      'allows at most 4 nested wrappers and 256 calls in a message',
+    ],
     [
       'a message has any number of calls',
       'nested',
       ['this.#count > MAX_CALLS', 'false'],
       'allows at most 4 nested wrappers and 256 calls in a message',
     ],
-    ["a paymaster's gas is free", 'user-operation', ['+ before + after', ''], "a user operation has the EntryPoint's digest, and its fee is its total gas cost"],
+    [
+      "a paymaster's gas is free",
+      'user-operation',
+      ['+ before + after', ''],
+      "a user operation has the EntryPoint's digest, and its fee is its total gas cost",
+    ],
     [
       'initCode is passed over',
       'user-operation',

@@ -27,7 +27,9 @@ test('seeds use every action with every signing policy', () => {
   assert.equal(pairs.size, Object.keys(SHAPES).length * ACTIONS.length);
 });
 
-test('finds an injected bug, and shrinks the plan to the payments that exceed the limit', async ({ mock }) => {
+test('finds an injected bug, and shrinks the plan to the payments that exceed the limit', async ({
+  mock,
+}) => {
   mock.method(Spending.prototype, 'spent', () => '0');
   for (let seed = 1; seed <= 100; seed += 1) {
     const finding = findingsOf(await simulate(planOf(seed))).find(
