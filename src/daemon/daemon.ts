@@ -421,7 +421,7 @@ export class Daemon implements Disposable {
    */
   #reportFailure(from: PartyName, error: MpcError): void {
     this.#endIfModuleFailed(error);
-    const what = FAILURES[error.code];
+    const what = FAILURE_WARNINGS[error.code];
     if (what !== undefined) this.#options.logger.warn({ peer: from, reason: withHint(error) }, what);
   }
 
@@ -456,7 +456,7 @@ const CHEATED = "a party cheated during a peer's request";
 const FAILED_HERE = "this machine failed during a peer's request";
 
 /** The warning that is logged when a peer's request fails, by error code. Other failures cause no warning. */
-const FAILURES: Readonly<Partial<Record<ErrorCode, string>>> = {
+const FAILURE_WARNINGS: Readonly<Partial<Record<ErrorCode, string>>> = {
   PROTOCOL: CHEATED,
   EQUIVOCATION: CHEATED,
   FILE: FAILED_HERE,

@@ -228,18 +228,18 @@ const peersOf = (party: Party): PeerNetwork => ({
   during: (kind, signal, act) => party.runWithSessions(kind, act, { signal }),
 });
 
-export const needsRestart = (what: string): MpcError =>
+export const restartNeededError = (what: string): MpcError =>
   new MpcError('CONFIG', what, { hint: 'restart the daemon to use the new files' });
 
-/** Throws `CONFIG` if changing the cluster file from `present` to `next` requires a restart of the daemon. */
-function checkChange(present: ClusterConfig, next: ClusterConfig, self: PartyName): void {
+/** Throws `CONFIG` if changing the cluster file from `current` to `next` requires a restart of the daemon. */
+function checkChange(current: ClusterConfig, next: ClusterConfig, self: PartyName): void {
   const file = displayPath(next.path);
-  const removed = partiesOf(present).filter((name) => !partiesOf(next).includes(name));
-  if (removed.length > 0) throw needsRestart(`${file} does not list ${removed.join(', ')} any more`);
+  const removed = partiesOf(current).filter((name) => !partiesOf(next).includes(name));
+  if (removed.length > 0) throw restartNeededError(`${file} does not list ${removed.join(', ')} any more`);
   for (const field of ['security', 'multiplication'] as const)
-    if (next[field] !== present[field]) throw needsRestart(`\`${field}\` has changed in ${file}`);
-  if (clusterParty(next, self).address !== clusterParty(present, self).address)
-    throw needsRestart(`the address of ${self} itself has changed in ${file}`);
+    if (next[field] !== current[field]) throw restartNeededError(`\`${field}\` has changed in ${file}`);
+  if (clusterParty(next, self).address !== clusterParty(current, self).address)
+    throw restartNeededError(`the address of ${self} itself has changed in ${file}`);
 }
 
 const runsAsDaemonError = (self: PartyName): MpcError =>

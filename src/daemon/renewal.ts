@@ -20,7 +20,7 @@ export interface RenewalOptions {
 export class CertificateRenewal implements Disposable {
   readonly #options: RenewalOptions;
   readonly #timer: NodeJS.Timeout;
-  #complaint = '';
+  #lastErrorMessage = '';
   #checking: Promise<void> | undefined;
 
   constructor(options: RenewalOptions) {
@@ -42,11 +42,11 @@ export class CertificateRenewal implements Disposable {
       // The certificate and its private key are separate files, which are replaced one after the other. If
       // they do not match yet, they may match at the next check.
       if (await party.renew()) renewed(party.certificateExpires);
-      this.#complaint = '';
+      this.#lastErrorMessage = '';
     } catch (cause) {
       const error = asMpcError(cause);
-      if (error.message === this.#complaint) return;
-      this.#complaint = error.message;
+      if (error.message === this.#lastErrorMessage) return;
+      this.#lastErrorMessage = error.message;
       unfit(error);
     }
   }

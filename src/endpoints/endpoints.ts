@@ -12,7 +12,7 @@
  */
 
 import type { ConsoleAddress, MonitorAddress, Settings } from '../config/settings.js';
-import { needsRestart } from '../daemon/host.js';
+import { restartNeededError } from '../daemon/host.js';
 import { consoleIdentity } from '../network/console-identity.js';
 import type { TransportLogger } from '../network/log.js';
 import { Announcements, ClientRequests } from '../service/clients/requests.js';
@@ -187,7 +187,7 @@ export async function* openEndpoints(settings: Settings, context: EndpointContex
  */
 export function checkSameEndpoints(present: Settings, next: Settings): void {
   const changed = NAMES.find((name) => JSON.stringify(present[name]) !== JSON.stringify(next[name]));
-  if (changed !== undefined) throw needsRestart(`\`${changed}\` of the settings has changed`);
+  if (changed !== undefined) throw restartNeededError(`\`${changed}\` of the settings has changed`);
 }
 
 const noticeTo =

@@ -50,7 +50,7 @@ export async function changePassphrase(
   };
   try {
     makeFolder(staging.path);
-    for (const [name, bytes] of resealed(options, oldKey, newKey)) {
+    for (const [name, bytes] of reencryptedFiles(options, oldKey, newKey)) {
       stage(name, bytes);
       await setImmediate();
     }
@@ -70,15 +70,15 @@ export async function changePassphrase(
 }
 
 /** Yields the name and the re-encrypted content of each encrypted file. */
-function* resealed(
+function* reencryptedFiles(
   { folder, party }: KeystoreOptions,
   oldKey: Secret,
   newKey: Secret,
 ): Generator<[string, Uint8Array]> {
   const disk = folderOnDisk(folder);
-  const held = { check: () => {}, [Symbol.dispose]: () => {} };
-  using oldFiles = new KeyFiles(disk, party, oldKey.clone(), held);
-  using newFiles = new KeyFiles(disk, party, newKey.clone(), held);
+  const noopLock = { check: () => {}, [Symbol.dispose]: () => {} };
+  using oldFiles = new KeyFiles(disk, party, oldKey.clone(), noopLock);
+  using newFiles = new KeyFiles(disk, party, newKey.clone(), noopLock);
   oldFiles.load();
   if (oldFiles.faults().length > 0) throw oldFiles.faults()[0];
   for (const file of [...disk.list().filter(isKeyFile), ...OWN_FILES]) {

@@ -26,15 +26,15 @@ interface FirstKeyRecord {
  * Extracts the time, the event and the key id from an audit record, which is one line of JSON. A regular
  * expression is safe here, because the fields have a fixed order, and quotes inside their values are escaped.
  */
-const MENTION = /^\{"n":\d+,"time":"([^"]+)","event":"([a-z-]+)".*?,"key":"([0-9a-f]{32})"/;
+const KEY_RECORD_PATTERN = /^\{"n":\d+,"time":"([^"]+)","event":"([a-z-]+)".*?,"key":"([0-9a-f]{32})"/;
 
 export class KeyDates {
   readonly #folder: string;
   /** Both maps are indexed by key id in hex. */
   readonly #dates = new Map<string, Date>();
-  readonly #mentions = new Map<string, FirstKeyRecord>();
+  readonly #firstRecords = new Map<string, FirstKeyRecord>();
   /** The archived log files that have been read completely. */
-  readonly #read = new Set<string>();
+  readonly #completedFiles = new Set<string>();
   #lookup: Promise<unknown> = Promise.resolve();
 
   /** `folder` is the state folder. */
@@ -58,25 +58,26 @@ export class KeyDates {
 
   async #lookFor(keys: readonly ListedKey[]): Promise<void> {
     const wanted = keys.filter((key) => !this.#knows(key));
-    if (wanted.some(({ keyId }) => !this.#mentions.has(toHex(keyId))))
-      for (const path of auditFiles(this.#folder)) if (!this.#read.has(path)) await this.#readLog(path);
+    if (wanted.some(({ keyId }) => !this.#firstRecords.has(toHex(keyId))))
+      for (const path of auditFiles(this.#folder))
+        if (!this.#completedFiles.has(path)) await this.#readLog(path);
     for (const key of wanted) this.#dates.set(toHex(key.keyId), new Date(await this.#timeOf(key)));
   }
 
   async #readLog(path: string): Promise<void> {
     const isWhole = await forEachLine(path, (line) => {
-      const [, time = '', event, key] = MENTION.exec(line) ?? [];
-      if (key === undefined || this.#mentions.has(key) || Number.isNaN(Date.parse(time))) return;
-      this.#mentions.set(key, {
+      const [, time = '', event, key] = KEY_RECORD_PATTERN.exec(line) ?? [];
+      if (key === undefined || this.#firstRecords.has(key) || Number.isNaN(Date.parse(time))) return;
+      this.#firstRecords.set(key, {
         time: Date.parse(time),
         isMaking: event === 'done' || event === 'generated' || line.includes(',"origin":"keygen"'),
       });
     });
-    if (isWhole && basename(path) !== AUDIT_FILE) this.#read.add(path);
+    if (isWhole && basename(path) !== AUDIT_FILE) this.#completedFiles.add(path);
   }
 
   async #timeOf({ keyId, sharings, backups }: ListedKey): Promise<number> {
-    const mention = this.#mentions.get(toHex(keyId));
+    const mention = this.#firstRecords.get(toHex(keyId));
     if (mention?.isMaking) return mention.time;
     const times = [mention?.time ?? Date.now(), ...backups.map(({ madeAt }) => Date.parse(madeAt))];
     for (const { sharing } of sharings)

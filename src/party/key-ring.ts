@@ -142,8 +142,8 @@ export class KeyRing {
    * manifest's share is then an old share, and a thief who has it could have signed the manifest.
    */
   #outdateAttributes({ keyId, shid }: Sharing): void {
-    const present = this.store.key(keyId)?.sharings.find(({ confirmed }) => confirmed);
-    if (present && !equalBytes(present.sharing.shid, shid))
+    const confirmedSharing = this.store.key(keyId)?.sharings.find(({ confirmed }) => confirmed);
+    if (confirmedSharing && !equalBytes(confirmedSharing.sharing.shid, shid))
       recoveryStateOf(this.store).outdate(printId(keyId));
   }
 
@@ -299,7 +299,7 @@ export class KeyRing {
       },
       (run) => agreeOnSharing(run, session.curve, sharings, shared),
     );
-    if (shared && (agreed.outstanding || agreed.setup === undefined)) throw notAlone(keyId);
+    if (shared && (agreed.outstanding || agreed.setup === undefined)) throw notAloneError(keyId);
     const { sharing } = sharingOf(key, agreed.shid);
     if (agreed.confirmed) this.confirm(sharing, agreed.confirmation);
     return { ...agreed, sharing };
@@ -437,7 +437,7 @@ const mayConfirmOneOf = (key: StoredKey, parties: readonly PartyName[]): boolean
   key.sharings.length > 1 &&
   usableOf(key).some(({ sharing }) => sharing.parties.every((party) => parties.includes(party)));
 
-const notAlone = (keyId: Uint8Array): MpcError =>
+const notAloneError = (keyId: Uint8Array): MpcError =>
   new MpcError(
     'NOT_ALONE',
     `the key ${printId(keyId)} needs a pairwise setup or a confirmation, which cannot run while other operations use it`,

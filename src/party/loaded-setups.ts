@@ -21,7 +21,7 @@ export class LoadedSetups {
    * The ids of invalid pairwise setups that could not be erased. After a restart, the audit log provides
    * these ids.
    */
-  readonly #void = new Set<string>();
+  readonly #invalidIds = new Set<string>();
 
   constructor(store: Keystore, log: KeyLog) {
     this.#store = store;
@@ -38,10 +38,10 @@ export class LoadedSetups {
     const loaded = this.#loaded.get(key) ?? { setup: this.#read(session, sharing, id), users: 0 };
     this.#loaded.set(key, loaded);
     loaded.users += 1;
-    let isUser = true;
+    let isReferenced = true;
     const dispose = () => {
-      if (!isUser) return;
-      isUser = false;
+      if (!isReferenced) return;
+      isReferenced = false;
       loaded.users -= 1;
       if (loaded.users > 0) return;
       this.#loaded.delete(key);
@@ -56,7 +56,7 @@ export class LoadedSetups {
     id: Uint8Array,
   ): PairwiseSetup {
     // Another operation may have invalidated the setup since the participants chose it.
-    if (this.#void.has(printId(id)))
+    if (this.#invalidIds.has(printId(id)))
       throw new MpcError('NOT_ALONE', `the pairwise setup of the key ${printId(keyId)} is no longer valid`, {
         hint: 'try again: the next use of the key runs a new pairwise setup',
       });
@@ -74,12 +74,12 @@ export class LoadedSetups {
    */
   #retire(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array, peer: PartyName): void {
     const [key, setup] = [printId(keyId), printId(id)];
-    this.#void.add(setup);
+    this.#invalidIds.add(setup);
     try {
       this.#store.eraseSetup(keyId, shid, id);
-      this.#void.delete(setup);
+      this.#invalidIds.delete(setup);
     } finally {
-      const erased = !this.#void.has(setup);
+      const erased = !this.#invalidIds.has(setup);
       this.#log.emit({ event: 'setup-void', party: this.#store.party, keyId: key, peer, erased });
       this.#log.record({ event: 'setup-void', key, setup, peer, erased });
       this.#log.sync();
@@ -93,7 +93,7 @@ export class LoadedSetups {
     parties: readonly PartyName[],
   ): readonly SetupInfo[] {
     const isVoid = (id: string): boolean =>
-      name === 'ot' && (this.#void.has(id) || this.#log.audit.isVoid(id));
+      name === 'ot' && (this.#invalidIds.has(id) || this.#log.audit.isVoid(id));
     return setups.filter(
       (setup) =>
         isSetupUsableFor(setup, { multiplication: name, security, parties }) && !isVoid(printId(setup.id)),

@@ -151,8 +151,8 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
   }
 
   // Aborted at shutdown, to stop the background work.
-  const over = new AbortController();
-  const background = AbortSignal.any([options.signal, over.signal]);
+  const shutdown = new AbortController();
+  const background = AbortSignal.any([options.signal, shutdown.signal]);
   const pool = new WorkerPool(options.threads);
   using primes = new PrimeStock(pool.compute, cluster.security, background);
   const abortedByPeer = new AbortController();
@@ -178,7 +178,7 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
         const [millis] = await Promise.all([connected, loadMultiplication()]);
         return millis;
       },
-      runWithSessions: during,
+      runWithSessions,
       setPeerHandler(given) {
         handler = given;
       },
@@ -204,26 +204,26 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
       },
       async renew(given) {
         const renewed = await renewCertificate(transport, self, certificate, given ?? cluster);
-        const isOther = renewed.fingerprint !== certificate.fingerprint;
+        const hasChanged = renewed.fingerprint !== certificate.fingerprint;
         certificate = renewed;
         if (given !== undefined) {
           cluster = given;
           await transport.change(given.parties);
         }
-        return isOther;
+        return hasChanged;
       },
       sendControlMessage: (...control) => router.sendControlMessage(...control),
     });
     closingMillis = CLOSE_AFTER_SUCCESS_MILLIS;
     return result;
   } finally {
-    over.abort(new MpcError('INTERRUPTED', 'the run is over'));
+    shutdown.abort(new MpcError('INTERRUPTED', 'the run is over'));
     clearInterval(announcing);
     router.close();
     await Promise.all([transport.close(closingMillis), pool.close()]);
   }
 
-  async function during<R>(
+  async function runWithSessions<R>(
     { curve, policy }: CurveAndPolicy,
     act: (session: Omit<SessionContext, 'progress'>) => Promise<R>,
     limits: OperationLimits = {},
@@ -297,7 +297,7 @@ async function connect(
   const missing = () => transport.missing.filter((peer) => peers.includes(peer));
   const timer = new AbortController();
   const giveUp = setTimeout(
-    () => timer.abort(unreachable(transport, missing(), options)),
+    () => timer.abort(unreachableError(transport, missing(), options)),
     connectTimeoutMillis,
   );
   const report = setInterval(() => {
@@ -321,7 +321,7 @@ async function connect(
   return millis;
 }
 
-function unreachable(
+function unreachableError(
   { problems }: TlsTransport,
   missing: readonly PartyName[],
   { connectTimeoutMillis }: PartyOptions,

@@ -64,7 +64,7 @@ interface WantedQuorum {
  * preferred party gets a negative rank instead. This value exceeds the failures of all parties together, so a
  * group with a preferred party always ranks first.
  */
-const BEFORE_ALL = 2 ** 40;
+const PREFERRED_RANK_OFFSET = 2 ** 40;
 
 /** The availability and recent failures of a daemon's peers. */
 export interface PeerState {
@@ -107,7 +107,11 @@ export function chooseQuorum(
       culprits: parties.filter((name) => !all.includes(name)),
     });
   const rankOf = (name: PartyName): number =>
-    name === receiver ? -2 * BEFORE_ALL : name === first ? -BEFORE_ALL : (failuresOf?.(name) ?? 0);
+    name === receiver
+      ? -2 * PREFERRED_RANK_OFFSET
+      : name === first
+        ? -PREFERRED_RANK_OFFSET
+        : (failuresOf?.(name) ?? 0);
   const chosen = quorumAround(self, policy, new Set(all), rankOf) ?? [];
   if (chosen.includes(self)) return resolveQuorum(parties, policy, chosen, receiver);
   throw new MpcError('USAGE', `${self} is not needed by the parties that can be reached: ${all.join(', ')}`, {

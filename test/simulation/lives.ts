@@ -19,7 +19,7 @@ import {
 } from '#src/crypto/access/policy.js';
 import { publicShares, share } from '#src/crypto/access/sharing.js';
 import { curveByName, type Point } from '#src/crypto/curve/curve.js';
-import { knownOf, ownRecordOf, sharingsToReport } from '#src/party/operations/reshare.js';
+import { knownSharingsOf, ownRecordOf, sharingsToReport } from '#src/party/operations/reshare.js';
 import { inForce } from '#src/party/sharings.js';
 import { makeKeyShare, makeSharing, printId, type Sharing } from '#src/protocol/key-share.js';
 import { checkSuccession, type KnownSharing } from '#src/protocol/succession.js';
@@ -305,7 +305,7 @@ export class Life {
     const holders = here.filter((each) => each.holds(old) && !lost.includes(each.self));
     if (!isSatisfied(old.policy, new Set(holders.map(({ self }) => self))))
       throw new Cut('too few are there');
-    const tried = knownOf(key).flatMap(({ sharing }) => sharing.parties);
+    const tried = knownSharingsOf(key).flatMap(({ sharing }) => sharing.parties);
     const all = here.filter(
       (each) => holders.includes(each) || then.includes(each) || tried.includes(each.self),
     );

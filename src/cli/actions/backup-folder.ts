@@ -21,7 +21,7 @@ import {
   readManifest,
 } from '../../party/backups/manifest-file.js';
 import { lacksChainCodeOf, trustedManifest } from '../../party/backups/manifest-rank.js';
-import { type RecoveryKeyUse, useOf } from '../../party/backups/replaced-key.js';
+import { type RecoveryKeyUse, recoveryKeyUseOf } from '../../party/backups/replaced-key.js';
 import type { BackupFile } from '../../party/backups/restore.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
@@ -180,7 +180,7 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     const { subject } = backup;
     compare(subject);
     if (!isOwn(file, subject.party, 'a backup')) continue;
-    addTo(uses, subject, useOf(backup));
+    addTo(uses, subject, recoveryKeyUseOf(backup));
     if (!isSuperseded(subject, manifests.get(printId(subject.keyId))))
       addTo(allBackups, subject, { file, backup });
   }

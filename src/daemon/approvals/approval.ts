@@ -36,7 +36,7 @@ import { type Environment, inputOf, type ProgramOptions, runProgram } from './pr
  * The maximum number of hook processes that run at once for one peer. Further requests of that peer wait,
  * without delaying the requests of other peers.
  */
-const MAX_COMMANDS = 4;
+const MAX_HOOK_PROCESSES = 4;
 const MAX_REASON = 200;
 
 export interface ApprovalOptions {
@@ -54,15 +54,15 @@ export interface ApprovalOptions {
 }
 
 /**
- * Returns the decision function for the approval mode `rule`.
+ * Returns the decision function for the approval mode `mode`.
  *
  * In `auto` mode and with an approval hook, sensitive requests are rejected unless the setting `approveAlso`
  * lists them. Two examples show why. A requester who can get a raw hash signed can get any message signed. A
  * requester who can reshare a key to other holders can steal the key.
  */
-export function approvalOf(rule: ApprovalMode, options: ApprovalOptions): Approval {
-  const decide = deciderOf(rule, options);
-  if (rule.by === 'manual' || rule.by === 'policy') return decide;
+export function approvalOf(mode: ApprovalMode, options: ApprovalOptions): Approval {
+  const decide = deciderOf(mode, options);
+  if (mode.by === 'manual' || mode.by === 'policy') return decide;
   const allowed = new Set<string>(options.also);
   const knowsRiskFlags = RISK_FLAG_NAMES.some((name) => allowed.has(name));
   return async (request, signal) => {
@@ -103,11 +103,11 @@ export function whyTooRisky(
   messages: ApprovalRequest['messages'],
   allowed: ReadonlySet<string>,
 ): string | undefined {
-  const lacking = riskFlagsOf(...messages.map(({ riskFlags }) => riskFlags)).filter(
+  const unlistedFlags = riskFlagsOf(...messages.map(({ riskFlags }) => riskFlags)).filter(
     (name) => !allowed.has(name),
   );
-  if (lacking.length === 0) return undefined;
-  const names = lacking.map((name) => `"${name}"`).join(', ');
+  if (unlistedFlags.length === 0) return undefined;
+  const names = unlistedFlags.map((name) => `"${name}"`).join(', ');
   return `a high-risk message needs the approval of a person here, unless this party adds ${names} to approveAlso in its settings`;
 }
 
@@ -122,10 +122,10 @@ export const withBasicFacts = (request: ApprovalRequest): ApprovalRequest => ({
 });
 
 function deciderOf(
-  rule: ApprovalMode,
+  mode: ApprovalMode,
   { manualApprovals, policyApprovals, environment, maxCommands }: ApprovalOptions,
 ): Approval {
-  switch (rule.by) {
+  switch (mode.by) {
     case 'manual':
       return (request, signal) => manualApprovals.wait(request, signal);
     case 'policy':
@@ -140,10 +140,10 @@ function deciderOf(
       const semaphores = new Map<PartyName, Semaphore>();
       return async (request, signal) => {
         const { from } = request;
-        const own = semaphores.get(from) ?? new Semaphore(maxCommands ?? MAX_COMMANDS);
+        const own = semaphores.get(from) ?? new Semaphore(maxCommands ?? MAX_HOOK_PROCESSES);
         semaphores.set(from, own);
         using _place = await own.enter(signal);
-        return await decideByCommand(rule, request, { environment, signal });
+        return await decideByCommand(mode, request, { environment, signal });
       };
     }
   }

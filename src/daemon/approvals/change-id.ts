@@ -16,10 +16,10 @@ import type { PolicyChange } from './stored-changes.js';
  * computes the id as version 0.2 did, and returns it if the first approval is a valid signature over it.
  */
 export function idOfChange(policy: ApprovalPolicy, change: PolicyChange, content: OperationRequest): string {
-  const stored = toHex(hash('request', [change.from, change.request]));
+  const legacyId = toHex(hash('request', [change.from, change.request]));
   const [first] = change.approvals;
   try {
-    if (first !== undefined && checkPasskeyApproval(policy, stored, first)) return stored;
+    if (first !== undefined && checkPasskeyApproval(policy, legacyId, first)) return legacyId;
   } catch (error) {
     if (asMpcError(error).code !== 'FORBIDDEN') throw error;
   }

@@ -22,11 +22,12 @@ export function evaluateBatchOperation(
     name: name ?? key,
     ...judge({ ...asked, key, keyName: name }),
   }));
-  const open = judged.filter(({ decision }) => decision !== 'approved');
+  const unapproved = judged.filter(({ decision }) => decision !== 'approved');
   // Report on the key with the worst result: a rejected key if there is one, otherwise a waiting key.
-  const { name, ...worst } = open.find(({ decision }) => decision === 'rejected') ?? open[0] ?? judged[0]!;
+  const { name, ...worst } =
+    unapproved.find(({ decision }) => decision === 'rejected') ?? unapproved[0] ?? judged[0]!;
   const all = (field: 'rules' | 'approvers'): string[] => [...new Set(judged.flatMap((each) => each[field]))];
-  if (open.length === 0) return { ...worst, rules: all('rules'), approvers: all('approvers') };
+  if (unapproved.length === 0) return { ...worst, rules: all('rules'), approvers: all('approvers') };
   return {
     ...worst,
     verdicts: worst.verdicts.map((verdict) => ({
@@ -34,6 +35,6 @@ export function evaluateBatchOperation(
       reasons: [`for the key ${name}`, ...verdict.reasons],
     })),
     key: name,
-    people: worst.decision === 'waiting' ? [...new Set(open.flatMap(({ people }) => people))] : [],
+    people: worst.decision === 'waiting' ? [...new Set(unapproved.flatMap(({ people }) => people))] : [],
   };
 }

@@ -78,7 +78,7 @@ export class ApprovalExchange {
    * of the policy that this party had when it found that out. An entry is removed when the peer announces a
    * new policy.
    */
-  readonly #exhausted = new Map<PartyName, string | undefined>();
+  readonly #withoutSuccessor = new Map<PartyName, string | undefined>();
   /** The connected peers. A peer's greeting arrives shortly after it is added here. */
   readonly #connected = new Set<PartyName>();
   /** True shortly after startup, while running peers may not have connected yet. */
@@ -154,13 +154,13 @@ export class ApprovalExchange {
     const own = this.#options.context.policyApprovals.file.policy;
     const theirs = this.#greetings.get(peer)?.policy;
     if (own === undefined || theirs === undefined) return false;
-    return theirs !== own.hash && theirs !== own.previous && this.#exhausted.get(peer) !== own.hash;
+    return theirs !== own.hash && theirs !== own.previous && this.#withoutSuccessor.get(peer) !== own.hash;
   }
 
   /** Records that `peer` cannot supply a successor of the approval policy whose hash is `hash`. */
   noChangeAfter(peer: PartyName, hash: string | undefined): void {
     if (hash === this.#ownHash && this.#mayHaveSuccessor(peer))
-      this.#updateAndReportCaughtUp(() => this.#exhausted.set(peer, hash));
+      this.#updateAndReportCaughtUp(() => this.#withoutSuccessor.set(peer, hash));
   }
 
   /**
@@ -237,11 +237,11 @@ export class ApprovalExchange {
     const { policyApprovals, clock } = this.#options.context;
     const policy = greeting.policy === null ? undefined : toHex(greeting.policy);
     const before = this.#greetings.get(peer);
-    const isNews = before?.policy !== policy;
+    const hasNewPolicy = before?.policy !== policy;
     const { version } = greeting;
     this.rulesNumber += 1;
     this.#updateAndReportCaughtUp(() => {
-      if (isNews) this.#exhausted.delete(peer);
+      if (hasNewPolicy) this.#withoutSuccessor.delete(peer);
       this.#greetings.set(peer, { version, policy, console: greeting.console ?? undefined });
       if (policy === this.#ownHash || this.#differing.has(peer)) return;
       this.#differing.add(peer);
@@ -252,9 +252,9 @@ export class ApprovalExchange {
       // verify before. Send those enrolments. Normally, a peer can verify an enrolment only if it has the
       // policy that the enrolment names. The exception is a move of the consoles to new addresses (`next` in
       // the policy).
-      if (isNews && before !== undefined) this.#sendEnrolments(peer, policy);
+      if (hasNewPolicy && before !== undefined) this.#sendEnrolments(peer, policy);
       this.offers.send(peer);
-      if (policy !== policyApprovals.file.policy?.hash) this.#reconcilePolicy(peer, policy, isNews);
+      if (policy !== policyApprovals.file.policy?.hash) this.#reconcilePolicy(peer, policy, hasNewPolicy);
     });
   }
 
@@ -303,7 +303,7 @@ export class ApprovalExchange {
    * sends that change. Otherwise sends this party's greeting again, because the peer may have a change that
    * this party missed.
    */
-  #reconcilePolicy(peer: PartyName, policy: string | undefined, isNews: boolean): void {
+  #reconcilePolicy(peer: PartyName, policy: string | undefined, hasNewPolicy: boolean): void {
     const { post } = this.#options.context;
     const missed = policy && this.#changeFor(peer, policy);
     if (missed) post(peer, 'policy-change', missed);
@@ -311,7 +311,7 @@ export class ApprovalExchange {
     // If `missed` was sent, then the peer is behind and this party is not. The peer sends a new greeting
     // after each change that it applies, and these greetings need no greeting in reply.
     if (missed && policy === this.#greetings.get(peer)?.policy) this.noChangeAfter(peer, this.#ownHash);
-    else if (isNews) this.#greet(peer);
+    else if (hasNewPolicy) this.#greet(peer);
   }
 
   /**
@@ -339,10 +339,10 @@ export class ApprovalExchange {
   }
 
   /**
-   * Runs `take`, the handler of a peer's message. The messages of one peer are handled one at a time, with a
+   * Runs `handle`, the handler of a peer's message. The messages of one peer are handled one at a time, with a
    * short pause between them. Otherwise a peer could keep the disk busy with a flood of messages.
    */
-  async #inTurn(peer: PartyName, take: () => void): Promise<void> {
+  async #inTurn(peer: PartyName, handle: () => void): Promise<void> {
     const { clock, signal } = this.#options.context;
     const turns = this.#turns.get(peer) ?? new Semaphore(1);
     this.#turns.set(peer, turns);
@@ -350,13 +350,13 @@ export class ApprovalExchange {
     // The wait for the turn fails only if the daemon has stopped.
     if (turn === undefined) return;
     clock.after(PAUSE_MILLIS, () => turn[Symbol.dispose]());
-    this.#handleOrDrop(peer, take);
+    this.#handleOrDrop(peer, handle);
   }
 
-  /** Runs `take`, the handler of a peer's message. If the message is invalid, logs a warning and drops it. */
-  #handleOrDrop(peer: PartyName, take: () => void): void {
+  /** Runs `handle`, the handler of a peer's message. If the message is invalid, logs a warning and drops it. */
+  #handleOrDrop(peer: PartyName, handle: () => void): void {
     try {
-      take();
+      handle();
     } catch (error) {
       const isRefusal = error instanceof MpcError && REFUSALS.has(error.code);
       if (!isRefusal && !(error instanceof UndecodableError)) throw error;

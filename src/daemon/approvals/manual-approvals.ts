@@ -43,8 +43,8 @@ export class ManualApprovals {
   readonly #onWait: WaitListener;
   readonly #waiting = new Map<string, WaitingRequest>();
 
-  constructor(begins: WaitListener = () => {}) {
-    this.#onWait = begins;
+  constructor(onWait: WaitListener = () => {}) {
+    this.#onWait = onWait;
   }
 
   /** The ids of the waiting requests, oldest first. */
@@ -73,7 +73,7 @@ export class ManualApprovals {
   ): Promise<Decision> {
     const { id } = request;
     if (signal.aborted) return Promise.reject(asMpcError(signal.reason));
-    if (this.#waiting.has(id)) return Promise.resolve(byRule('this request waits already'));
+    if (this.#waiting.has(id)) return Promise.resolve(rejectedByDaemon('this request waits already'));
     const over = new AbortController();
     return new Promise((resolve, reject) => {
       const leave = (): void => {
@@ -124,7 +124,7 @@ export class ManualApprovals {
       throw new MpcError('USAGE', 'the approval policy says who approves this request', {
         hint: 'approve the request in the console, with your passkey: ecdsa-mpc console',
       });
-    this.decide(id, { decision: 'approved', by: 'user', ...named(client) });
+    this.decide(id, { decision: 'approved', by: 'user', ...clientField(client) });
   }
 
   /** Rejects a waiting request. Throws `USAGE` if no request with this id is waiting. */
@@ -132,7 +132,7 @@ export class ManualApprovals {
     this.decide(id, {
       decision: 'rejected',
       by: 'user',
-      ...named(client),
+      ...clientField(client),
       reason: reason === undefined ? undefined : legible(reason, MAX_REASON),
     });
   }
@@ -151,7 +151,7 @@ export const notWaiting = (id: string): MpcError =>
     hint: 'list the waiting requests: ecdsa-mpc requests',
   });
 
-const named = (client: string | undefined): Pick<Decision, 'client'> =>
+const clientField = (client: string | undefined): Pick<Decision, 'client'> =>
   client === undefined ? {} : { client };
 
-const byRule = (reason: string): Decision => ({ decision: 'rejected', by: 'rule', reason });
+const rejectedByDaemon = (reason: string): Decision => ({ decision: 'rejected', by: 'rule', reason });

@@ -39,7 +39,7 @@ export class Notifier {
   /**
    * Whether a notification has been dropped because the queue was full. Reset when the queue is empty again.
    */
-  #isBehind = false;
+  #hasDropped = false;
 
   constructor(program: UserProgram | undefined, options: NotifierOptions) {
     this.program = program;
@@ -56,9 +56,9 @@ export class Notifier {
     const queued = this.#queued;
     const bytes = (request?.messages ?? []).reduce((sum, { message }) => sum + message.length, 0);
     if (queued.count >= limits.count || queued.bytes + bytes > limits.bytes) {
-      if (!this.#isBehind)
+      if (!this.#hasDropped)
         failed('the program is too slow: it is not told of further requests until it has caught up');
-      this.#isBehind = true;
+      this.#hasDropped = true;
       return;
     }
     queued.count += 1;
@@ -67,7 +67,7 @@ export class Notifier {
     void this.#run(this.program, input, over).finally(() => {
       queued.count -= 1;
       queued.bytes -= bytes;
-      if (queued.count === 0) this.#isBehind = false;
+      if (queued.count === 0) this.#hasDropped = false;
     });
   }
 

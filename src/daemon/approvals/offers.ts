@@ -13,7 +13,7 @@ export class PolicyOffers {
   readonly #context: Pick<DaemonContext, 'post' | 'policyApprovals'>;
   readonly #greetings: Greetings;
   /** The policy text that this party's operator is offering. */
-  #own: string | undefined;
+  #offeredText: string | undefined;
   readonly #sent = new Map<PartyName, string | undefined>();
   readonly #received = new Map<PartyName, string | undefined>();
 
@@ -24,13 +24,13 @@ export class PolicyOffers {
 
   /** Offers `text` to all connected peers. Withdraws the offer if `text` is undefined. */
   offer(text: string | undefined): void {
-    this.#own = text;
+    this.#offeredText = text;
     for (const peer of this.#greetings.keys()) this.send(peer);
   }
 
   /** Sends this party's current offer to `peer`, unless that offer was already sent. */
   send(peer: PartyName): void {
-    const text = this.#own ?? this.#inForceFor(peer);
+    const text = this.#offeredText ?? this.#inForceFor(peer);
     if (text === this.#sent.get(peer)) return;
     this.#sent.set(peer, text);
     this.#context.post(peer, 'policy-offer', { text: text ?? null });

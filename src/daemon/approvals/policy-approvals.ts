@@ -27,7 +27,7 @@ import { BusyError } from '../busy-error.js';
 import { type ApprovalRequest, type Decision, rejectionDecision } from './approval-request.js';
 import type { ManualApprovals } from './manual-approvals.js';
 import { PolicyChanges } from './policy-changes.js';
-import { INSTALL, PolicyFile } from './policy-file.js';
+import { INSTALL_HINT, PolicyFile } from './policy-file.js';
 import type { PolicyContext, PolicyState } from './policy-state.js';
 import type { PolicyChange } from './stored-changes.js';
 import { type Verdict, verdictOf } from './verdict.js';
@@ -365,7 +365,7 @@ export class PolicyApprovals {
     const { policy } = this.file;
     if (policy !== undefined) return policy;
     throw new MpcError('CONFIG', `${this.#context.self} has no approval policy`, {
-      hint: INSTALL,
+      hint: INSTALL_HINT,
     });
   }
 }

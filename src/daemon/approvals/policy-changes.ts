@@ -24,7 +24,7 @@ export class PolicyChanges {
   readonly #context: PolicyContext;
   readonly #state: PolicyState;
   /** For each peer that has relayed a missed change, the request id of that change. */
-  readonly #sent = new Map<PartyName, string>();
+  readonly #relayedChangeIds = new Map<PartyName, string>();
 
   constructor(context: PolicyContext, state: PolicyState) {
     this.#context = context;
@@ -85,8 +85,10 @@ export class PolicyChanges {
       );
     if (!isApproved && !hasAgreed)
       throw refused(`the change of the approval policy is not approved: ${whyNot(judgement)}`);
-    this.#sent.set(sender, id);
-    const senders = [...this.#sent.keys()].filter((peer) => this.#sent.get(peer) === id);
+    this.#relayedChangeIds.set(sender, id);
+    const senders = [...this.#relayedChangeIds.keys()].filter(
+      (peer) => this.#relayedChangeIds.get(peer) === id,
+    );
     if (!isCommittedByMajority(this.#context, { id, from }, gateRecords, new Set(senders))) return false;
     const proof = { ...change, approvals: isApproved ? approvals : [], gateRecords };
     file.change(file.missed(content.text), id, proof, senders.toSorted());
@@ -98,7 +100,7 @@ export class PolicyChanges {
    * changes follow the policy that has just been replaced.
    */
   forget(): void {
-    this.#sent.clear();
+    this.#relayedChangeIds.clear();
   }
 
   /**

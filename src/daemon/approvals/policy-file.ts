@@ -38,7 +38,7 @@ import {
 const MAX_WARNINGS = 10;
 const MAX_WARNING = 500;
 
-const NEW = 'the new approval policy';
+const NEW_POLICY_LABEL = 'the new approval policy';
 
 export interface PolicyFileContext extends Pick<Recording, 'audit' | 'record' | 'sync'> {
   readonly self: PartyName;
@@ -49,7 +49,7 @@ export class PolicyFile {
   readonly #context: PolicyFileContext;
   readonly #folder: Pick<SecretFolder, 'read' | 'replace'>;
   /** The hash of the latest policy in the audit log. */
-  #recorded: string | undefined;
+  #recordedHash: string | undefined;
   #policy: ApprovalPolicy | undefined;
   #warnings: readonly string[] = [];
   #isByRequest = false;
@@ -66,11 +66,11 @@ export class PolicyFile {
   constructor(context: PolicyFileContext, folder: Pick<SecretFolder, 'read' | 'replace'>) {
     this.#context = context;
     this.#folder = folder;
-    this.#recorded = context.audit.approvalPolicy;
-    const text = this.#stored();
+    this.#recordedHash = context.audit.approvalPolicy;
+    const text = this.#readText();
     if (text === undefined) return;
     const policy = this.#finishChange(parseAcceptedPolicy(text, APPROVALS_FILE));
-    const request = policy.hash === this.#recorded ? context.audit.policyRequest : undefined;
+    const request = policy.hash === this.#recordedHash ? context.audit.policyRequest : undefined;
     this.#record(policy);
     this.#use(policy, request);
   }
@@ -100,7 +100,7 @@ export class PolicyFile {
    * Throws `CONFIG` or `FILE` if the file cannot be used, in which case the current policy stays in force.
    */
   read(): boolean {
-    const text = this.#stored();
+    const text = this.#readText();
     // If the file was deleted, the current policy stays in force until the daemon stops.
     if (text === undefined) return false;
     if (text !== this.#policy?.text) {
@@ -130,7 +130,7 @@ export class PolicyFile {
     if (text === this.#policy?.text) return this.#policy;
     if (text === this.#proposed?.text) return this.#checkFollows(this.#proposed);
     const policy = this.#parsed(text);
-    checkFlawless(policy, NEW);
+    checkFlawless(policy, NEW_POLICY_LABEL);
     this.#proposed = policy;
     return this.#checkFollows(policy);
   }
@@ -144,9 +144,9 @@ export class PolicyFile {
   }
 
   #parsed(text: string): ApprovalPolicy {
-    if (this.#policy !== undefined) return parseAcceptedPolicy(text, NEW);
+    if (this.#policy !== undefined) return parseAcceptedPolicy(text, NEW_POLICY_LABEL);
     throw new MpcError('CONFIG', `${this.#context.self} has no approval policy that could be changed`, {
-      hint: INSTALL,
+      hint: INSTALL_HINT,
     });
   }
 
@@ -155,7 +155,7 @@ export class PolicyFile {
     if (policy.previous === hash) return policy;
     throw new MpcError(
       'DISAGREEMENT',
-      `${NEW} does not follow ${hash}, which is in force at ${this.#context.self}`,
+      `${NEW_POLICY_LABEL} does not follow ${hash}, which is in force at ${this.#context.self}`,
       {
         hint: `make your changes in a new draft: ecdsa-mpc approvals init FILE --self ${this.#context.self}`,
       },
@@ -182,9 +182,9 @@ export class PolicyFile {
       approvals,
       gateRecords,
       parties,
-      ...proofOf(id, change),
+      ...requestIdFieldsOf(id, change),
     });
-    this.#recorded = hash;
+    this.#recordedHash = hash;
     this.#write(policy);
     this.#markApplied(policy);
     this.#use(policy, id);
@@ -248,7 +248,7 @@ export class PolicyFile {
     const next = this.#changeIfReadable(onDisk.hash);
     const isCutOff =
       next !== undefined && next.id === this.#context.audit.policyRequest && !next.applied.includes(next.id);
-    const policy = isCutOff ? parseAcceptedPolicy(next.text, NEW) : onDisk;
+    const policy = isCutOff ? parseAcceptedPolicy(next.text, NEW_POLICY_LABEL) : onDisk;
     if (isCutOff) this.#write(policy);
     this.#markApplied(policy);
     return policy;
@@ -267,7 +267,7 @@ export class PolicyFile {
     }
   }
 
-  #stored(): string | undefined {
+  #readText(): string | undefined {
     // The file may be saved as UTF-16 with CRLF line endings, so one character can take up to four bytes.
     const bytes = this.#folder.read(APPROVALS_FILE, 4 * MAX_POLICY_BYTES, 'see docs/approvals/approvers.md');
     return bytes && savedText(bytes);
@@ -293,9 +293,9 @@ export class PolicyFile {
   }
 
   #record({ hash, text }: ApprovalPolicy): void {
-    if (hash === this.#recorded) return;
+    if (hash === this.#recordedHash) return;
     this.#context.record({ event: 'approval-policy', policy: hash, text });
-    this.#recorded = hash;
+    this.#recordedHash = hash;
   }
 }
 
@@ -313,7 +313,7 @@ export function unlessFileFails<T>(act: () => T): T | undefined {
  * recompute the request id. Returns no fields for a change that version 0.2 made, because that version
  * computed ids differently.
  */
-function proofOf(
+function requestIdFieldsOf(
   id: string,
   change: PolicyChange,
 ): Pick<AuditEventOf<'approval-policy'>, 'nonce' | 'client' | 'noteHash'> {
@@ -323,4 +323,4 @@ function proofOf(
   return { nonce, client, noteHash };
 }
 
-export const INSTALL = 'install the file that the other parties have: ecdsa-mpc approvals install FILE';
+export const INSTALL_HINT = 'install the file that the other parties have: ecdsa-mpc approvals install FILE';

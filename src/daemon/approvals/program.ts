@@ -59,13 +59,13 @@ export interface ProgramResult {
  * `FILE` if the program cannot be started, or if other users of this machine can modify it.
  */
 export async function runProgram(
-  user: UserProgram,
+  userProgram: UserProgram,
   input: object,
   { environment = process.env, signal }: ProgramOptions,
 ): Promise<ProgramResult> {
   // Check the file permissions again, because they may have changed since the settings were read.
-  checkUserProgram(user);
-  const { program, args, folder, timeoutMillis } = user;
+  checkUserProgram(userProgram);
+  const { program, args, folder, timeoutMillis } = userProgram;
   const env = withoutSecrets(environment);
   const child = spawnOrThrow(() => spawn(program, args, { cwd: folder, env, detached: true, shell: false }));
   const [output, errors] = [new FirstLine(), new FirstLine()];
@@ -97,7 +97,7 @@ function spawnOrThrow(spawnChild: () => ChildProcess): ChildProcess {
   try {
     return spawnChild();
   } catch (error) {
-    throw notStarted(error as NodeJS.ErrnoException);
+    throw spawnError(error as NodeJS.ErrnoException);
   }
 }
 
@@ -113,7 +113,7 @@ export function inputOf(request: ApprovalRequest): object {
  */
 function waitForExit(child: ChildProcess): Promise<Pick<ProgramResult, 'status' | 'killedBy'>> {
   return new Promise((resolve, reject) => {
-    child.on('error', (error: NodeJS.ErrnoException) => reject(notStarted(error)));
+    child.on('error', (error: NodeJS.ErrnoException) => reject(spawnError(error)));
     child.once('exit', (status, killedBy) => {
       killGroup(child);
       const timer = setTimeout(() => resolve({ status, killedBy }), OUTPUT_MILLIS);
@@ -125,7 +125,7 @@ function waitForExit(child: ChildProcess): Promise<Pick<ProgramResult, 'status' 
   });
 }
 
-const notStarted = (cause: NodeJS.ErrnoException): MpcError =>
+const spawnError = (cause: NodeJS.ErrnoException): MpcError =>
   new MpcError('FILE', cause.code ?? cause.message, { cause });
 
 /**

@@ -17,9 +17,9 @@ const MAX_TEXT = 300;
 const MAX_RULES = 3;
 const MAX_FAILURES = 5;
 
-const PROPOSE = 'to change the rules: ecdsa-mpc approvals propose FILE';
+const PROPOSE_HINT = 'to change the rules: ecdsa-mpc approvals propose FILE';
 
-const each = <F extends string>(remedy: string, ...fields: F[]): Record<F, string> =>
+const sameRemedyFor = <F extends string>(remedy: string, ...fields: F[]): Record<F, string> =>
   Object.fromEntries(fields.map((field) => [field, remedy])) as Record<F, string>;
 
 /**
@@ -27,16 +27,20 @@ const each = <F extends string>(remedy: string, ...fields: F[]): Record<F, strin
  * gets when a request fails that condition.
  */
 const REMEDIES: Readonly<Record<ConditionFailure['field'], string>> = {
-  ...each('ask as a party and client that the rule names', 'from', 'client'),
-  ...each('ask again during the hours of the rule', 'hours'),
-  ...each('check the recipient', 'to'),
-  ...each('ask for a smaller amount', 'amount', 'value'),
-  ...each('lower the fee', 'fee'),
-  ...each('ask for less, or wait until earlier requests have left the 24-hour limit', 'perDay', 'feesPerDay'),
-  ...each('ask for a shorter lifetime', 'days', 'minutes'),
-  ...each('create a stronger key, such as P-256 or RSA with 3072 bits', 'weakKey'),
-  ...each('see who can approve: ecdsa-mpc approvals show', 'approvals'),
-  ...each(
+  ...sameRemedyFor('ask as a party and client that the rule names', 'from', 'client'),
+  ...sameRemedyFor('ask again during the hours of the rule', 'hours'),
+  ...sameRemedyFor('check the recipient', 'to'),
+  ...sameRemedyFor('ask for a smaller amount', 'amount', 'value'),
+  ...sameRemedyFor('lower the fee', 'fee'),
+  ...sameRemedyFor(
+    'ask for less, or wait until earlier requests have left the 24-hour limit',
+    'perDay',
+    'feesPerDay',
+  ),
+  ...sameRemedyFor('ask for a shorter lifetime', 'days', 'minutes'),
+  ...sameRemedyFor('create a stronger key, such as P-256 or RSA with 3072 bits', 'weakKey'),
+  ...sameRemedyFor('see who can approve: ecdsa-mpc approvals show', 'approvals'),
+  ...sameRemedyFor(
     'see what the rule allows: ecdsa-mpc approvals show',
     ...(['operation', 'key', 'kind', 'path', 'allow', 'chain', 'asset', 'account', 'function'] as const),
     ...(['contract', 'arguments', 'codeHash', 'domain', 'type', 'names', 'wildcards', 'purposes'] as const),
@@ -92,7 +96,7 @@ export type Refusal = z.output<typeof refusalSchema>;
 type Denial = Extract<Refusal, { type: 'policy' }>;
 
 /** Whether the same request might succeed after a change of the rules or the settings. */
-export const isByRules = ({ type }: Refusal): boolean =>
+export const dependsOnRules = ({ type }: Refusal): boolean =>
   type === 'policy' || type === 'check' || type === 'not-holder';
 
 export const policyRefusal = ({ nearest, key }: PolicyEvaluation): Denial => ({
@@ -159,8 +163,9 @@ interface RefusedRequest {
  */
 export function refusalError(party: PartyName, refusal: Refusal, request: RefusedRequest): MpcError {
   const text = legible(textOf(refusal), 2 * MAX_TEXT) || 'no reason is given';
-  const isProven = (refusal.type === 'person' || refusal.type === 'policy') && party === request.from;
-  return new MpcError('REJECTED', isProven ? text : `${party} refused the request: ${text}`, {
+  const isOwnPolicyDecision =
+    (refusal.type === 'person' || refusal.type === 'policy') && party === request.from;
+  return new MpcError('REJECTED', isOwnPolicyDecision ? text : `${party} refused the request: ${text}`, {
     culprits: [party],
     hint: hintOf(party, refusal, request),
   });
@@ -195,7 +200,7 @@ function hintOf(
   )?.payee;
   const change = unlisted
     ? `to allow the recipient: ecdsa-mpc approvals add-payee ${unlisted.address} NAME --list ${unlisted.list}`
-    : PROPOSE;
+    : PROPOSE_HINT;
   return [...new Set(failures.map(({ field }) => REMEDIES[field])), change].join('; ');
 }
 

@@ -17,7 +17,7 @@ import { describeRequest } from '../validate-request.js';
 
 const MAX_CHANGE_BYTES = 2 * 1024 * 1024;
 export const MAX_APPLIED = 256;
-const REMOVE = 'remove the file: the other parties have a copy';
+const REMOVE_HINT = 'remove the file: the other parties have a copy';
 
 export type PolicyChange = ControlBody<'policy-change'>;
 
@@ -74,7 +74,7 @@ export function previousOf(text: string): string | undefined {
  */
 export function readChange(folder: Pick<SecretFolder, 'read'>, previous: string): StoredChange | undefined {
   const name = changeFile(previous);
-  const bytes = folder.read(name, MAX_CHANGE_BYTES, REMOVE);
+  const bytes = folder.read(name, MAX_CHANGE_BYTES, REMOVE_HINT);
   if (bytes === undefined) return undefined;
   try {
     const stored = decodeAs(anyVersion, bytes, MAX_CHANGE_BYTES);
@@ -84,6 +84,6 @@ export function readChange(folder: Pick<SecretFolder, 'read'>, previous: string)
     return { change, id, text: content.text, applied };
   } catch (error) {
     if (!(error instanceof UndecodableError)) throw error;
-    throw new MpcError('FILE', `${name} in the state folder is damaged`, { hint: REMOVE });
+    throw new MpcError('FILE', `${name} in the state folder is damaged`, { hint: REMOVE_HINT });
   }
 }

@@ -65,7 +65,7 @@ export class Holdings {
       (peer, id) => post(peer, 'holdings', { id, parties: [...parties] }),
       signal,
     );
-    const reports = new Map([[self, new Set(this.#heldBy(parties))]]);
+    const reports = new Map([[self, new Set(this.#prefixesOfKeysHeldBy(parties))]]);
     for (const [peer, { prefixes }] of answers) reports.set(peer, new Set(split(prefixes)));
     const concerns = (key: ListedKey): boolean => {
       const id = toHex(key.keyId);
@@ -82,14 +82,14 @@ export class Holdings {
   }
 
   asked(from: PartyName, { id, parties }: ControlBody<'holdings'>): void {
-    const held = this.#heldBy(parties);
+    const held = this.#prefixesOfKeysHeldBy(parties);
     // If the list is too long, send no answer. The asking party would read a truncated list as saying that
     // the omitted keys need no resharing. Without an answer, it reshares all keys that this party holds.
     if (held.length <= MAX_HOLDINGS)
       this.#context.post(from, 'holdings-answer', { id, prefixes: fromHex(held.join(''))! });
   }
 
-  #heldBy(parties: readonly PartyName[]): string[] {
+  #prefixesOfKeysHeldBy(parties: readonly PartyName[]): string[] {
     const hasOne = (holders: readonly PartyName[]): boolean => holders.some((name) => parties.includes(name));
     const promised = new Set(this.#keysWithApprovedResharing((policy) => hasOne(leaves(policy))));
     return this.#context.store

@@ -95,7 +95,7 @@ export class HistoryWriter {
     // If the file does not have the size that the writer left it with, somebody has removed or rewritten it.
     // Find the position again.
     if (written !== undefined && sizeOf(written.path) !== written.size) this.#position = undefined;
-    this.#position ??= this.#begin();
+    this.#position ??= this.#findPosition();
     for (const lines of this.#position.follower.read(last)) {
       this.#append(lines, this.#position);
       if (clock.millis() > this.#deadline) return;
@@ -104,7 +104,7 @@ export class HistoryWriter {
     this.#hasFailed = false;
   }
 
-  #begin(): HistoryPosition {
+  #findPosition(): HistoryPosition {
     const { folder, nameOf } = this.#options;
     const newest = newestLine(folder, (error) => {
       throw error;

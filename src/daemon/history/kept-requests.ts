@@ -49,7 +49,7 @@ export class KeptRequests implements Disposable {
   readonly #setting: () => number | undefined;
   readonly #table: JournalTable<KeptRequest>;
   /** The time at which each request was stored, by request id. */
-  readonly #since = new Map<string, number>();
+  readonly #storedAt = new Map<string, number>();
   #timer: Disposable | undefined;
 
   /**
@@ -61,14 +61,14 @@ export class KeptRequests implements Disposable {
     this.#setting = setting;
     this.#table = journal.table('kept requests', keptSchema);
     for (const [id = '', since] of this.#table.keys().map((key) => key.split(' ')))
-      this.#since.set(id, Number(since));
+      this.#storedAt.set(id, Number(since));
     this.sweep();
   }
 
   /** Stores a request, unless it is already stored. Called whenever an approver decides on it. */
   keep({ id, facts: { summary, note }, messages }: ValidRequest): void {
     const now = this.#clock.now().getTime();
-    if (this.#since.has(id) || this.#isOver(now)) return;
+    if (this.#storedAt.has(id) || this.#hasExpired(now)) return;
     this.#table.put(tableKey(id, now), {
       summary,
       note,
@@ -81,7 +81,7 @@ export class KeptRequests implements Disposable {
         title: read.title,
       })),
     });
-    this.#since.set(id, now);
+    this.#storedAt.set(id, now);
     this.#planSweep();
   }
 
@@ -90,17 +90,17 @@ export class KeptRequests implements Disposable {
    * damaged.
    */
   get(id: string): KeptRequest | undefined {
-    const since = this.#since.get(id);
-    return since === undefined || this.#isOver(since) ? undefined : this.#table.get(tableKey(id, since));
+    const since = this.#storedAt.get(id);
+    return since === undefined || this.#hasExpired(since) ? undefined : this.#table.get(tableKey(id, since));
   }
 
   /** Deletes the requests that have expired under the current settings. */
   sweep(): void {
     const { settled } = boundsOf(this.#clock);
-    for (const [id, since] of this.#since) {
-      if (!this.#isOver(since, settled)) continue;
+    for (const [id, since] of this.#storedAt) {
+      if (!this.#hasExpired(since, settled)) continue;
       this.#table.delete(tableKey(id, since));
-      this.#since.delete(id);
+      this.#storedAt.delete(id);
     }
     this.#planSweep();
   }
@@ -113,12 +113,12 @@ export class KeptRequests implements Disposable {
     return this.#setting() ?? Number.POSITIVE_INFINITY;
   }
 
-  #isOver(since: number, time = this.#clock.now().getTime()): boolean {
+  #hasExpired(since: number, time = this.#clock.now().getTime()): boolean {
     return this.#keepMillis === 0 || since + this.#keepMillis <= time;
   }
 
   #planSweep(): void {
-    if (this.#since.size === 0 || this.#keepMillis === Number.POSITIVE_INFINITY) return;
+    if (this.#storedAt.size === 0 || this.#keepMillis === Number.POSITIVE_INFINITY) return;
     this.#timer ??= this.#clock.after(SWEEP_MILLIS, () => {
       this.#timer = undefined;
       try {

@@ -43,7 +43,7 @@ export interface BackupKeeperOptions {
 
 export class BackupKeeper implements Disposable {
   readonly #options: BackupKeeperOptions;
-  readonly #end = new AbortController();
+  readonly #disposal = new AbortController();
   readonly #signal: AbortSignal;
   /** The ids (in hex) of the keys whose backups and manifests wait to be checked. */
   readonly #queue = new Set<string>();
@@ -52,24 +52,24 @@ export class BackupKeeper implements Disposable {
    */
   readonly #revisions = new Map<string, string>();
   #folderError: string | undefined;
-  #warned: readonly string[] = [];
+  #reportedProblems: readonly string[] = [];
   #isWorking = false;
-  #checking: Promise<void> | undefined;
-  #probed: string | undefined;
+  #runningProbe: Promise<void> | undefined;
+  #probedFolder: string | undefined;
   #identity: string | undefined;
   #retry: Disposable | undefined;
   #retries = 0;
 
   constructor(options: BackupKeeperOptions) {
     this.#options = options;
-    this.#signal = AbortSignal.any([options.context.signal, this.#end.signal]);
+    this.#signal = AbortSignal.any([options.context.signal, this.#disposal.signal]);
   }
 
   /** Checks the backups of all keys under the current settings. */
   start(): void {
     const { auto } = this.#options.context.backups;
     if (auto !== undefined) auto.failed = () => void this.checkFolder();
-    if (auto?.folder !== this.#probed) this.#checking = undefined;
+    if (auto?.folder !== this.#probedFolder) this.#runningProbe = undefined;
     this.#folderError = undefined;
     this.#retries = 0;
     this.#enqueueAll();
@@ -92,11 +92,11 @@ export class BackupKeeper implements Disposable {
     const { clock, store, backups } = this.#options.context;
     const folder = backups.auto?.folder;
     if (folder === undefined) return await this.#probe();
-    const isLate = this.#checking !== undefined && this.#folderError !== undefined;
+    const isLate = this.#runningProbe !== undefined && this.#folderError !== undefined;
     let timer: Disposable | undefined;
     await new Promise<void>((resolve) => {
       timer = clock.after(1_000, () => {
-        if (folder === this.#probed) this.#folderError ??= 'it does not answer';
+        if (folder === this.#probedFolder) this.#folderError ??= 'it does not answer';
         // The check can also time out because this process is busy. So treat the mount as hanging only if the
         // folder was already failing, and an earlier check has still not finished.
         if (isLate) manifestsOf(store).hanging = folder;
@@ -135,7 +135,7 @@ export class BackupKeeper implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#end.abort();
+    this.#disposal.abort();
     this.#retry?.[Symbol.dispose]();
   }
 
@@ -143,12 +143,12 @@ export class BackupKeeper implements Disposable {
     const { context, reach } = this.#options;
     const probe = async (): Promise<void> => {
       const folder = context.backups.auto?.folder;
-      this.#probed = folder;
+      this.#probedFolder = folder;
       await (folder && reach?.(folder));
       const manifests = manifestsOf(context.store);
       if (manifests.hanging === folder) manifests.hanging = undefined;
-      if (folder !== this.#probed) return;
-      this.#checking = undefined;
+      if (folder !== this.#probedFolder) return;
+      this.#runningProbe = undefined;
       if (this.#signal.aborted) return;
       try {
         context.backups.auto?.prepareFolder();
@@ -163,8 +163,8 @@ export class BackupKeeper implements Disposable {
       }
       this.#report();
     };
-    this.#checking ??= probe();
-    return this.#checking;
+    this.#runningProbe ??= probe();
+    return this.#runningProbe;
   }
 
   #enqueueAll(): void {
@@ -216,8 +216,8 @@ export class BackupKeeper implements Disposable {
     const isUnavailable = this.#folderError !== undefined || this.whyReplaced() !== undefined;
     stateChanged(context.backups.auto === undefined ? 'none' : isUnavailable ? 'failing' : 'ready');
     const problems = this.problems();
-    for (const problem of problems) if (!this.#warned.includes(problem)) warn(problem);
-    this.#warned = problems;
+    for (const problem of problems) if (!this.#reportedProblems.includes(problem)) warn(problem);
+    this.#reportedProblems = problems;
     if (problems.length === 0 || isUnavailable) this.#retries = 0;
     if (problems.length === 0) return;
     const millis = Math.min(RETRY_MILLIS.first * 2 ** this.#retries, RETRY_MILLIS.most);

@@ -22,13 +22,13 @@ export class Backups {
 
   /** Throws `FILE` or `BACKUP` if the configured recovery key is missing or invalid. */
   constructor(
-    place: BackupSettings | undefined,
+    backupSettings: BackupSettings | undefined,
     cluster: ClusterConfig,
     self: PartyName,
     log: Pick<Recording, 'record' | 'sync'>,
   ) {
     this.#log = log;
-    this.auto = place && new AutoBackup(place, cluster, self);
+    this.auto = backupSettings && new AutoBackup(backupSettings, cluster, self);
   }
 
   /**
@@ -36,13 +36,13 @@ export class Backups {
    * decrypt the backup, so accepting any other recovery key could give the share away.
    */
   check({ recipient }: Pick<BackupTarget, 'recipient'>): void {
-    const asked = fingerprint(recipient);
-    if (asked === this.auto?.fingerprint) return;
+    const recipientFingerprint = fingerprint(recipient);
+    if (recipientFingerprint === this.auto?.fingerprint) return;
     throw new MpcError(
       'CONFIG',
       this.auto === undefined
         ? 'no recovery key is configured'
-        : `the recovery key SHA-256 ${asked} is not the configured one`,
+        : `the recovery key SHA-256 ${recipientFingerprint} is not the configured one`,
       { hint: 'to use this recovery key for all backups, run: ecdsa-mpc backup setup FILE' },
     );
   }

@@ -45,7 +45,11 @@ const lacksConfirmation = ({ sharings, successors }: ListedKey): boolean =>
  * fields. A confirmation proves only that id, and this party has no copy of the sharing to compare with. So
  * without a `history`, the peer could attach false parties or a false epoch to a real confirmation.
  */
-const hasLeft = ({ sharings }: StoredKey, { history, parties, epoch }: Sharing, self: PartyName): boolean =>
+const removesThisParty = (
+  { sharings }: StoredKey,
+  { history, parties, epoch }: Sharing,
+  self: PartyName,
+): boolean =>
   history !== undefined &&
   !parties.includes(self) &&
   sharings.every(({ confirmed, sharing }) => !confirmed || sharing.epoch < epoch);
@@ -58,7 +62,7 @@ export class Confirmations {
    * a key id in hex. Only answers to these questions are verified, so a peer cannot make this party verify
    * proofs at will.
    */
-  readonly #asked = new Set<string>();
+  readonly #openQuestions = new Set<string>();
   /**
    * For each key id in hex, the peers that have asked this party for a confirmation. The value for a peer is
    * the id of this party's last confirmed sharing at the time of the question.
@@ -68,7 +72,7 @@ export class Confirmations {
    * The ids (in hex) of the keys for which the command `keys forget` is running. With that command, the
    * operator agrees that this party's share may be erased.
    */
-  readonly #forgotten = new Set<string>();
+  readonly #keysBeingForgotten = new Set<string>();
   readonly #condition = new Condition();
 
   constructor(context: ConfirmationsContext, logger: TransportLogger) {
@@ -98,11 +102,15 @@ export class Confirmations {
   asked(from: PartyName, { key, above }: ControlBody<'unconfirmed'>): void {
     const { store } = this.#context;
     try {
-      const proved = store.lastConfirmed(key);
-      if (proved !== undefined && proved.sharing.epoch >= above) this.#sendConfirmation(from, proved);
+      const lastConfirmed = store.lastConfirmed(key);
+      if (lastConfirmed !== undefined && lastConfirmed.sharing.epoch >= above)
+        this.#sendConfirmation(from, lastConfirmed);
       if (store.key(key) === undefined) return;
       const askingPeers = this.#askingPeers.get(toHex(key)) ?? new Map();
-      this.#askingPeers.set(toHex(key), askingPeers.set(from, proved && printId(proved.sharing.shid)));
+      this.#askingPeers.set(
+        toHex(key),
+        askingPeers.set(from, lastConfirmed && printId(lastConfirmed.sharing.shid)),
+      );
     } catch (error) {
       this.#reportDamagedKey(from, error);
     }
@@ -114,12 +122,12 @@ export class Confirmations {
    */
   changed(keyId: Uint8Array): void {
     const askingPeers = this.#askingPeers.get(toHex(keyId));
-    const proved = askingPeers && this.#context.store.lastConfirmed(keyId);
-    if (askingPeers === undefined || proved === undefined) return;
+    const lastConfirmed = askingPeers && this.#context.store.lastConfirmed(keyId);
+    if (askingPeers === undefined || lastConfirmed === undefined) return;
     for (const [peer, known] of askingPeers) {
-      if (known === printId(proved.sharing.shid)) continue;
+      if (known === printId(lastConfirmed.sharing.shid)) continue;
       askingPeers.delete(peer);
-      this.#sendConfirmation(peer, proved);
+      this.#sendConfirmation(peer, lastConfirmed);
     }
   }
 
@@ -128,7 +136,7 @@ export class Confirmations {
    */
   async received(from: PartyName, told: ControlBody<'certificate'>): Promise<void> {
     const { keyId } = told.sharing;
-    if (!this.#asked.has(questionOf(from, keyId))) return;
+    if (!this.#openQuestions.has(questionOf(from, keyId))) return;
     try {
       if (this.#actionFor(from, told) === undefined) return;
       // Determine the action again, because the key may have changed while this party waited for the lock.
@@ -151,10 +159,11 @@ export class Confirmations {
     const { store, self, keys } = this.#context;
     const stored = store.key(told.keyId);
     if (stored === undefined) return undefined;
-    const isForgotten = this.#forgotten.has(toHex(told.keyId)) && hasLeft(stored, told, self);
+    const isForgotten =
+      this.#keysBeingForgotten.has(toHex(told.keyId)) && removesThisParty(stored, told, self);
     const sharing = isForgotten ? told : ownRecordOf(stored, told, self);
     if (sharing === undefined || sharing === store.lastConfirmed(told.keyId)?.sharing) return undefined;
-    this.#asked.delete(questionOf(from, told.keyId));
+    this.#openQuestions.delete(questionOf(from, told.keyId));
     if (verifyConfirmation(sharing, confirmation))
       return () =>
         isForgotten ? keys.forget({ sharing, confirmation }) : keys.confirm(sharing, confirmation);
@@ -191,7 +200,7 @@ export class Confirmations {
       },
     );
     using _timer = clock.after(ANSWER_MILLIS, () => late.abort(unproved));
-    this.#forgotten.add(id);
+    this.#keysBeingForgotten.add(id);
     try {
       for (const peer of this.#peersUp()) this.#ask(peer, key);
       await this.#condition.until(
@@ -199,7 +208,7 @@ export class Confirmations {
         AbortSignal.any([signal, late.signal]),
       );
     } finally {
-      this.#forgotten.delete(id);
+      this.#keysBeingForgotten.delete(id);
     }
   }
 
@@ -217,7 +226,7 @@ export class Confirmations {
     const above = confirmed
       ? sharing.epoch + (lacksConfirmation(key) ? 0 : 1)
       : key.sharings.at(-1)!.sharing.epoch;
-    this.#asked.add(questionOf(peer, keyId));
+    this.#openQuestions.add(questionOf(peer, keyId));
     this.#context.post(peer, 'unconfirmed', { key: keyId, above });
   }
 

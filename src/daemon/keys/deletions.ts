@@ -174,12 +174,12 @@ export class Deletions implements Disposable {
       for (const [peer, answer] of question.answers)
         if (answer !== 'agreed') throw objection(key, peer, answer);
       const agreed = [...question.answers.keys()].toSorted();
-      const losses = recoveryStateOf(store);
+      const recoveryState = recoveryStateOf(store);
       const id = printId(keyId);
       const areQuorum = isSatisfied(policy, new Set(agreed));
       if (!areQuorum && agreed.length < question.peers.length)
         throw notErasedError(key, 'too few of its parties can be asked');
-      if (losses.lacksAttributes(id) || (!areQuorum && losses.stageOf(id) !== undefined))
+      if (recoveryState.lacksAttributes(id) || (!areQuorum && recoveryState.stageOf(id) !== undefined))
         throw notErasedError(key, `${self} knows of the deletion only from a recovery`);
       await this.erase(key, agreed, signal);
     } catch (error) {

@@ -129,10 +129,10 @@ export class Epochs {
   }
 
   /**
-   * Returns up to `most` stale shares, both of peers and of this party. `isWanted` selects the keys by their
+   * Returns up to `limit` stale shares, both of peers and of this party. `isWanted` selects the keys by their
    * ids in hex.
    */
-  stale(most: number, isWanted: (key: string) => boolean = () => true): StaleShare[] {
+  stale(limit: number, isWanted: (key: string) => boolean = () => true): StaleShare[] {
     const found: StaleShare[] = [];
     const ids = [...new Set([...this.#claims.values()].flatMap((claims) => [...claims.keys()]))];
     // Start with the keys that this party holds, and continue with the keys that the most peers report.
@@ -143,10 +143,10 @@ export class Epochs {
         : [...this.#claims.values()].filter((each) => each.has(id)).length;
     const weights = new Map(ids.map((id) => [id, weightOf(id)]));
     for (const id of ids.toSorted((a, b) => weights.get(b)! - weights.get(a)!)) {
-      if (found.length >= most) break;
+      if (found.length >= limit) break;
       if (isWanted(id)) found.push(...this.#staleOf(id));
     }
-    return found.slice(0, most);
+    return found.slice(0, limit);
   }
 
   /**

@@ -38,10 +38,10 @@ export interface LostSpendTotals {
 
 /** Estimates this party's lost spend totals from the totals that its peers have sent. */
 export function lostSpendTotalsOf(store: Keystore, keys: readonly StoredKey[]): LostSpendTotals {
-  const { folder, trusted } = recoveryStateOf(store);
-  if (folder === null) return { entries: [], awaited: [] };
+  const { folder: recoveryRecord, trusted } = recoveryStateOf(store);
+  if (recoveryRecord === null) return { entries: [], awaited: [] };
   const sharings = keys.map((key) => inForce(key).sharing);
-  const hasAnswered = (name: PartyName): boolean => Object.hasOwn(folder.sums, name);
+  const hasAnswered = (name: PartyName): boolean => Object.hasOwn(recoveryRecord.sums, name);
   const awaited = new Set<PartyName>();
   // Each request that this party signed appears in the totals of at least `witnesses` of the peers that have
   // answered. The sum of their totals therefore counts the request at least that many times. So the sum is
@@ -55,9 +55,9 @@ export function lostSpendTotalsOf(store: Keystore, keys: readonly StoredKey[]): 
   }
   awaited.delete(store.party);
   const divisor = BigInt(Number.isFinite(witnesses) ? Math.max(1, witnesses) : 1);
-  const entries = Object.values(folder.sums)
+  const entries = Object.values(recoveryRecord.sums)
     .flat()
     .map((entry) => ({ ...entry, amount: decimal(unitsOf(entry.amount) / divisor, DIGITS) }));
   const isTrusted = trusted.length > 0 && trusted.every(hasAnswered);
-  return { entries, awaited: folder.isHeld && !isTrusted ? [...awaited].toSorted() : [] };
+  return { entries, awaited: recoveryRecord.isHeld && !isTrusted ? [...awaited].toSorted() : [] };
 }

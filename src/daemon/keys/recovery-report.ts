@@ -13,12 +13,12 @@ import type { RecoveryReport } from './recovery-step.js';
 
 export function reportFor(peer: PartyName, store: Keystore, key: StoredKey | undefined): RecoveryReport {
   if (key === undefined) return { held: 'none' };
-  const losses = recoveryStateOf(store);
+  const recoveryState = recoveryStateOf(store);
   const id = printId(key.keyId);
   // A pending sharing comes from a key generation, import or resharing that has not finished. Parties may
   // start to use such a sharing only if they are all recovering and trust each other (`backup recover
   // --trust`). So report pending sharings only if this party is recovering the key too, and trusts the peer.
-  const offersAll = losses.isRecovering(id) && losses.trusted.includes(peer);
+  const offersAll = recoveryState.isRecovering(id) && recoveryState.trusted.includes(peer);
   const sharings = key.sharings
     .filter((info) => info.sharing.parties.includes(peer) && (offersAll || !isPending(info)))
     .slice(-MAX_REPORTED)
@@ -26,11 +26,11 @@ export function reportFor(peer: PartyName, store: Keystore, key: StoredKey | und
   const { shid, parties } = inForce(key).sharing;
   if (!parties.includes(peer)) return { held: 'removed', sharings };
   return {
-    held: losses.lacksAttributes(id)
+    held: recoveryState.lacksAttributes(id)
       ? 'lost'
       : { terms: key.terms, shid, since: sharesSince(store, key).toISOString() },
     sharings,
     confirmed: store.lastConfirmed(key.keyId)?.sharing.epoch ?? null,
-    unverified: losses.awaitsAttributes(id),
+    unverified: recoveryState.awaitsAttributes(id),
   };
 }

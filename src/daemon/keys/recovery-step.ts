@@ -21,7 +21,7 @@ import { isSatisfied } from '../../crypto/access/policy.js';
 import { lacksAttributesAt, type RecoveryStage } from '../../party/backups/losses.js';
 import { inForce, isPending } from '../../party/sharings.js';
 import type { Sharing } from '../../protocol/key-share.js';
-import { highestNumber, type KeyAttributes, numberOf } from '../../storage/keystore/attributes.js';
+import { effectiveRevisionOf, type KeyAttributes, maxRevisionAt } from '../../storage/keystore/attributes.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import type { ControlBody } from '../control-messages.js';
 
@@ -49,7 +49,7 @@ export type RecoveryStep =
   | { readonly do: 'release' }
   | { readonly do: 'wait'; readonly reason: string };
 
-const TRUST =
+const TRUST_HINT =
   'stop the daemon and repeat `ecdsa-mpc backup recover` with --trust and the holders that you trust';
 
 export function nextStep(evidence: RecoveryEvidence): RecoveryStep {
@@ -157,17 +157,17 @@ function commonSharing(evidence: RecoveryEvidence): Sharing | undefined {
       sharing.policy,
       new Set([self, ...trusted.filter((peer) => hasSharing(evidence, peer, sharing))]),
     );
-  const present = inForce(key);
+  const current = inForce(key);
   if (trusted.some((peer) => isAhead(evidence, peer))) return undefined;
-  if (present.confirmed && areEnough(present.sharing)) return undefined;
+  if (current.confirmed && areEnough(current.sharing)) return undefined;
   const withShares = trusted.filter((peer) => reports.get(peer)!.held !== 'none');
   const common = key.sharings.find(
     ({ sharing }) =>
-      (!present.confirmed || sharing.epoch > present.sharing.epoch) &&
+      (!current.confirmed || sharing.epoch > current.sharing.epoch) &&
       areEnough(sharing) &&
       withShares.every((peer) => !sharing.parties.includes(peer) || hasSharing(evidence, peer, sharing)),
   );
-  return common === present && !isPending(present) ? undefined : common?.sharing;
+  return common === current && !isPending(current) ? undefined : common?.sharing;
 }
 
 /**
@@ -179,12 +179,12 @@ function commonSharing(evidence: RecoveryEvidence): Sharing | undefined {
  * - Their `number` is the same, and they have a name while the stored ones have none. A recovered key is
  *   stored without its name if another key already has that name.
  */
-function newerAt(evidence: RecoveryEvidence, peer: PartyName): KeyAttributes | undefined {
+function newerAttributesFrom(evidence: RecoveryEvidence, peer: PartyName): KeyAttributes | undefined {
   const { key, stage, clock } = evidence;
   const attributes = attributesOf(evidence, peer);
   if (attributes === undefined || stage === 'agreed') return undefined;
-  const number = Math.max(0, Math.min(attributes.number, highestNumber(clock.now())));
-  const ahead = number - numberOf(key.terms, clock);
+  const number = Math.max(0, Math.min(attributes.number, maxRevisionAt(clock.now())));
+  const ahead = number - effectiveRevisionOf(key.terms, clock);
   const hasName = ahead === 0 && key.terms.name === null && attributes.name !== null;
   return lacksAttributesAt(stage) || ahead > 0 || hasName ? { ...attributes, number } : undefined;
 }
@@ -192,7 +192,7 @@ function newerAt(evidence: RecoveryEvidence, peer: PartyName): KeyAttributes | u
 function newerAttributes(evidence: RecoveryEvidence): RecoveryStep | undefined {
   const groups = new Map<string, PartyName[]>();
   for (const peer of holdersOf(evidence)) {
-    const attributes = newerAt(evidence, peer);
+    const attributes = newerAttributesFrom(evidence, peer);
     if (attributes === undefined) continue;
     const text = `${textOf(attributes)} ${attributes.deletedAt === null}`;
     groups.set(text, [...(groups.get(text) ?? []), peer]);
@@ -201,7 +201,7 @@ function newerAttributes(evidence: RecoveryEvidence): RecoveryStep | undefined {
   if (parties === undefined || another !== undefined) return undefined;
   // If the holders report different numbers or deletion dates, take the safest ones: the lowest number and
   // the latest date.
-  const all = parties.map((peer) => newerAt(evidence, peer)!);
+  const all = parties.map((peer) => newerAttributesFrom(evidence, peer)!);
   const deletedAt =
     all
       .map((attributes) => attributes.deletedAt)
@@ -223,8 +223,11 @@ function objectionOf(evidence: RecoveryEvidence, peer: PartyName): string | unde
     return `${peer} reports newer shares; recover the newest backups, or run \`ecdsa-mpc reshare --all --lost ${self}\` at ${peer}`;
   // If the sharing is not confirmed, anybody could have forged it and its manifest. So the stored attributes
   // then do not override the report of a holder that is not recovering, even if their `number` is higher.
-  const isOutranked = stage === 'unverified' && !inForce(key).confirmed && !reports.get(peer)?.unverified;
-  const attributes = isOutranked ? attributesOf(evidence, peer) : newerAt(evidence, peer);
+  const reportTakesPrecedence =
+    stage === 'unverified' && !inForce(key).confirmed && !reports.get(peer)?.unverified;
+  const attributes = reportTakesPrecedence
+    ? attributesOf(evidence, peer)
+    : newerAttributesFrom(evidence, peer);
   if (attributes === undefined || textOf(attributes) === textOf(key.terms)) return undefined;
   const allowsDefaults =
     attributes.state === 'enabled' && key.terms.kinds.every((kind) => attributes.kinds.includes(kind));
@@ -245,7 +248,7 @@ function whyNotReleased(evidence: RecoveryEvidence): string | undefined {
     key.sharings.some(({ sharing }) => hasSharing(evidence, peer, sharing)),
   );
   const silent = holders.filter((peer) => !reports.has(peer));
-  const noAnswer = `no answer from ${silent.join(', ')}; start their daemons, or ${TRUST}`;
+  const noAnswer = `no answer from ${silent.join(', ')}; start their daemons, or ${TRUST_HINT}`;
   if (silent.length > 0 && !satisfyPolicy(evidence, sharers) && trustedAmong(evidence, holders).length === 0)
     return noAnswer;
 
@@ -257,12 +260,12 @@ function whyNotReleased(evidence: RecoveryEvidence): string | undefined {
     (peer) => sharers.includes(peer) && !reports.get(peer)!.unverified && !objections.get(peer),
   );
   const objection = [...objections.values()].find((each) => each !== undefined);
-  if (objection !== undefined && !isCredible(evidence, supporters)) return `${objection}, or ${TRUST}`;
+  if (objection !== undefined && !isCredible(evidence, supporters)) return `${objection}, or ${TRUST_HINT}`;
   if (!isSatisfied(inForce(key).sharing.policy, new Set([self, ...sharers])))
     return silent.length > 0
       ? noAnswer
-      : `too few holders have shares that fit those of ${self}; recover the newest backups of each, or ${TRUST}`;
+      : `too few holders have shares that fit those of ${self}; recover the newest backups of each, or ${TRUST_HINT}`;
   if (stage === 'unknown' || stage === 'usable' || (stage === 'outdated' && witnesses.length === 0))
-    return `too few holders know the attributes; set them with \`ecdsa-mpc keys terms KEY --name NAME --kinds KINDS\`; if a holder has no share, first ${TRUST}`;
+    return `too few holders know the attributes; set them with \`ecdsa-mpc keys terms KEY --name NAME --kinds KINDS\`; if a holder has no share, first ${TRUST_HINT}`;
   return undefined;
 }

@@ -39,20 +39,20 @@ type RecoveryContext = Pick<
 
 export class Recovery {
   readonly #context: RecoveryContext;
-  readonly #losses: RecoveryState;
+  readonly #recoveryState: RecoveryState;
   /** The reports of the other holders, by key id in hex and then by peer. */
   readonly #reports = new Map<string, Map<PartyName, RecoveryReport>>();
   /** For each key id in hex, the id of this party's current sharing when it last asked for reports. */
-  readonly #askedUnder = new Map<string, string>();
+  readonly #sharingWhenAsked = new Map<string, string>();
   /**
    * For each key id in hex, the peers that have asked about the key. The value for a peer is the last report
    * that it was sent, as JSON. A peer gets a new report whenever the report changes.
    */
   readonly #askingPeers = new Map<string, Map<PartyName, string>>();
   /** The peers that were asked for their spend totals and have not answered yet. */
-  readonly #asked = new Set<PartyName>();
+  readonly #askedForSpendTotals = new Set<PartyName>();
   /** The peers that have sent all their statements. */
-  readonly #reconciled = new Set<PartyName>();
+  readonly #peersWithAllStatements = new Set<PartyName>();
   /**
    * The ids of the recovered keys that cannot get their name yet, because another key still has that name.
    * Each is stored under the id (in hex) of that other key.
@@ -68,15 +68,15 @@ export class Recovery {
   /** Throws `FILE` if the file `losses`, which records the progress of the recovery, cannot be used. */
   constructor(context: RecoveryContext) {
     this.#context = context;
-    this.#losses = recoveryStateOf(context.store);
-    this.#losses.noteIfEmpty(context.clock.now());
+    this.#recoveryState = recoveryStateOf(context.store);
+    this.#recoveryState.noteIfEmpty(context.clock.now());
     this.#useSpendTotals();
   }
 
   linkUp(peer: PartyName): void {
     const { post } = this.#context;
-    if (this.#losses.awaitsAnswerFrom(peer)) {
-      this.#asked.add(peer);
+    if (this.#recoveryState.awaitsAnswerFrom(peer)) {
+      this.#askedForSpendTotals.add(peer);
       post(peer, 'recovering', { keys: [], folder: true });
     }
     const keys = this.#recovering()
@@ -93,8 +93,8 @@ export class Recovery {
    */
   followClock(): void {
     const { latest, settled } = boundsOf(this.#context.clock);
-    if (settled === 0 || (this.#losses.folder?.at ?? 0) <= latest) return;
-    this.#losses.correctTime(latest);
+    if (settled === 0 || (this.#recoveryState.folder?.at ?? 0) <= latest) return;
+    this.#recoveryState.correctTime(latest);
     this.#useSpendTotals();
   }
 
@@ -130,16 +130,16 @@ export class Recovery {
     if (stored === undefined) return;
     const { shid, parties, policy } = inForce(stored).sharing;
     if (this.#countsLostSpendTotals() && !this.#policies.has(formatPolicy(policy))) this.#useSpendTotals();
-    if (!this.#losses.isRecovering(key) || this.#askedUnder.get(key) === printId(shid)) return;
-    this.#askedUnder.set(key, printId(shid));
+    if (!this.#recoveryState.isRecovering(key) || this.#sharingWhenAsked.get(key) === printId(shid)) return;
+    this.#sharingWhenAsked.set(key, printId(shid));
     for (const peer of parties)
       if (peer !== self && isUp(peer)) post(peer, 'recovering', { keys: [keyId], folder: false });
   }
 
   /** Called when `peer` has sent all its statements. */
   reconciled(peer: PartyName): void {
-    if (this.#reconciled.has(peer)) return;
-    this.#reconciled.add(peer);
+    if (this.#peersWithAllStatements.has(peer)) return;
+    this.#peersWithAllStatements.add(peer);
     for (const { keyId } of this.#recovering()) this.#advance(keyId);
   }
 
@@ -147,7 +147,7 @@ export class Recovery {
   reportsReceived(peer: PartyName, { keys }: ControlBody<'terms-held'>): void {
     for (const { key: keyId, ...report } of keys) {
       const key = printId(keyId);
-      if (!this.#losses.isRecovering(key)) continue;
+      if (!this.#recoveryState.isRecovering(key)) continue;
       this.#reports.set(key, (this.#reports.get(key) ?? new Map()).set(peer, report));
       this.#advance(keyId);
     }
@@ -155,12 +155,12 @@ export class Recovery {
 
   /** Handles the spend totals that `peer` has sent. Only one answer per peer is accepted. */
   spendTotalsReceived(peer: PartyName, { sums: spendTotals }: ControlBody<'remembered'>): void {
-    if (!this.#asked.delete(peer)) return;
+    if (!this.#askedForSpendTotals.delete(peer)) return;
     // An amount counts for one day after its `until`. Cap `until`, so that a peer cannot make an amount count
     // for longer than {@link SPEND_TOTALS_MILLIS} after the recovery.
-    const latest = this.#losses.folder!.at + SPEND_TOTALS_MILLIS - 86_400_000;
+    const latest = this.#recoveryState.folder!.at + SPEND_TOTALS_MILLIS - 86_400_000;
     const entries = spendTotals.map((entry) => ({ ...entry, until: Math.min(entry.until, latest) }));
-    this.#losses.recordPeerSpendTotals(peer, entries);
+    this.#recoveryState.recordPeerSpendTotals(peer, entries);
     this.#useSpendTotals();
   }
 
@@ -195,7 +195,7 @@ export class Recovery {
   }
 
   #recovering(): readonly ListedKey[] {
-    return this.#context.store.list(this.#losses.keys.map((key) => fromHex(key)!));
+    return this.#context.store.list(this.#recoveryState.keys.map((key) => fromHex(key)!));
   }
 
   /**
@@ -214,17 +214,24 @@ export class Recovery {
   #evidenceOn(keyId: Uint8Array): RecoveryEvidence | undefined {
     const { self, clock } = this.#context;
     const id = printId(keyId);
-    const key = this.#losses.isRecovering(id) ? this.#stored(keyId) : undefined;
+    const key = this.#recoveryState.isRecovering(id) ? this.#stored(keyId) : undefined;
     if (key === undefined) return undefined;
     // Ignore the report of a peer that has sent a freeze which this party cannot verify. The freeze may be
     // genuine, but signed by an approver who has since been removed. The report could then release a key that
     // should be frozen. There is no such risk if an approver's freeze already blocks the key here.
     const isReportUsable = (peer: PartyName): boolean =>
-      this.#reconciled.has(peer) &&
+      this.#peersWithAllStatements.has(peer) &&
       (freezesOf(this.#context.store).byApprovers(id).length > 0 ||
         !this.#context.statements.hasUncheckedFreeze(peer, id));
     const reports = new Map([...(this.#reports.get(id) ?? [])].filter(([peer]) => isReportUsable(peer)));
-    return { self, key, stage: this.#losses.stageOf(id)!, reports, trusted: this.#losses.trusted, clock };
+    return {
+      self,
+      key,
+      stage: this.#recoveryState.stageOf(id)!,
+      reports,
+      trusted: this.#recoveryState.trusted,
+      clock,
+    };
   }
 
   /**
@@ -281,7 +288,7 @@ export class Recovery {
       if (typeof held === 'object') store.backdateSharing(keyId, held.shid, held.since);
     if (stage !== 'single') this.#reports.delete(printId(keyId));
     const deleted = key.terms.deletedAt === null ? undefined : 'deleted';
-    this.#losses.setStage(printId(keyId), stage === 'single' ? 'usable' : deleted);
+    this.#recoveryState.setStage(printId(keyId), stage === 'single' ? 'usable' : deleted);
     this.changed(keyId);
   }
 
@@ -304,12 +311,12 @@ export class Recovery {
   }
 
   #countsLostSpendTotals(time = boundsOf(this.#context.clock).settled): boolean {
-    return time < (this.#losses.folder?.at ?? 0) + SPEND_TOTALS_MILLIS;
+    return time < (this.#recoveryState.folder?.at ?? 0) + SPEND_TOTALS_MILLIS;
   }
 
   #useSpendTotals(): void {
     const { store, policyApprovals } = this.#context;
-    const { folder } = this.#losses;
+    const { folder } = this.#recoveryState;
     if (folder === null || !this.#countsLostSpendTotals()) return;
     const keys = store.list().flatMap(({ keyId }) => this.#stored(keyId) ?? []);
     const { entries, awaited } = lostSpendTotalsOf(store, keys);

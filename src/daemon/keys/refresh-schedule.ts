@@ -107,15 +107,15 @@ export class RefreshSchedule implements Disposable {
   /**
    * For each key id in hex, the time since which the key has been due and nothing has prevented its refresh.
    */
-  #ready = new Map<string, number>();
+  #readySince = new Map<string, number>();
   /**
    * The ids of the keys whose refresh request is open and needs approvers. The refresh of other keys does not
    * wait for that request.
    */
-  #awaited = new Set<string>();
+  #awaitingApprovers = new Set<string>();
   #restUntil = 0;
   #isAsking = false;
-  #isOver = false;
+  #isDisposed = false;
   #timer: Disposable | undefined;
 
   constructor(options: RefreshScheduleOptions) {
@@ -143,9 +143,9 @@ export class RefreshSchedule implements Disposable {
     const soonest = keys.reduce((least, { left }) => (left > 0 ? Math.min(least, left) : least), Infinity);
     const timeIn = (millis: number): string =>
       new Date(clock.now().getTime() + Math.max(0, millis)).toISOString();
-    const held = groupsOf(due, (key) => this.#whyCannotRefresh(key));
+    const blocked = groupsOf(due, (key) => this.#whyCannotRefresh(key));
     const failed = groupsOf(due, (key) =>
-      this.#awaited.has(printId(key.keyId)) ? undefined : this.#retryOf(key)?.problem,
+      this.#awaitingApprovers.has(printId(key.keyId)) ? undefined : this.#retryOf(key)?.problem,
     );
     return {
       everySeconds: period / 1000,
@@ -153,7 +153,7 @@ export class RefreshSchedule implements Disposable {
       next: soonest === Infinity ? undefined : timeIn(soonest),
       problems: [
         ...(backups.auto === undefined ? [NO_BACKUPS] : []),
-        ...held.map(([why, group]) => `not refreshed, since ${why}: ${namesOf(group)}`),
+        ...blocked.map(([why, group]) => `not refreshed, since ${why}: ${namesOf(group)}`),
         ...failed.slice(0, MAX_NAMED).map(([why, group]) => {
           const retry = group.reduce((least, key) => Math.min(least, this.#retryOf(key)!.at), Infinity);
           return `not refreshed: ${namesOf(group)}; ${why}; the next try is at ${timeIn(retry - clock.millis())}`;
@@ -163,7 +163,7 @@ export class RefreshSchedule implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#isOver = true;
+    this.#isDisposed = true;
     this.#timer?.[Symbol.dispose]();
   }
 
@@ -171,7 +171,7 @@ export class RefreshSchedule implements Disposable {
     const { context, warn } = this.#options;
     const period = context.settings.refreshEveryMillis;
     this.#timer?.[Symbol.dispose]();
-    if (period === undefined || this.#isOver) return;
+    if (period === undefined || this.#isDisposed) return;
     let pause = Math.min(Math.max(period / 10, CHECK_MILLIS.least), CHECK_MILLIS.most);
     try {
       if (!this.#isAsking) pause = Math.min(pause, this.#askIfDue(period));
@@ -192,7 +192,7 @@ export class RefreshSchedule implements Disposable {
     // Include keys that are nearly due. Otherwise the approvers would get another request soon after this
     // one.
     const old = this.#keys().filter(
-      (key) => this.#ageOf(key) >= 0.9 * period && !this.#awaited.has(printId(key.keyId)),
+      (key) => this.#ageOf(key) >= 0.9 * period && !this.#awaitingApprovers.has(printId(key.keyId)),
     );
     // Postpone the keys that another request is already refreshing. Otherwise, if that request failed, this
     // party would immediately ask the same approvers again.
@@ -206,12 +206,14 @@ export class RefreshSchedule implements Disposable {
       .filter((key) => now >= retryAt(key) && this.#whyCannotRefresh(key) === undefined)
       .toSorted((one, other) => retryAt(one) - retryAt(other));
     const due = possible.filter((key) => this.#ageOf(key) >= period);
-    this.#ready = new Map(due.map(({ keyId }) => [printId(keyId), this.#ready.get(printId(keyId)) ?? now]));
+    this.#readySince = new Map(
+      due.map(({ keyId }) => [printId(keyId), this.#readySince.get(printId(keyId)) ?? now]),
+    );
     const turn = due.reduce((earliest, key) => {
       const position = inForce(key).sharing.parties.toSorted().indexOf(self);
       return Math.min(
         earliest,
-        this.#ready.get(printId(key.keyId))! + position * Math.min(TURN_MILLIS, period / 4),
+        this.#readySince.get(printId(key.keyId))! + position * Math.min(TURN_MILLIS, period / 4),
       );
     }, Infinity);
     const wait = Math.max(turn, this.#restUntil) - now;
@@ -239,29 +241,33 @@ export class RefreshSchedule implements Disposable {
         inForce(keys[0]!).sharing.parties,
       );
       const taken = underWay();
-      const [automatic, attended, newlyDenied]: [ListedKey[], ListedKey[], ListedKey[]] = [[], [], []];
+      const [automatic, needingApprovers, newlyDenied]: [ListedKey[], ListedKey[], ListedKey[]] = [
+        [],
+        [],
+        [],
+      ];
       for (const [at, key] of keys.entries()) {
         const { deniedBy, needsApprovers } = verdicts[at]!;
         if (deniedBy.length > 0) {
           const problem = `no rule allows the refresh at ${deniedBy.join(', ')}`;
           if (this.#retryOf(key)?.problem !== problem) newlyDenied.push(key);
           this.#postpone(key, period / 720, period, false, problem);
-        } else if (!taken.has(printId(key.keyId))) (needsApprovers ? attended : automatic).push(key);
+        } else if (!taken.has(printId(key.keyId))) (needsApprovers ? needingApprovers : automatic).push(key);
       }
       if (newlyDenied.length > 0) warn(`no rule allows the refresh of ${namesOf(newlyDenied)}`);
-      if (this.#awaited.size > 0)
-        for (const key of attended) this.#postpone(key, period / 720, period, false);
+      if (this.#awaitingApprovers.size > 0)
+        for (const key of needingApprovers) this.#postpone(key, period / 720, period, false);
       else {
-        this.#awaited = new Set(attended.map(({ keyId }) => printId(keyId)));
-        void this.#refresh(attended, batchHooks, period)
+        this.#awaitingApprovers = new Set(needingApprovers.map(({ keyId }) => printId(keyId)));
+        void this.#refresh(needingApprovers, batchHooks, period)
           .catch((error: unknown) => warn(asMpcError(error).message))
-          .finally(() => this.#awaited.clear());
+          .finally(() => this.#awaitingApprovers.clear());
       }
       await this.#refresh(automatic, batchHooks, period);
     } catch (error) {
-      if (!this.#isOver) warn(asMpcError(error).message);
+      if (!this.#isDisposed) warn(asMpcError(error).message);
     } finally {
-      this.#ready.clear();
+      this.#readySince.clear();
       this.#isAsking = false;
     }
   }
@@ -282,7 +288,7 @@ export class RefreshSchedule implements Disposable {
     // up {@link MAX_REJECTIONS} before the other keys are tried.
     const failuresOf = (key: ListedKey): number => this.#retryOf(key)?.failures ?? 0;
     const batches = [keys.toSorted((one, other) => failuresOf(one) - failuresOf(other))];
-    for (let rejections = 0; batches.length > 0 && rejections < MAX_REJECTIONS && !this.#isOver; ) {
+    for (let rejections = 0; batches.length > 0 && rejections < MAX_REJECTIONS && !this.#isDisposed; ) {
       const batch = batches.shift()!;
       const reasons = new Map<string, string>();
       try {
@@ -291,7 +297,7 @@ export class RefreshSchedule implements Disposable {
           (key, reason) => reasons.set(key, reason),
         );
       } catch (cause) {
-        if (this.#isOver) return;
+        if (this.#isDisposed) return;
         const error = asMpcError(cause);
         warn(legible(error.message, 300));
         const isByHook =

@@ -40,14 +40,14 @@ export class PoolDemand {
     return this.#size;
   }
 
-  /** Records that `count` signatures have started. The pool may grow up to the size `most`. */
-  add(count: number, now: number, most: number): void {
+  /** Records that `count` signatures have started. The pool may grow up to the size `maxSize`. */
+  add(count: number, now: number, maxSize: number): void {
     if (now - this.#countedSince >= WINDOW_MILLIS) {
       this.#countedSince = now;
       this.#count = 0;
     }
     this.#count += count;
-    while (this.#size < this.#count && 2 * this.#size <= most) this.#size *= 2;
+    while (this.#size < this.#count && 2 * this.#size <= maxSize) this.#size *= 2;
     if (2 * this.#count > this.#size) this.#neededAt = now;
   }
 

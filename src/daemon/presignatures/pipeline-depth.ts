@@ -10,7 +10,7 @@ import type { PartyName } from '../../core/errors.js';
  * The maximum number of presignatures in one batch. A signing request that arrives during a batch has to wait
  * for the CPU, so a batch must not take too long.
  */
-export const BATCH = 32;
+export const MAX_BATCH_SIZE = 32;
 
 /** The maximum number of batches that one party creates in parallel. */
 export const MAX_PIPELINE_DEPTH = 4;
@@ -22,10 +22,10 @@ const ROUND_TRIPS = 3.5;
  * The depth starts at 1. It rises by one for each eighth of a batch's duration that is spent waiting for the
  * network. For example, a batch that waits for a quarter of its time gives a depth of 3.
  */
-const NETWORK_PART = 1 / 8;
+const NETWORK_FRACTION_PER_BATCH = 1 / 8;
 
 /** The assumed duration of a batch, until one has been measured. */
-const USUAL_MILLIS = 500;
+const ASSUMED_BATCH_MILLIS = 500;
 
 export interface PeerLatencies {
   readonly cluster: Pick<ClusterConfig, 'multiplication'>;
@@ -38,26 +38,26 @@ export interface PeerLatencies {
 
 export class PipelineDepth {
   readonly #self: PartyName;
-  readonly #distances: PeerLatencies;
+  readonly #latencies: PeerLatencies;
   /**
    * The duration of the last full batch. If the CPU is the bottleneck, batches take longer. The network then
    * accounts for a smaller part of the duration, so the depth falls.
    */
-  #millis = USUAL_MILLIS;
+  #lastBatchMillis = ASSUMED_BATCH_MILLIS;
 
-  constructor(self: PartyName, distances: PeerLatencies) {
+  constructor(self: PartyName, latencies: PeerLatencies) {
     this.#self = self;
-    this.#distances = distances;
+    this.#latencies = latencies;
   }
 
   /** Returns how many batches these parties create in parallel, from 1 to {@link MAX_PIPELINE_DEPTH}. */
   of(parties: readonly PartyName[]): number {
-    const { cluster, roundTripTo } = this.#distances;
+    const { cluster, roundTripTo } = this.#latencies;
     // With Paillier, computation takes much longer than any network delay, so parallel batches gain nothing.
     if (cluster.multiplication === 'paillier') return 1;
     const trips = parties.map((name) => (name === this.#self ? 0 : (roundTripTo?.(name) ?? 0)));
-    const part = (ROUND_TRIPS * Math.max(...trips)) / this.#millis;
-    return Math.min(1 + Math.floor(part / NETWORK_PART), MAX_PIPELINE_DEPTH);
+    const networkFraction = (ROUND_TRIPS * Math.max(...trips)) / this.#lastBatchMillis;
+    return Math.min(1 + Math.floor(networkFraction / NETWORK_FRACTION_PER_BATCH), MAX_PIPELINE_DEPTH);
   }
 
   /** Whether the network latency between these parties is high enough for parallel batches. */
@@ -67,6 +67,6 @@ export class PipelineDepth {
 
   /** Records how long it took to create `count` presignatures. Only full batches count. */
   took(count: number, millis: number): void {
-    if (count >= BATCH) this.#millis = Math.max(1, millis);
+    if (count >= MAX_BATCH_SIZE) this.#lastBatchMillis = Math.max(1, millis);
   }
 }

@@ -52,10 +52,10 @@ interface OwnPool {
 export class PresignaturePool implements Disposable {
   readonly #clock: Clock;
   /** This party's own pools, by {@link kindName}, least recently requested first. */
-  readonly #ready = new Map<string, OwnPool>();
+  readonly #ownPools = new Map<string, OwnPool>();
   readonly #turns = new Map<string, Semaphore>();
   /** The number of presignatures that running refills are creating, by {@link kindName}. */
-  readonly #coming = new Map<string, number>();
+  readonly #inCreation = new Map<string, number>();
   readonly #condition = new Condition();
   /** This party's parts of the presignatures that peers own, by owner and presignature name, oldest first. */
   readonly #held = new Map<PartyName, Map<string, Presignature>>();
@@ -67,30 +67,30 @@ export class PresignaturePool implements Disposable {
   /** Records that presignatures of this kind are needed, and creates their pool if necessary. */
   want(kind: PresignatureTarget): void {
     const name = kindName(kind);
-    const ready = this.#ready.get(name) ?? {
+    const ready = this.#ownPools.get(name) ?? {
       kind,
       presignatures: [],
       wantedAt: 0,
       hasRunDry: false,
       demand: new PoolDemand(),
     };
-    this.#ready.delete(name);
-    this.#ready.set(name, ready);
+    this.#ownPools.delete(name);
+    this.#ownPools.set(name, ready);
     ready.wantedAt = this.#clock.millis();
   }
 
   /**
-   * Records that `count` signatures of this kind have started. The pool may grow up to the size `most`,
+   * Records that `count` signatures of this kind have started. The pool may grow up to the size `limit`,
    * unless the limit for all pools together is reached first.
    */
-  used(kind: PresignatureTarget, count: number, most: number): void {
-    const demand = this.#ready.get(kindName(kind))?.demand;
+  used(kind: PresignatureTarget, count: number, limit: number): void {
+    const demand = this.#ownPools.get(kindName(kind))?.demand;
     if (demand === undefined) return;
     let all = 0;
-    for (const ready of this.#ready.values()) all += ready.demand.size;
+    for (const ready of this.#ownPools.values()) all += ready.demand.size;
     const spareCapacity =
-      Math.min(MIN_POOL_SIZE * this.#ready.size + MAX_EXTRA_PRESIGNATURES, MAX_HELD) - all;
-    demand.add(count, this.#clock.millis(), Math.min(most, demand.size + spareCapacity));
+      Math.min(MIN_POOL_SIZE * this.#ownPools.size + MAX_EXTRA_PRESIGNATURES, MAX_HELD) - all;
+    demand.add(count, this.#clock.millis(), Math.min(limit, demand.size + spareCapacity));
   }
 
   /**
@@ -98,12 +98,12 @@ export class PresignaturePool implements Disposable {
    * the demand.
    */
   size(kind: PresignatureTarget, setting: number | undefined): number {
-    return setting ?? this.#ready.get(kindName(kind))?.demand.size ?? MIN_POOL_SIZE;
+    return setting ?? this.#ownPools.get(kindName(kind))?.demand.size ?? MIN_POOL_SIZE;
   }
 
   /** Whether any pool has grown beyond its minimum size. */
   get hasGrown(): boolean {
-    for (const { demand } of this.#ready.values()) if (demand.size > MIN_POOL_SIZE) return true;
+    for (const { demand } of this.#ownPools.values()) if (demand.size > MIN_POOL_SIZE) return true;
     return false;
   }
 
@@ -113,14 +113,14 @@ export class PresignaturePool implements Disposable {
    */
   shrink(onDiscarded: (quorum: readonly PartyName[], names: Uint8Array[]) => void): void {
     const now = this.#clock.millis();
-    for (const { kind, presignatures, demand } of this.#ready.values()) {
+    for (const { kind, presignatures, demand } of this.#ownPools.values()) {
       demand.shrink(now);
       if (presignatures.length <= demand.size) continue;
-      const spare = presignatures.splice(0, presignatures.length - demand.size);
-      for (const presignature of spare) presignature[Symbol.dispose]();
+      const surplus = presignatures.splice(0, presignatures.length - demand.size);
+      for (const presignature of surplus) presignature[Symbol.dispose]();
       onDiscarded(
         kind.quorum,
-        spare.map(({ binding }) => binding.sid),
+        surplus.map(({ binding }) => binding.sid),
       );
     }
   }
@@ -132,9 +132,9 @@ export class PresignaturePool implements Disposable {
   expect(kind: PresignatureTarget, count: number): Disposable {
     const name = kindName(kind);
     const change = (by: number): void => {
-      const sum = (this.#coming.get(name) ?? 0) + by;
-      if (sum === 0) this.#coming.delete(name);
-      else this.#coming.set(name, sum);
+      const sum = (this.#inCreation.get(name) ?? 0) + by;
+      if (sum === 0) this.#inCreation.delete(name);
+      else this.#inCreation.set(name, sum);
       this.#condition.changed();
     };
     change(count);
@@ -143,7 +143,7 @@ export class PresignaturePool implements Disposable {
 
   /** Returns the number of presignatures of this kind that running refills are creating. */
   coming(kind: PresignatureTarget): number {
-    return this.#coming.get(kindName(kind)) ?? 0;
+    return this.#inCreation.get(kindName(kind)) ?? 0;
   }
 
   /**
@@ -177,39 +177,39 @@ export class PresignaturePool implements Disposable {
 
   /** Whether a session has found this pool empty since its last refill began. */
   hasRunDry(kind: PresignatureTarget): boolean {
-    return this.#ready.get(kindName(kind))?.hasRunDry === true;
+    return this.#ownPools.get(kindName(kind))?.hasRunDry === true;
   }
 
   setRunDry(kind: PresignatureTarget, hasRunDry: boolean): void {
-    const ready = this.#ready.get(kindName(kind));
+    const ready = this.#ownPools.get(kindName(kind));
     if (ready !== undefined) ready.hasRunDry = hasRunDry;
   }
 
   /** Returns the number of milliseconds since a presignature of this kind was last requested. */
   quietFor(kind: PresignatureTarget): number {
-    return this.#clock.millis() - (this.#ready.get(kindName(kind))?.wantedAt ?? 0);
+    return this.#clock.millis() - (this.#ownPools.get(kindName(kind))?.wantedAt ?? 0);
   }
 
   /**
    * Wipes the pools from which no presignature has been requested for `millis` milliseconds. If more than
-   * `most` pools remain, also wipes the least recently requested ones.
+   * `limit` pools remain, also wipes the least recently requested ones.
    */
-  forget(millis: number, most: number): void {
-    for (const [name, { presignatures, wantedAt }] of this.#ready) {
-      if (this.#ready.size <= most && this.#clock.millis() - wantedAt < millis) break;
+  forget(millis: number, limit: number): void {
+    for (const [name, { presignatures, wantedAt }] of this.#ownPools) {
+      if (this.#ownPools.size <= limit && this.#clock.millis() - wantedAt < millis) break;
       for (const presignature of presignatures) presignature[Symbol.dispose]();
-      this.#ready.delete(name);
+      this.#ownPools.delete(name);
     }
   }
 
   /** The kinds for which this party keeps a pool. */
   get kinds(): readonly PresignatureTarget[] {
-    return [...this.#ready.values()].map(({ kind }) => kind);
+    return [...this.#ownPools.values()].map(({ kind }) => kind);
   }
 
   /** Returns the number of presignatures of this kind that are ready. */
   level(kind: PresignatureTarget): number {
-    return this.#ready.get(kindName(kind))?.presignatures.length ?? 0;
+    return this.#ownPools.get(kindName(kind))?.presignatures.length ?? 0;
   }
 
   /** Returns the level of every pool. `setting` is the fixed pool size, if one is configured. */
@@ -232,7 +232,7 @@ export class PresignaturePool implements Disposable {
    * If the pool has been removed in the meantime, wipes the presignatures.
    */
   add(kind: PresignatureTarget, presignatures: readonly Presignature[]): void {
-    const ready = this.#ready.get(kindName(kind));
+    const ready = this.#ownPools.get(kindName(kind));
     if (ready === undefined) for (const presignature of presignatures) presignature[Symbol.dispose]();
     else ready.presignatures.push(...presignatures);
   }
@@ -242,7 +242,7 @@ export class PresignaturePool implements Disposable {
    * sharing of the key. Returns an empty list if there are not enough. The caller must dispose them.
    */
   take(kind: PresignatureTarget, count: number): readonly Presignature[] {
-    const ready = this.#ready.get(kindName(kind));
+    const ready = this.#ownPools.get(kindName(kind));
     const all = ready?.presignatures ?? [];
     const bySharing = new Map<string, Presignature[]>();
     for (const presignature of all) {
@@ -317,16 +317,17 @@ export class PresignaturePool implements Disposable {
     const isOfUse = key?.terms.state === 'enabled';
     this.keep(keyId, isOfUse ? key.sharings.map(({ sharing }) => sharing.shid) : []);
     if (isOfUse) return;
-    for (const [name, { kind }] of this.#ready) if (equalBytes(kind.keyId, keyId)) this.#ready.delete(name);
+    for (const [name, { kind }] of this.#ownPools)
+      if (equalBytes(kind.keyId, keyId)) this.#ownPools.delete(name);
   }
 
   [Symbol.dispose](): void {
     this.#drop(() => true);
-    this.#ready.clear();
+    this.#ownPools.clear();
   }
 
   #drop(isUseless: (presignature: Presignature) => boolean): void {
-    for (const ready of this.#ready.values()) {
+    for (const ready of this.#ownPools.values()) {
       for (const presignature of ready.presignatures.filter(isUseless)) presignature[Symbol.dispose]();
       ready.presignatures = ready.presignatures.filter((presignature) => !isUseless(presignature));
     }

@@ -21,7 +21,7 @@ import type { DaemonContext, FailureListener } from '../context.js';
 import { type ControlBody, errorFromPeer, failureForPeer } from '../control-messages.js';
 import { MAX_POOL_SIZE, MIN_POOL_SIZE, SHRINK_MILLIS } from './demand.js';
 import { HelpedKinds } from './helped-kinds.js';
-import { BATCH, MAX_PIPELINE_DEPTH } from './pipeline-depth.js';
+import { MAX_BATCH_SIZE, MAX_PIPELINE_DEPTH } from './pipeline-depth.js';
 import { kindName, MAX_HELD } from './pool.js';
 
 /**
@@ -29,7 +29,7 @@ import { kindName, MAX_HELD } from './pool.js';
  * maximum number of presignatures of one kind for which that is done. The number is small because the work is
  * slow with Paillier encryption.
  */
-const AHEAD = 8;
+const MAX_PRECOMPUTED = 8;
 
 /** A pool counts as quiet when no presignature has been requested from it for this long. */
 const QUIET_MILLIS = 250;
@@ -84,7 +84,7 @@ interface PresignatureBatch {
 export class PoolRefiller implements Disposable {
   readonly #context: RefillerContext;
   readonly #listeners: RefillerListeners;
-  readonly #over = new AbortController();
+  readonly #shutdown = new AbortController();
   /** The batches that are being created for this party. */
   readonly #own = new Set<PresignatureBatch>();
   /**
@@ -98,12 +98,12 @@ export class PoolRefiller implements Disposable {
   /** The timers of the pools that pause after a failed refill. */
   readonly #pausing = new Map<string, Disposable>();
   /** The timer that calls {@link refillIfDue} again when a pool may have become quiet. */
-  #later: Disposable | undefined;
+  #quietTimer: Disposable | undefined;
   /** The timer that calls {@link refillIfDue} again when a pool may be due to shrink. */
-  #shrinking: Disposable | undefined;
+  #shrinkTimer: Disposable | undefined;
   readonly #helped: HelpedKinds;
   /** The pairwise setups that stay loaded for precomputation, by {@link kindName}. */
-  readonly #ahead = new Map<string, PrecomputingSetup>();
+  readonly #precomputingSetups = new Map<string, PrecomputingSetup>();
   #isPreparing = false;
 
   constructor(context: RefillerContext, listeners: RefillerListeners) {
@@ -118,7 +118,7 @@ export class PoolRefiller implements Disposable {
    */
   refillIfDue(): void {
     const { settings, pool, pipelineDepth, isUp, self } = this.#context;
-    if (this.#over.signal.aborted) return;
+    if (this.#shutdown.signal.aborted) return;
     // Do this before the early return below, which can be taken for as long as a batch waits for a peer. If a
     // refresh has erased a pairwise setup from the disk, that setup must not stay in memory all that time.
     this.#dropUseless();
@@ -126,13 +126,13 @@ export class PoolRefiller implements Disposable {
     if ([...this.#own].some(({ quorum }) => pipelineDepth.of(quorum) <= this.#own.size)) return;
     // Limit the number of pools, because a peer holds at most `MAX_HELD` presignatures for this party.
     pool.forget(UNUSED_MILLIS, Math.floor(MAX_HELD / Math.max(1, settings.presignatures ?? MIN_POOL_SIZE)));
-    const wanting = pool.kinds.filter(
+    const poolsToRefill = pool.kinds.filter(
       (kind) =>
         this.#missing(kind) > 0 &&
         !this.#pausing.has(kindName(kind)) &&
         kind.quorum.every((name) => name === self || isUp(name)),
     );
-    const [lowest] = wanting
+    const [lowest] = poolsToRefill
       .filter((kind) => this.#isDue(kind) && this.#own.size < pipelineDepth.of(kind.quorum))
       .toSorted((a, b) => pool.level(a) + pool.coming(a) - pool.level(b) - pool.coming(b));
     const known = new Set(pool.kinds.map(kindName));
@@ -140,15 +140,15 @@ export class PoolRefiller implements Disposable {
     if (lowest !== undefined) {
       void this.#refill(lowest);
       this.refillIfDue();
-    } else if (wanting.length > 0) this.#checkAgainLater();
+    } else if (poolsToRefill.length > 0) this.#checkAgainLater();
     else if (this.#own.size === 0) void this.#workAhead();
   }
 
   /** Records that a session of this party has started `count` signatures of this kind. */
   used(kind: PresignatureTarget, count: number): void {
     const { pool, pipelineDepth, settings, cluster } = this.#context;
-    const most = cluster.multiplication === 'paillier' ? MAX_POOL_SIZE.paillier : MAX_POOL_SIZE.ot;
-    if (settings.presignatures === undefined) pool.used(kind, count, most);
+    const maxSize = cluster.multiplication === 'paillier' ? MAX_POOL_SIZE.paillier : MAX_POOL_SIZE.ot;
+    if (settings.presignatures === undefined) pool.used(kind, count, maxSize);
     if (pipelineDepth.areFar(kind.quorum)) this.refillIfDue();
   }
 
@@ -164,8 +164,8 @@ export class PoolRefiller implements Disposable {
       for (const peer of quorum) if (peer !== self) post(peer, 'discard', { presignatures });
     });
     if (!pool.hasGrown) return;
-    this.#shrinking ??= clock.after(SHRINK_MILLIS, () => {
-      this.#shrinking = undefined;
+    this.#shrinkTimer ??= clock.after(SHRINK_MILLIS, () => {
+      this.#shrinkTimer = undefined;
       this.refillIfDue();
     });
   }
@@ -188,13 +188,13 @@ export class PoolRefiller implements Disposable {
       pool.level(kind),
       this.#missing(kind),
     ];
-    const isSmall = missing < Math.min(BATCH, size / 2);
-    if (pool.hasRunDry(kind) && missing >= BATCH) return true;
+    const isSmall = missing < Math.min(MAX_BATCH_SIZE, size / 2);
+    if (pool.hasRunDry(kind) && missing >= MAX_BATCH_SIZE) return true;
     if (
       pipelineDepth.areFar(kind.quorum) &&
       2 * level <= size &&
       !isSmall &&
-      (size >= BATCH || !pool.hasRunDry(kind))
+      (size >= MAX_BATCH_SIZE || !pool.hasRunDry(kind))
     )
       return true;
     if (!running.isIdle || this.#listeners.isBusy()) return false;
@@ -207,8 +207,8 @@ export class PoolRefiller implements Disposable {
   }
 
   #checkAgainLater(): void {
-    this.#later ??= this.#context.clock.after(QUIET_MILLIS, () => {
-      this.#later = undefined;
+    this.#quietTimer ??= this.#context.clock.after(QUIET_MILLIS, () => {
+      this.#quietTimer = undefined;
       this.refillIfDue();
     });
   }
@@ -221,7 +221,7 @@ export class PoolRefiller implements Disposable {
     const batches = this.#helpingFor(peer);
     const isOver = (): boolean =>
       this.#context.pool.holds(peer, names) || !this.#helpingFor(peer).some((each) => batches.includes(each));
-    await this.#condition.until(isOver, this.#over.signal).catch(() => {});
+    await this.#condition.until(isOver, this.#shutdown.signal).catch(() => {});
   }
 
   /**
@@ -289,10 +289,11 @@ export class PoolRefiller implements Disposable {
 
   /** Aborts all running batches, both for this party and for its peers. */
   [Symbol.dispose](): void {
-    for (const timer of [...this.#pausing.values(), this.#later, this.#shrinking]) timer?.[Symbol.dispose]();
-    for (const ahead of this.#ahead.values()) ahead[Symbol.dispose]();
-    this.#ahead.clear();
-    this.#over.abort(new MpcError('INTERRUPTED', 'this daemon is stopping'));
+    for (const timer of [...this.#pausing.values(), this.#quietTimer, this.#shrinkTimer])
+      timer?.[Symbol.dispose]();
+    for (const ahead of this.#precomputingSetups.values()) ahead[Symbol.dispose]();
+    this.#precomputingSetups.clear();
+    this.#shutdown.abort(new MpcError('INTERRUPTED', 'this daemon is stopping'));
   }
 
   async #refill(kind: PresignatureTarget): Promise<void> {
@@ -300,13 +301,13 @@ export class PoolRefiller implements Disposable {
     const id = random(32);
     const { keyId: key, quorum } = kind;
     const batch = { id: toHex(id), quorum, stop: new AbortController() };
-    const count = Math.min(BATCH, this.#missing(kind));
+    const count = Math.min(MAX_BATCH_SIZE, this.#missing(kind));
     this.#own.add(batch);
     pool.setRunDry(kind, false);
     const peers = quorum.filter((name) => name !== self);
     try {
       using _coming = pool.expect(kind, count);
-      using _turn = await pool.turnOf(kind, pipelineDepth.of(quorum)).enter(this.#over.signal);
+      using _turn = await pool.turnOf(kind, pipelineDepth.of(quorum)).enter(this.#shutdown.signal);
       let began = 0;
       const begin = (): void => {
         began = clock.millis();
@@ -317,7 +318,7 @@ export class PoolRefiller implements Disposable {
       this.#failures.delete(kindName(kind));
     } catch (error) {
       for (const peer of peers) post(peer, 'failed', { id, attempt: 0, ...failureForPeer(error) });
-      if (!this.#over.signal.aborted) this.#pause(kind, asMpcError(error));
+      if (!this.#shutdown.signal.aborted) this.#pause(kind, asMpcError(error));
     } finally {
       this.#own.delete(batch);
     }
@@ -359,7 +360,7 @@ export class PoolRefiller implements Disposable {
     const { keyId, quorum } = kind;
     const key = printId(keyId);
     const { id, stop } = batch;
-    using ending = anyOf(this.#over.signal, stop.signal);
+    using ending = anyOf(this.#shutdown.signal, stop.signal);
     const { signal } = ending;
     using _lock = begin ? await locks.of(key).share(signal) : locks.of(key).join();
     begin?.();
@@ -394,9 +395,9 @@ export class PoolRefiller implements Disposable {
    */
   #dropUseless(): void {
     const kinds = this.#kinds();
-    for (const [name, ahead] of this.#ahead) {
+    for (const [name, ahead] of this.#precomputingSetups) {
       if (ahead.isOfUse() && kinds.has(name)) continue;
-      this.#ahead.delete(name);
+      this.#precomputingSetups.delete(name);
       ahead[Symbol.dispose]();
     }
   }
@@ -423,14 +424,15 @@ export class PoolRefiller implements Disposable {
 
   async #prepare(kind: PresignatureTarget): Promise<void> {
     const { during, keys, pool, settings } = this.#context;
-    const { signal } = this.#over;
+    const { signal } = this.#shutdown;
     await during(signersOf(kind, this.#context), signal, async (session) => {
       signal.throwIfAborted();
       const name = kindName(kind);
-      const ahead = this.#ahead.get(name) ?? keys.loadForPrecomputation(session, kind.keyId, kind.quorum);
+      const ahead =
+        this.#precomputingSetups.get(name) ?? keys.loadForPrecomputation(session, kind.keyId, kind.quorum);
       if (ahead === undefined) return;
-      this.#ahead.set(name, ahead);
-      await ahead.prepare(session, Math.min(pool.size(kind, settings.presignatures), AHEAD));
+      this.#precomputingSetups.set(name, ahead);
+      await ahead.prepare(session, Math.min(pool.size(kind, settings.presignatures), MAX_PRECOMPUTED));
     });
   }
 }

@@ -129,11 +129,11 @@ export class Announcer {
    */
   announce(own: OwnRequest, peer: PartyName): void {
     const quota = this.#quotaAt(peer);
-    const isNext = this.#context.isUp(peer) && (!quota.isFull || own.notified.has(peer));
-    const found = isNext ? quota.take(own) : undefined;
-    if (found === 'taken') this.#send(own, peer, quota);
+    const mayTryNow = this.#context.isUp(peer) && (!quota.isFull || own.notified.has(peer));
+    const quotaResult = mayTryNow ? quota.take(own) : undefined;
+    if (quotaResult === 'taken') this.#send(own, peer, quota);
     else quota.holdBack(own);
-    if (found === 'full') quota.isFull = true;
+    if (quotaResult === 'full') quota.isFull = true;
   }
 
   usage(): Record<string, ResourceUsage> {
@@ -195,20 +195,20 @@ export class Announcer {
     quota.nextSlice = undefined;
     quota.isFull = false;
     if (quota.kept.size === 0 || !isUp(peer) || signal.aborted) return;
-    const turns = [...quota.kept.values()];
-    for (let sent = 0; turns.length > 0 && !quota.isFull; ) {
+    const requesterQueues = [...quota.kept.values()];
+    for (let sent = 0; requesterQueues.length > 0 && !quota.isFull; ) {
       if (sent === SLICE) {
         quota.nextSlice = clock.after(SLICE_MILLIS, () => this.#sendHeldBack(peer));
         return;
       }
-      const kept = turns.shift()!;
+      const kept = requesterQueues.shift()!;
       const [own] = kept;
-      const found = quota.take(own!);
-      quota.isFull = found === 'full';
-      if (found !== 'taken') continue;
+      const quotaResult = quota.take(own!);
+      quota.isFull = quotaResult === 'full';
+      if (quotaResult !== 'taken') continue;
       this.#send(own!, peer, quota);
       sent += 1;
-      if (kept.size > 0) turns.push(kept);
+      if (kept.size > 0) requesterQueues.push(kept);
     }
   }
 

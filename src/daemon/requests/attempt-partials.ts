@@ -24,7 +24,7 @@ export class AttemptPartials {
   readonly #requests: readonly ValidRequest[];
   readonly #owners: readonly OpenRequest[];
   /** The partial signatures of all requests in the session. Undefined until they have been computed. */
-  #signing: StoredSigning | undefined;
+  #computedPartials: StoredSigning | undefined;
 
   /**
    * `owners` holds the open request for each entry of `requests`, in the same order. `isAgain` is true if the
@@ -44,7 +44,7 @@ export class AttemptPartials {
     this.stored = requests.length === 1 ? context.partials.signingOf(requests[0]!.id) : undefined;
     if (this.stored === undefined)
       throw new MpcError('DISAGREEMENT', `${context.self} has no stored partial signature`);
-    this.#signing = this.stored;
+    this.#computedPartials = this.stored;
   }
 
   /**
@@ -56,7 +56,7 @@ export class AttemptPartials {
       made: (partials) => {
         // An aborted session must not overwrite the partial signatures that an earlier session has stored.
         signal.throwIfAborted();
-        this.#signing = { ...facts, partials };
+        this.#computedPartials = { ...facts, partials };
         const count = this.#put('stored');
         return count === 0 ? undefined : this.#context.synced().then(() => count === this.#owners.length);
       },
@@ -111,7 +111,7 @@ export class AttemptPartials {
   #put(partial: 'stored' | 'released'): number {
     const count = this.#owners.filter(({ isDurable }) => isDurable).length;
     if (count === 0) return 0;
-    const signing = this.#signing;
+    const signing = this.#computedPartials;
     invariant(signing !== undefined, 'shares were given before they were made');
     const digests = partsOf(this.#requests, signing.digests);
     const presignatures = partsOf(this.#requests, signing.presignatures);

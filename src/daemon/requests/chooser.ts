@@ -27,7 +27,7 @@ const PROPOSED_MILLIS = 1_000;
  * The penalty that is added to the failure count of a peer whose shares do not match this party's, or whose
  * disk hangs. It makes that peer the last choice.
  */
-const STALE_FAILURES = 1_000_000;
+const LAST_CHOICE_PENALTY = 1_000_000;
 
 /**
  * A peer that keeps answering that it is busy is replaced after this many attempts. These attempts take about
@@ -72,7 +72,7 @@ export class Chooser {
   failuresOf(peer: PartyName): number {
     return (
       (this.#failures.get(peer) ?? 0) +
-      (this.#isStale(peer) || this.#context.disks.isStalled(peer) ? STALE_FAILURES : 0)
+      (this.#isStale(peer) || this.#context.disks.isStalled(peer) ? LAST_CHOICE_PENALTY : 0)
     );
   }
 
@@ -144,9 +144,11 @@ export class Chooser {
         continue;
       // If an attempt has stored partial signatures, its signers may already have released them. These
       // signers could not sign again, so the other quorum must not include any of them.
-      const used = own.partialSignature === 'none' ? [] : own.peers;
+      const earlierSigners = own.partialSignature === 'none' ? [] : own.peers;
       if (
-        own.quorumTracker.findQuorum((name) => isUp(name) && !disks.isStalled(name) && !used.includes(name))
+        own.quorumTracker.findQuorum(
+          (name) => isUp(name) && !disks.isStalled(name) && !earlierSigners.includes(name),
+        )
       )
         this.exclude(own, peer, {
           error: new MpcError('TIMEOUT', `the disk of ${peer} hangs`, { culprits: [peer] }),
@@ -234,18 +236,19 @@ export class Chooser {
    */
   #askForApprovals(own: OwnRequest): void {
     const { self, clock, post } = this.#context;
-    const wanting = (): readonly PartyName[] => {
+    const partiesLackingApprovals = (): readonly PartyName[] => {
       const { approvals, lackingApprovals } = own.quorumTracker;
       return own.isApproved || approvals.size === 0
         ? []
         : lackingApprovals.concat(approvals.has(self) ? [] : self).sort();
     };
-    if (wanting().join() === own.approvalsWantedBy.join()) return;
+    if (partiesLackingApprovals().join() === own.approvalsWantedBy.join()) return;
     own.startTimer('approvals', () =>
       clock.after(PROPOSED_MILLIS, () => {
         own.stopTimer('approvals');
-        own.wantApprovals(wanting());
-        for (const peer of own.notified) post(peer, 'approvals-wanted', { id: own.id, by: [...wanting()] });
+        own.wantApprovals(partiesLackingApprovals());
+        for (const peer of own.notified)
+          post(peer, 'approvals-wanted', { id: own.id, by: [...partiesLackingApprovals()] });
       }),
     );
   }
@@ -258,10 +261,10 @@ export class Chooser {
     // If the request timed out while it waited for approvers, a hint would not help. Every holder has already
     // been asked, and another quorum would wait for the same approvers.
     if (error.code === 'TIMEOUT' && quorumTracker.lackingApprovals.length > 0) return error;
-    const present = sharing.parties.filter(
+    const availableHolders = sharing.parties.filter(
       (name) => name === self || (isUp(name) && !quorumTracker.withheld.has(name)),
     );
-    return withOtherQuorum(error, sharing, self, present);
+    return withOtherQuorum(error, sharing, self, availableHolders);
   }
 
   #choose(own: OwnRequest, isLate: boolean): ValidRequest | undefined {
@@ -299,25 +302,26 @@ export class Chooser {
       return false;
     }
     if (own.cutOff !== undefined) this.giveUpCutOff(own);
-    // A durable request can also use a quorum whose parties are not all connected (`later`). If a party was
+    // A durable request can also use a quorum whose parties are not all connected (`quorumWithDisconnected`). If a party was
     // excluded after a failure, the request moves to that quorum and waits for it. If a party refused, the
     // request waits only briefly (see below), in case the disconnected parties are just restarting.
-    const later = own.isDurable ? quorumTracker.findQuorum(() => true) : undefined;
+    const quorumWithDisconnected = own.isDurable ? quorumTracker.findQuorum(() => true) : undefined;
     const other =
-      quorumTracker.findQuorum(isUp) ?? (STATES[obstacle.by ?? 'end'] === 'failed' ? later : undefined);
+      quorumTracker.findQuorum(isUp) ??
+      (END_STATE_BY_EXCLUSION[obstacle.by ?? 'end'] === 'failed' ? quorumWithDisconnected : undefined);
     if (other !== undefined) {
       own.stopTimer('absent');
       this.#propose(own, other);
       return true;
     }
     if (own.isDurable && this.askAgain(own)) return this.#hasProposal(own, mayWait);
-    if (mayWait && later !== undefined)
+    if (mayWait && quorumWithDisconnected !== undefined)
       own.startTimer('absent', () =>
         clock.after(ABSENT_MILLIS, () => {
           if (own.ending === undefined && this.#hasProposal(own, false)) this.consider(own);
         }),
       );
-    else own.end({ error: obstacle.error, state: STATES[obstacle.by ?? 'end'] });
+    else own.end({ error: obstacle.error, state: END_STATE_BY_EXCLUSION[obstacle.by ?? 'end'] });
     return false;
   }
 
@@ -360,4 +364,9 @@ export class Chooser {
   }
 }
 
-const STATES = { rules: 'rejected', others: 'rejected', time: 'expired', end: 'failed' } as const;
+const END_STATE_BY_EXCLUSION = {
+  rules: 'rejected',
+  others: 'rejected',
+  time: 'expired',
+  end: 'failed',
+} as const;

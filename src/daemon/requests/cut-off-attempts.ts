@@ -20,7 +20,7 @@ import type { StoredAttempt } from './stored-partials.js';
  * How many interrupted attempts of a request are retried immediately. Interruptions by a disconnected or busy
  * party are not counted. After that many, a failure is handled like the failure of any other attempt.
  */
-const MAX_BREAKS = 2;
+const MAX_IMMEDIATE_RETRIES = 2;
 
 export class CutOffAttempts {
   readonly #context: InitiatorContext;
@@ -56,19 +56,19 @@ export class CutOffAttempts {
     const { partials } = this.#context;
     if (own.partialSignature === 'none') return undefined;
     const error = causeOf(failure);
-    const mayPass = error instanceof BusyError || error.code === 'PEER_LEFT' || error.code === 'TIMEOUT';
+    const isTemporary = error instanceof BusyError || error.code === 'PEER_LEFT' || error.code === 'TIMEOUT';
     const stored = partials.attemptOf(own.request.id);
-    if (stored === undefined || (own.isAgain && !mayPass)) {
+    if (stored === undefined || (own.isAgain && !isTemporary)) {
       if (own.partialSignature === 'released') throw failure;
       this.#chooser.giveUpCutOff(own);
-      return own.breaks < MAX_BREAKS ? 'now' : undefined;
+      return own.breaks < MAX_IMMEDIATE_RETRIES ? 'now' : undefined;
     }
-    if (!mayPass && own.groupSize > 1) own.halveGroup();
-    else if (!mayPass) own.countBreak();
+    if (!isTemporary && own.groupSize > 1) own.halveGroup();
+    else if (!isTemporary) own.countBreak();
     this.#chooser.finish(own, own.cutOff ?? this.#requestOf(own, stored));
     if (error.code === 'TIMEOUT' && this.#chooser.withoutCutOff(own) !== undefined)
       for (const peer of this.#chooser.blame(own, error, true)) this.#chooser.exclude(own, peer, { error });
-    return mayPass ? 'later' : 'now';
+    return isTemporary ? 'later' : 'now';
   }
 
   /**
@@ -88,7 +88,7 @@ export class CutOffAttempts {
     // attempt. If it does not know the attempt after a restart, its state folder must be an old copy. The
     // request may then already be signed.
     if (own.caller.isResumed && !partials.isGivenUp(id, name)) own.end(mayBeSigned(own.request, from));
-    else this.#chooser.exclude(own, from, { error: usedUp(from), by: 'end' });
+    else this.#chooser.exclude(own, from, { error: partialAlreadySentError(from), by: 'end' });
     this.#chooser.consider(own);
   }
 
@@ -120,7 +120,7 @@ export class CutOffAttempts {
 export const causeOf = (failure: MpcError): MpcError =>
   failure.code === 'UNDECIDED' && failure.cause instanceof MpcError ? failure.cause : failure;
 
-const usedUp = (peer: PartyName): MpcError =>
+const partialAlreadySentError = (peer: PartyName): MpcError =>
   new MpcError(
     'PEER_ABORTED',
     `${peer} has already sent its partial signature in an attempt that could not be finished`,

@@ -73,7 +73,7 @@ export class AttemptGate implements Disposable {
    * True if the session only resends a partial signature that passed the gate in an earlier session. The
    * request has then already been evaluated, added to the spend totals and recorded.
    */
-  readonly #isRepeated: boolean;
+  readonly #isResend: boolean;
   #admission: Admission | undefined;
   #counted: CountedSpend | undefined;
 
@@ -86,7 +86,7 @@ export class AttemptGate implements Disposable {
     this.#requests = requests;
     this.#options = options;
     this.partials = new AttemptPartials(context, requests, options.owners, options.isAgain);
-    this.#isRepeated = options.isAgain && this.partials.canResend(requests[0]!.id);
+    this.#isResend = options.isAgain && this.partials.canResend(requests[0]!.id);
     this.#checkDecoding();
     this.checkKeys();
     this.#admit();
@@ -116,7 +116,7 @@ export class AttemptGate implements Disposable {
       if (error instanceof BusyError) await deferred?.(error);
       throw error;
     }
-    if (!this.#isRepeated) {
+    if (!this.#isResend) {
       this.#counted = this.#admission?.count();
       if (signing !== undefined) this.partials.markReleased();
       for (const event of this.#records(signing)) record(event);
@@ -134,7 +134,7 @@ export class AttemptGate implements Disposable {
    * - `BUG`, because it is then unknown what was sent.
    */
   failed({ code }: MpcError): void {
-    if (WRONG_PARTIAL.includes(code) && !this.#isRepeated) this.partials.erase();
+    if (WRONG_PARTIAL.includes(code) && !this.#isResend) this.partials.erase();
     if (code !== 'UNDECIDED' && code !== 'BUG') this.#counted?.takeBack((id) => this.partials.canResend(id));
   }
 
@@ -144,7 +144,7 @@ export class AttemptGate implements Disposable {
   }
 
   #checkDecoding(): void {
-    if (!this.#isRepeated && this.#requests.some((request) => isOutdated(this.#context, request)))
+    if (!this.#isResend && this.#requests.some((request) => isOutdated(this.#context, request)))
       throw new BusyError('the approval policy or the holders have changed since the request was decoded');
   }
 
@@ -160,7 +160,7 @@ export class AttemptGate implements Disposable {
       if (rejection) throw refused(`${rejection.approval.person} has rejected the request`);
     }
     this[Symbol.dispose]();
-    if (this.#isRepeated) return;
+    if (this.#isResend) return;
     if (policyApprovals.decides(this.#requests[0]!.operation.name))
       this.#admission = policyApprovals.admit(this.#requests.map(approvalRequest));
     else if (this.#requests.some(({ id }) => policyApprovals.hasApproved(id)))
@@ -170,7 +170,7 @@ export class AttemptGate implements Disposable {
   #records(signing: SigningDetails | undefined): AuditEvent[] {
     const requests = this.#requests;
     if (signing === undefined)
-      return requests.map(({ id }, i) => ({ event: 'committed', id, ...this.#grounds(i) }));
+      return requests.map(({ id }, i) => ({ event: 'committed', id, ...this.#approvalDetails(i) }));
     const key = printId(signing.keyId);
     const digests = partsOf(requests, signing.digests);
     const presignatures = partsOf(requests, signing.presignatures);
@@ -183,11 +183,13 @@ export class AttemptGate implements Disposable {
       receivers: [...signing.receivers],
       digests: digests[i]!.map(toHex),
       presignatures: presignatures[i]!.map(toHex),
-      ...this.#grounds(i),
+      ...this.#approvalDetails(i),
     }));
   }
 
-  #grounds(index: number): Pick<AuditEventOf<'committed'>, 'rule' | 'rules' | 'approvers'> | undefined {
+  #approvalDetails(
+    index: number,
+  ): Pick<AuditEventOf<'committed'>, 'rule' | 'rules' | 'approvers'> | undefined {
     const judgement = this.#admission?.judgements[index];
     if (judgement === undefined) return undefined;
     const { rule, rules, approvers } = judgement;

@@ -39,7 +39,7 @@ import {
   rejectionDecision,
 } from '../approvals/approval-request.js';
 import { hasTakenEffect } from '../approvals/majority-inputs.js';
-import { approverRefusal, isByRules, refusalError } from '../approvals/refusal.js';
+import { approverRefusal, dependsOnRules, refusalError } from '../approvals/refusal.js';
 import { MAX_REASON, MAX_REQUEST_BYTES } from '../control-messages.js';
 import {
   approvalRequest,
@@ -360,7 +360,7 @@ export class Initiator {
       return;
     }
     if (logged.commitState === 'partial-released' && own.commitState !== 'partial-released')
-      throw cutOffAfterPartial();
+      throw partialNotStoredError();
     if (logged.isApproved && logged.commitState !== 'partial-released')
       record({ event: 'proposed', id, quorum: facts.quorum, receivers: facts.receivers });
     const rejection = this.#context.statements.restore(logged);
@@ -433,7 +433,7 @@ export class Initiator {
         own.end({ error, state: 'rejected' });
         return;
       }
-      this.#record(own, { state: 'rejected', error, isByRules: isByRules(refusal) }, event);
+      this.#record(own, { state: 'rejected', error, isByRules: dependsOnRules(refusal) }, event);
       own.end({ error, state: 'rejected' });
     }
     this.#emitToCallerAndOutput(own, { event: 'decision', party: self, id, ...decisionForRecord(decided) });
@@ -479,14 +479,14 @@ export class Initiator {
       return asMpcError(afterStorageFailure(ending.error, own.request.id));
     // If an operation other than signing fails after the gate, its outcome is unknown. Signing needs no such
     // rule, because its error already shows whether the partial signature was released.
-    const isUnknown = own.commitState !== 'uncommitted' && own.request.operation.name !== 'sign';
-    const failure = isUnknown
+    const isOutcomeUnknown = own.commitState !== 'uncommitted' && own.request.operation.name !== 'sign';
+    const failure = isOutcomeUnknown
       ? mayHaveTakenEffect(thrown)
       : own.partialSignature === 'released'
         ? unfinished(thrown)
         : thrown;
     const isByApprover = this.#context.statements.decisions.rejectionOf(own.request.id) !== undefined;
-    const state = isUnknown ? 'undecided' : stateAfter(failure, ending);
+    const state = isOutcomeUnknown ? 'undecided' : stateAfter(failure, ending);
     const cause = state !== 'undecided' && isByApprover ? (ending?.error ?? failure) : failure;
     const error = isByApprover ? cause : this.#chooser.withHints(own, cause);
     const isByRules =
@@ -532,7 +532,7 @@ export class Initiator {
   }
 }
 
-const cutOffAfterPartial = (): MpcError =>
+const partialNotStoredError = (): MpcError =>
   new MpcError('UNDECIDED', 'the daemon stopped after sending its partial signature, which is not stored', {
     hint: 'treat the message as signed until you know that it is not',
   });

@@ -45,7 +45,7 @@ const BUDGET_REFILL_RATE = 1 / 20;
  * If an operation succeeds, this much of its duration is not charged to the budget. Otherwise a peer would
  * run out of budget through legitimate use, such as creating hundreds of keys in a row.
  */
-const FREE_MILLIS = 10_000;
+const UNCHARGED_MILLIS = 10_000;
 
 export interface KeyLockOptions {
   readonly self: PartyName;
@@ -60,9 +60,9 @@ export interface KeyLockOptions {
 export class KeyLock {
   readonly #options: KeyLockOptions;
   /** The number of operations that hold the shared lock. */
-  #sharing = 0;
+  #sharedCount = 0;
   /** How many of the operations that hold the shared lock were started by this party. */
-  #started = 0;
+  #ownSharedCount = 0;
   #reservation: (KeyReservation & { readonly began: number; readonly timer: Disposable }) | undefined;
   /**
    * True while an operation has the key exclusively. Also true while that operation still waits for the
@@ -84,13 +84,13 @@ export class KeyLock {
   async share(signal: AbortSignal): Promise<Disposable> {
     await this.#condition.until(() => {
       if (this.#reservation !== undefined || this.#isExclusive) return false;
-      this.#started += 1;
-      this.#sharing += 1;
+      this.#ownSharedCount += 1;
+      this.#sharedCount += 1;
       return true;
     }, signal);
-    return this.#leaving(() => {
-      this.#started -= 1;
-      this.#sharing -= 1;
+    return this.#lockHandle(() => {
+      this.#ownSharedCount -= 1;
+      this.#sharedCount -= 1;
     });
   }
 
@@ -100,9 +100,9 @@ export class KeyLock {
    */
   join(): Disposable {
     if (this.#isExclusive) throw new BusyError('another operation needs the key alone');
-    this.#sharing += 1;
-    return this.#leaving(() => {
-      this.#sharing -= 1;
+    this.#sharedCount += 1;
+    return this.#lockHandle(() => {
+      this.#sharedCount -= 1;
     });
   }
 
@@ -135,7 +135,7 @@ export class KeyLock {
       });
       this.#reservation = { id, from, since: clock.now(), began: clock.millis(), timer };
     }
-    await this.#condition.until(() => this.#started === 0, signal);
+    await this.#condition.until(() => this.#ownSharedCount === 0, signal);
   }
 
   /**
@@ -156,11 +156,11 @@ export class KeyLock {
     if (this.#reservation?.id !== id || this.#isExclusive)
       throw new BusyError('the key is not reserved for this operation');
     this.#isExclusive = true;
-    const leaving = this.#leaving(() => {
+    const leaving = this.#lockHandle(() => {
       this.#isExclusive = false;
     });
     try {
-      await this.#condition.until(() => this.#sharing === 0, signal);
+      await this.#condition.until(() => this.#sharedCount === 0, signal);
       return leaving;
     } catch (error) {
       leaving[Symbol.dispose]();
@@ -179,13 +179,13 @@ export class KeyLock {
     timer[Symbol.dispose]();
     this.#reservation = undefined;
     const at = clock.millis();
-    const used = Math.max(0, at - began - (isDone ? FREE_MILLIS : 0));
+    const used = Math.max(0, at - began - (isDone ? UNCHARGED_MILLIS : 0));
     // The budget protects against peers only, so this party's own requests are not charged.
     if (from !== self) this.#spent.set(from, { millis: this.#spentBy(from) + used, at });
     this.#condition.changed();
   }
 
-  #leaving(leave: () => void): Disposable {
+  #lockHandle(leave: () => void): Disposable {
     return {
       [Symbol.dispose]: () => {
         leave();

@@ -304,7 +304,7 @@ export class SessionGroup implements Disposable {
    */
   left(reason: MpcError): void {
     if (this.#requests.every(({ signal }) => signal.aborted)) this.abort(reason);
-    else if (this.#requests.every(({ step }) => step === this.#step)) this.abort(anotherEnded());
+    else if (this.#requests.every(({ step }) => step === this.#step)) this.abort(otherRequestEndedError());
   }
 
   [Symbol.dispose](): void {
@@ -331,5 +331,5 @@ export function tooLateTo(
       );
 }
 
-const anotherEnded = (): MpcError =>
+const otherRequestEndedError = (): MpcError =>
   new MpcError('DISAGREEMENT', 'another request, which was to be signed in the same session, has ended');

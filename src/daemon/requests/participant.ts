@@ -198,8 +198,9 @@ export class Participant implements Disposable {
     const open = this.find(id);
     // After a restart, the approval exists only in the audit log until the request has been received and
     // decoded again.
-    const isUnread = open === undefined ? this.dormant.find(id) !== undefined : open.step === 'received';
-    const logged = isUnread ? this.#context.audit.unfinished().get(id) : undefined;
+    const isNotDecodedYet =
+      open === undefined ? this.dormant.find(id) !== undefined : open.step === 'received';
+    const logged = isNotDecodedYet ? this.#context.audit.unfinished().get(id) : undefined;
     if (!open?.isApproved && commitStateOf(open) === 'uncommitted' && !logged?.isApproved) return false;
     const commitState = commitStateOf(open, logged);
     if (commitState !== 'uncommitted' || open?.state === 'done')
@@ -378,7 +379,7 @@ export class Participant implements Disposable {
     post(from, 'withdrawn', {
       id: fromHex(id)!,
       end,
-      reason: `the request has ended here before: ${ENDS[end]}`,
+      reason: `the request has ended here before: ${END_DESCRIPTIONS[end]}`,
     });
     return true;
   }
@@ -583,7 +584,7 @@ export class Participant implements Disposable {
   }
 }
 
-const ENDS: Readonly<Record<FinalEnd, string>> = {
+const END_DESCRIPTIONS: Readonly<Record<FinalEnd, string>> = {
   done: 'it was done',
   signing: 'its signing had begun',
   refused: 'the operator had rejected it',

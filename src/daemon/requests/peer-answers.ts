@@ -9,7 +9,7 @@ import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import { toldOf } from '../../protocol/session/blame.js';
 import type { FinalEnd } from '../../storage/audit/begun-requests.js';
-import { isByRules, reasonOf, refusalError } from '../approvals/refusal.js';
+import { dependsOnRules, reasonOf, refusalError } from '../approvals/refusal.js';
 import { BusyError } from '../busy-error.js';
 import { type ControlBody, errorFromPeer, MAX_ATTEMPTS, MAX_REASON } from '../control-messages.js';
 import { holdersOf } from '../validate-request.js';
@@ -28,13 +28,13 @@ export class PeerAnswers {
   /**
    * The timers that wait for lost peers to reconnect. Each peer has at most one, however often it is lost.
    */
-  readonly #absences = new Map<PartyName, Disposable>();
+  readonly #reconnectTimers = new Map<PartyName, Disposable>();
   /**
    * The "quick" peers: those that approved the latest signing request immediately. If all peers of a new
    * signing request are quick, the request can get a head start, which means that it begins before they have
    * answered.
    */
-  readonly #quick = new Set<PartyName>();
+  readonly #quickPeers = new Set<PartyName>();
 
   constructor(
     context: InitiatorContext,
@@ -53,7 +53,7 @@ export class PeerAnswers {
    * immediately.
    */
   areQuick({ peers, notified }: OwnRequest): boolean {
-    return peers.every((peer) => notified.has(peer) && this.#quick.has(peer));
+    return peers.every((peer) => notified.has(peer) && this.#quickPeers.has(peer));
   }
 
   /**
@@ -61,17 +61,18 @@ export class PeerAnswers {
    * not count as quick any more.
    */
   wereSlow({ waitingFor }: OwnRequest): void {
-    for (const peer of waitingFor) this.#quick.delete(peer);
+    for (const peer of waitingFor) this.#quickPeers.delete(peer);
   }
 
   /** Called when `peer` has connected. Sends it the requests that were created while it was disconnected. */
   linkUp(peer: PartyName): void {
-    this.#absences.get(peer)?.[Symbol.dispose]();
-    this.#absences.delete(peer);
+    this.#reconnectTimers.get(peer)?.[Symbol.dispose]();
+    this.#reconnectTimers.delete(peer);
     for (const own of this.#own.values()) {
       if (own.unrecalled?.has(peer)) this.#context.post(peer, 'recall', { id: own.id });
       // The newly connected peer may be able to replace one that is still missing.
-      for (const absent of own.peers) if (this.#isAway(absent)) this.#chooser.replaceAbsentPeer(own, absent);
+      for (const absent of own.peers)
+        if (this.#isLongDisconnected(absent)) this.#chooser.replaceAbsentPeer(own, absent);
       this.#chooser.consider(own);
     }
     this.#announcer.linkUp(peer);
@@ -79,7 +80,7 @@ export class PeerAnswers {
 
   /** Called when `peer` is lost. Its approvals are discarded, so it has to approve again. */
   lost(peer: PartyName, error: MpcError): void {
-    this.#quick.delete(peer);
+    this.#quickPeers.delete(peer);
     const asked = [...this.#own.values()].filter(({ quorumTracker }) => quorumTracker.asked.has(peer));
     for (const own of asked) {
       own.losePeer(peer);
@@ -94,21 +95,22 @@ export class PeerAnswers {
       asked.filter(({ quorumTracker }) => !quorumTracker.withheld.has(peer)),
     );
     for (const own of asked) this.#chooser.consider(own);
-    if (asked.length === 0 || this.#absences.has(peer)) return;
+    if (asked.length === 0 || this.#reconnectTimers.has(peer)) return;
     const timer = this.#context.clock.after(ABSENT_MILLIS, () => {
-      this.#absences.delete(peer);
+      this.#reconnectTimers.delete(peer);
       if (!this.#context.isUp(peer))
         for (const own of this.#own.values()) this.#chooser.replaceAbsentPeer(own, peer);
     });
-    this.#absences.set(peer, timer);
+    this.#reconnectTimers.set(peer, timer);
   }
 
   /** Called when the disk of `peer` starts to hang or works again. */
   diskChanged(peer: PartyName): void {
-    this.#quick.delete(peer);
+    this.#quickPeers.delete(peer);
     for (const own of this.#own.values()) {
       if (!this.#context.disks.isStalled(peer)) this.#chooser.askAgain(own, peer);
-      for (const absent of own.peers) if (this.#isAway(absent)) this.#chooser.replaceAbsentPeer(own, absent);
+      for (const absent of own.peers)
+        if (this.#isLongDisconnected(absent)) this.#chooser.replaceAbsentPeer(own, absent);
       this.#chooser.consider(own);
     }
   }
@@ -132,7 +134,7 @@ export class PeerAnswers {
     else
       this.#chooser.exclude(own, from, {
         error: refusalError(from, refusal, own.request),
-        by: isByRules(refusal) ? 'rules' : 'others',
+        by: dependsOnRules(refusal) ? 'rules' : 'others',
       });
     const { self: party, emit } = this.#context;
     const decision = approved ? 'approved' : 'rejected';
@@ -287,8 +289,8 @@ export class PeerAnswers {
    */
   #noteSpeed({ request, quorumTracker, madeAt }: OwnRequest, peer: PartyName, isApproved: boolean): void {
     if (request.operation.together === undefined || quorumTracker.isToAll) return;
-    if (isApproved && this.#context.clock.millis() - madeAt <= AT_ONCE_MILLIS) this.#quick.add(peer);
-    else this.#quick.delete(peer);
+    if (isApproved && this.#context.clock.millis() - madeAt <= AT_ONCE_MILLIS) this.#quickPeers.add(peer);
+    else this.#quickPeers.delete(peer);
   }
 
   #peersUp(): readonly PartyName[] {
@@ -296,8 +298,8 @@ export class PeerAnswers {
     return partiesOf(cluster).filter((peer) => peer !== self && isUp(peer));
   }
 
-  #isAway(peer: PartyName): boolean {
-    return !this.#context.isUp(peer) && !this.#absences.has(peer);
+  #isLongDisconnected(peer: PartyName): boolean {
+    return !this.#context.isUp(peer) && !this.#reconnectTimers.has(peer);
   }
 }
 

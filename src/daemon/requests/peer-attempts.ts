@@ -136,7 +136,7 @@ export class PeerAttempts {
     for (const open of group) await open.condition.until(() => !open.isRunning, open.signal);
     const given = again ? [] : group.filter((open) => open.partialSignature === 'released');
     for (const { request } of given) this.reportReleasedPartial(from, request.id);
-    if (given.length > 0) throw tooLate();
+    if (given.length > 0) throw attemptTooLateError();
     const valid = group.map((open, i) => this.#approvedFor(open, requests[i]!.attempt, parties));
     checkTogether(valid, exclusive);
     const running = new SessionGroup(group, 'running', signal);
@@ -196,8 +196,8 @@ export class PeerAttempts {
    */
   #enter(from: PartyName, id: string, number: number): PeerRequest {
     const open = this.#requests.of(from, id);
-    if (!open?.isApproved) throw notApproved();
-    if (!open.admitAttempt(number)) throw tooLate();
+    if (!open?.isApproved) throw notApprovedError();
+    if (!open.admitAttempt(number)) throw attemptTooLateError();
     // Abort any earlier attempt, because the initiator has already abandoned it.
     open.group?.abort(new MpcError('PEER_ABORTED', 'the initiator has begun another attempt'));
     return open;
@@ -211,11 +211,11 @@ export class PeerAttempts {
     const { self, clock } = this.#context;
     const { valid, approval, request } = open;
     if (number !== open.attemptNumber || open.step !== 'waiting' || !this.#requests.has(open))
-      throw tooLate();
+      throw attemptTooLateError();
     if (isPastInDoubt(clock, open.until.getTime())) throw new BusyError('the clocks of the parties differ');
     // Check the expiry here as well, because the expiry timer does not run while the machine is suspended.
     if (clock.now() >= open.until) throw notBegunInTime(request.from);
-    if (approval === undefined) throw notApproved();
+    if (approval === undefined) throw notApprovedError();
     invariant(valid !== undefined, 'a request was approved before it was read');
     const parties = named ?? valid.participants.parties;
     if (!parties.includes(self) || (approval !== 'any' && approval.join() !== parties.join()))
@@ -266,9 +266,9 @@ function checkTogether(requests: readonly ValidRequest[], exclusive: boolean): v
     throw new MpcError('DISAGREEMENT', 'no session can serve all of these requests');
 }
 
-const notApproved = (): MpcError => new MpcError('DISAGREEMENT', 'the request is not approved here');
+const notApprovedError = (): MpcError => new MpcError('DISAGREEMENT', 'the request is not approved here');
 
-const tooLate = (): MpcError =>
+const attemptTooLateError = (): MpcError =>
   new MpcError(
     'DISAGREEMENT',
     'this attempt is too late: the request has ended, is signed, or has a later attempt',

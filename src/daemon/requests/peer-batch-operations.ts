@@ -82,8 +82,9 @@ export class PeerBatchOperations {
         `the batch showed a different name or different holders for the key than ${store.party} has`,
       );
     const by = audit.unfinished().get(batchOperation)?.by;
-    const isSeen = (by === 'user' || by === 'command') && !policyApprovals.decides(request.operation.name);
-    return isSeen ? { decision: 'approved', by } : undefined;
+    const wasApprovedAsWhole =
+      (by === 'user' || by === 'command') && !policyApprovals.decides(request.operation.name);
+    return wasApprovedAsWhole ? { decision: 'approved', by } : undefined;
   }
 
   /** Whether the request is a batch operation, and at least one of the requests that it lists has arrived. */

@@ -29,7 +29,7 @@ export const FORGIVE_MILLIS = 4000;
 const FAILURE_MILLIS = 20;
 const MAX_FAILURE_MILLIS = 10_000;
 /** If many requests of a client fail at once, only this many count as consecutive failures. */
-const MAX_TOGETHER = 2;
+const MAX_FAILURES_AT_ONCE = 2;
 
 /**
  * A client's requests are normally decoded oldest first. While more than this many are waiting, the client's
@@ -60,7 +60,7 @@ class RequesterPace {
   failures = 0;
   /**
    * How many more failures of this client may be counted. Each decoded request raises this number by one, up
-   * to `MAX_TOGETHER`.
+   * to `MAX_FAILURES_AT_ONCE`.
    */
   countable = 0;
   readAt = Number.NEGATIVE_INFINITY;
@@ -105,7 +105,7 @@ class PeerPacer {
   /** The clients that have waiting requests, in the order of their next turns. */
   readonly #waiting = new Set<RequesterPace>();
   /** The clients that use some of the allowance, in the order in which they get a unit back. */
-  readonly #using = new Set<RequesterPace>();
+  readonly #allowanceUsers = new Set<RequesterPace>();
   #free = ALLOWANCE;
   #forgivenAt: number;
   #isDecoding = false;
@@ -166,7 +166,7 @@ class PeerPacer {
     if (this.#isDecoding) return;
     this.#timer?.[Symbol.dispose]();
     const now = this.#clock.millis();
-    this.#forgive(now);
+    this.#refillAllowance(now);
     let soonest = Number.POSITIVE_INFINITY;
     for (const requester of this.#waiting) {
       const hasAllowance = requester.used < this.#free;
@@ -185,10 +185,10 @@ class PeerPacer {
     const waiter = requester.next();
     this.#waiting.delete(requester);
     if (requester.isWaiting) this.#waiting.add(requester);
-    this.#using.add(requester);
+    this.#allowanceUsers.add(requester);
     this.#free -= 1;
     requester.used += 1;
-    requester.countable = Math.min(requester.countable + 1, MAX_TOGETHER);
+    requester.countable = Math.min(requester.countable + 1, MAX_FAILURES_AT_ONCE);
     requester.readAt = now;
     this.#isDecoding = true;
     let isOver = false;
@@ -217,12 +217,12 @@ class PeerPacer {
    * Gives back one unit of the allowance for each `FORGIVE_MILLIS` that has passed. The clients get these
    * units in turn.
    */
-  #forgive(now: number): void {
-    for (const requester of this.#using) {
+  #refillAllowance(now: number): void {
+    for (const requester of this.#allowanceUsers) {
       if (now < this.#forgivenAt + FORGIVE_MILLIS) return;
       this.#forgivenAt += FORGIVE_MILLIS;
-      this.#using.delete(requester);
-      this.#using.add(requester);
+      this.#allowanceUsers.delete(requester);
+      this.#allowanceUsers.add(requester);
       this.#giveBack(requester, 1);
     }
     this.#forgivenAt = now;
@@ -236,7 +236,7 @@ class PeerPacer {
 
   #tidy(requester: RequesterPace): void {
     if (!requester.isWaiting) this.#waiting.delete(requester);
-    if (requester.used === 0) this.#using.delete(requester);
+    if (requester.used === 0) this.#allowanceUsers.delete(requester);
     if (requester.used === 0 && !requester.isWaiting) this.#requesters.delete(requester.client);
   }
 }

@@ -21,15 +21,20 @@ export function timedOut(
   { self, isUp }: { readonly self: PartyName; readonly isUp: (peer: PartyName) => boolean },
   hint: string,
 ): MpcError {
-  const away = missing.filter((name) => name !== self && !isUp(name));
-  const silent = missing.filter((name) => !away.includes(name));
+  const disconnected = missing.filter((name) => name !== self && !isUp(name));
+  const connectedWithoutApproval = missing.filter((name) => !disconnected.includes(name));
   const reasons = [
-    ...(away.length === 0 ? [] : [`there is no connection to ${away.join(', ')}`]),
-    ...(silent.length === 0 ? [] : [`${silent.join(', ')} did not approve the request`]),
+    ...(disconnected.length === 0 ? [] : [`there is no connection to ${disconnected.join(', ')}`]),
+    ...(connectedWithoutApproval.length === 0
+      ? []
+      : [`${connectedWithoutApproval.join(', ')} did not approve the request`]),
   ];
   return new MpcError('TIMEOUT', reasons.length === 0 ? what : `${what}: ${reasons.join(', and ')}`, {
     culprits: missing,
-    hint: away.length === 0 ? hint : 'see why the connection is missing: ecdsa-mpc status; then ask again',
+    hint:
+      disconnected.length === 0
+        ? hint
+        : 'see why the connection is missing: ecdsa-mpc status; then ask again',
   });
 }
 

@@ -54,7 +54,7 @@ export function recordFacts(
 ): void {
   const open = settings.audit?.facts ? audit.unfinished().get(id) : undefined;
   if (open === undefined) return;
-  const all = messages.map(({ facts }) => known(facts));
+  const all = messages.map(({ facts }) => withoutUndefined(facts));
   const read: AuditEventOf<'facts'> = {
     event: 'facts',
     id,
@@ -84,7 +84,7 @@ export const effectRecord = (id: string, commitState: CommitState): AuditEventOf
 const textOf = ({ facts, readings: decodings, factsHash }: AuditEventOf<'facts'>): string =>
   factsHash ?? JSON.stringify([facts, decodings]);
 
-const known = (facts: object): MessageFacts =>
+const withoutUndefined = (facts: object): MessageFacts =>
   Object.fromEntries(Object.entries(facts).filter(([, value]) => value !== undefined));
 
 const textsOf = (paths: readonly Path[]): string[] => [...new Set(paths.map(pathText))];
@@ -104,10 +104,12 @@ function recordedDecoding(read: DecodedItem): RecordedDecoding {
     signer,
     paths: paths.every((each) => each === pathText(path)) ? undefined : paths,
     change: unlessEmpty(textsOf(change)),
-    basicFacts: basicFacts && known(basicFacts),
+    basicFacts: basicFacts && withoutUndefined(basicFacts),
     ...(calls &&
       packCalls(
-        calls.map(({ facts, riskFlags, purse }) => known({ ...facts, grave: unlessEmpty(riskFlags), purse })),
+        calls.map(({ facts, riskFlags, purse }) =>
+          withoutUndefined({ ...facts, grave: unlessEmpty(riskFlags), purse }),
+        ),
       )),
   };
 }

@@ -41,7 +41,7 @@ const PAUSE_MILLIS = 10;
  * The delay between a change of a key and the review of the requests for that key. It is needed because the
  * holders finish the change at slightly different times.
  */
-const KEY_MILLIS = 1_000;
+const KEY_CHANGE_DELAY_MILLIS = 1_000;
 
 /** An open request that is not running, with the actions that a review can take on it. */
 export interface ReviewableRequest {
@@ -120,7 +120,7 @@ export class Reviews implements Disposable {
   /** Schedules a review of the requests for a key whose name or holders may have changed. */
   keyChanged(key: string): void {
     this.#changedKeys.add(key);
-    this.#after('keys', KEY_MILLIS, () => {
+    this.#after('keys', KEY_CHANGE_DELAY_MILLIS, () => {
       const keys = new Set(this.#changedKeys);
       this.#changedKeys.clear();
       this.reviewAll(({ facts }) => keys.has(facts.key));
@@ -200,14 +200,14 @@ export class Reviews implements Disposable {
   }
 
   #slice(): void {
-    let judged = 0;
+    let workDone = 0;
     for (const id of this.#due) {
-      if (judged >= SLICE) {
+      if (workDone >= SLICE) {
         this.#after('slice', PAUSE_MILLIS, () => this.#slice());
         return;
       }
       this.#due.delete(id);
-      judged += Math.max(this.review(id), 1);
+      workDone += Math.max(this.review(id), 1);
     }
   }
 

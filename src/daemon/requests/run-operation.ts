@@ -21,7 +21,7 @@ import type { AttemptGate } from './gate.js';
  * Whether the event is about new shares or their backups. Every participant reports such events to its own
  * operator, whichever party made the request.
  */
-const isForEveryUser = (event: PartyEvent): boolean =>
+const isForEveryOperator = (event: PartyEvent): boolean =>
   reportsNewShares(event) || event.event === 'backup' || event.event === 'backup-verified';
 
 export interface OperationAttempt {
@@ -99,7 +99,7 @@ export async function runOperation(
   if (opened === undefined) enter();
   const emit: EventSink = (event) => {
     tellCallers?.(event);
-    if (isForEveryUser(event)) context.emit(event);
+    if (isForEveryOperator(event)) context.emit(event);
   };
   return await context.during(participants, signal, async (session) => {
     const progress = (stage: string, count: number, total: number): void => {

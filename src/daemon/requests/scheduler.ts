@@ -16,7 +16,7 @@ import type { OperationOutcome, PresignatureTarget } from '../../party/operation
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import { BusyError } from '../busy-error.js';
 import { MAX_ATTEMPTS } from '../control-messages.js';
-import { BATCH } from '../presignatures/pipeline-depth.js';
+import { MAX_BATCH_SIZE } from '../presignatures/pipeline-depth.js';
 import { countSignatures, sessionKindOf, signaturesOf, type ValidRequest } from '../validate-request.js';
 import type { CutOffAttempts } from './cut-off-attempts.js';
 import { AT_ONCE_MILLIS, HeadStart } from './head-start.js';
@@ -37,7 +37,7 @@ const MAX_RUNNING = 4;
  * a high network latency), because only then does a queue start several sessions at once. One of the
  * `MAX_RUNNING` slots stays free, so that a request for another key can start immediately.
  */
-const MAX_OF_QUEUE = MAX_RUNNING - 1;
+const MAX_RUNNING_PER_QUEUE = MAX_RUNNING - 1;
 
 /**
  * How long a session waits for requests that were just created and are about to be approved. Waiting is
@@ -145,7 +145,7 @@ export class Scheduler {
       this.#lastSize === 1 &&
       !this.#headStart?.isPending &&
       !this.#isGathering(own.madeAt, own) &&
-      this.#approved.size < (pipelineDepth.areFar(participants.parties) ? MAX_OF_QUEUE : 1);
+      this.#approved.size < (pipelineDepth.areFar(participants.parties) ? MAX_RUNNING_PER_QUEUE : 1);
     if (isLone) void this.#startEarly(own);
   }
 
@@ -236,7 +236,7 @@ export class Scheduler {
       const outcome = await (own.isAgain
         ? this.#runAgain(own)
         : own.mode === 'exclusive'
-          ? this.#runAlone(own)
+          ? this.#runExclusively(own)
           : this.#runTogether(own));
       // There is no outcome if a peer was lost or withdrew its approval while the request waited for a
       // session. In that case, wait for approvals again.
@@ -277,7 +277,7 @@ export class Scheduler {
     // Discard unused queues. There is a queue for each combination of key, quorum and receivers of the
     // signature. Clients choose all three, so the map could otherwise grow without limit.
     for (const [other, { isUnused }] of this.#queues) if (isUnused) this.#queues.delete(other);
-    const sessions = new Semaphore(MAX_OF_QUEUE);
+    const sessions = new Semaphore(MAX_RUNNING_PER_QUEUE);
     const queue: SessionQueue = new RequestQueue((oldest) => this.#serve(queue, sessions, oldest, mode));
     this.#queues.set(name, queue);
     return queue;
@@ -296,24 +296,31 @@ export class Scheduler {
   ): Promise<void> {
     const { locks, pool, pipelineDepth, clock, signal } = this.#context;
     const { operation, content, facts, participants } = request;
-    const width = pipelineDepth.of(participants.parties);
-    const session = width > 1 ? await sessions.enter(signal) : undefined;
+    const maxParallelSessions = pipelineDepth.of(participants.parties);
+    const session = maxParallelSessions > 1 ? await sessions.enter(signal) : undefined;
     const kind = operation.presignatures?.(content, participants);
     const ready = (): number => (kind !== undefined && mode === 'prepared' ? pool.level(kind) : 0);
     // Normally, wait for the requests that were created just now, so that they can join the session. But if
     // the parties are far apart, those requests are approved only a full round trip later. In that case, wait
     // only for the requests that were created at about the same time as the oldest one in the queue.
     const areComing = (): boolean =>
-      width > 1 ? this.#isGathering(madeAt) && signaturesIn(queue, BATCH) < BATCH : this.#isGathering();
+      maxParallelSessions > 1
+        ? this.#isGathering(madeAt) && signaturesIn(queue, MAX_BATCH_SIZE) < MAX_BATCH_SIZE
+        : this.#isGathering();
     if (areComing()) await this.#gather(areComing);
-    const isDry = kind !== undefined && ready() === 0;
-    if (isDry && mode === 'prepared') pool.setRunDry(kind, true);
+    const isPoolEmpty = kind !== undefined && ready() === 0;
+    if (isPoolEmpty && mode === 'prepared') pool.setRunDry(kind, true);
     // If the pool is empty, the parties are far apart and a refill of the pool is running, wait for the
-    // refill. If the pool is still empty, the session must create its own presignatures. Only `width`
+    // refill. If the pool is still empty, the session must create its own presignatures. Only `maxParallelSessions`
     // sessions may do that at a time, so the session waits for its `turn`.
-    if (isDry && mode === 'prepared' && width > 1)
-      await pool.refilled(kind, Math.max(1, signaturesIn(queue, width * BATCH)), signal);
-    const turn = isDry && ready() === 0 ? await pool.turnOf(kind, width).enter(signal) : undefined;
+    if (isPoolEmpty && mode === 'prepared' && maxParallelSessions > 1)
+      await pool.refilled(
+        kind,
+        Math.max(1, signaturesIn(queue, maxParallelSessions * MAX_BATCH_SIZE)),
+        signal,
+      );
+    const turn =
+      isPoolEmpty && ready() === 0 ? await pool.turnOf(kind, maxParallelSessions).enter(signal) : undefined;
     if (ready() > 0) turn?.[Symbol.dispose]();
     const serve = async (next: () => void): Promise<void> => {
       using _session = session;
@@ -333,7 +340,7 @@ export class Scheduler {
           };
           const outcomes = beginAttempt(this.#context, group, mode, { presigned });
           this.#began(group);
-          if (width > 1) next();
+          if (maxParallelSessions > 1) next();
           return outcomes;
         },
       );
@@ -389,7 +396,7 @@ export class Scheduler {
    * Runs the request with exclusive use of its key. Resolves with undefined if the request has to be approved
    * again.
    */
-  async #runAlone(own: OwnRequest): Promise<OperationOutcome | undefined> {
+  async #runExclusively(own: OwnRequest): Promise<OperationOutcome | undefined> {
     const { signal } = own;
     const lock = this.#context.locks.of(own.request.facts.key);
     try {
@@ -414,7 +421,9 @@ export class Scheduler {
     const { id } = own.request;
     using reserving = new SessionGroup([own], 'reserving', this.#context.signal);
     const { signal } = reserving;
-    await lock.reserve(id, this.#context.self, signal, () => own.group?.abort(keptWaiting(own.awaited)));
+    await lock.reserve(id, this.#context.self, signal, () =>
+      own.group?.abort(keyNotReleasedError(own.awaited)),
+    );
     own.beginReservation();
     for (const peer of own.peers)
       this.#context.post(peer, 'reserve', { id: own.id, turn: own.turn, on: true });
@@ -451,21 +460,21 @@ export class Scheduler {
 function groupOf(waiting: readonly OwnRequest[], ready: number): readonly OwnRequest[] {
   const [first] = waiting as readonly [OwnRequest];
   const capacity = signaturesOf(first.request) <= ready ? Math.min(ready, MAX_ITEMS) : MAX_ITEMS;
-  let [count, most] = [0, MAX_ITEMS];
+  let [count, limit] = [0, MAX_ITEMS];
   const end = waiting.findIndex((own, i) => {
     count += signaturesOf(own.request);
-    most = Math.min(most, own.groupLimit);
-    return count > capacity || i >= most;
+    limit = Math.min(limit, own.groupLimit);
+    return count > capacity || i >= limit;
   });
   return end < 0 ? waiting : waiting.slice(0, end);
 }
 
-/** Returns the number of signatures that the waiting requests need, but at most `most`. */
-function signaturesIn({ waiting }: SessionQueue, most: number): number {
+/** Returns the number of signatures that the waiting requests need, but at most `limit`. */
+function signaturesIn({ waiting }: SessionQueue, limit: number): number {
   let count = 0;
   for (const { request } of waiting) {
     count += signaturesOf(request);
-    if (count >= most) return most;
+    if (count >= limit) return limit;
   }
   return count;
 }
@@ -498,7 +507,7 @@ function nextMode(mode: AttemptMode, error: unknown, { operation }: ValidRequest
   return isLoss(error) ? mode : undefined;
 }
 
-const keptWaiting = (awaited: readonly PartyName[]): MpcError => {
+const keyNotReleasedError = (awaited: readonly PartyName[]): MpcError => {
   const who = awaited.length === 0 ? 'an operation' : awaited.join(', ');
   return new MpcError('TIMEOUT', `${who} did not let go of the key in time`, { culprits: awaited });
 };

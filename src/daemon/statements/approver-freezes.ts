@@ -111,20 +111,20 @@ export class ApproverFreezes {
     const { self, store, policyApprovals, keys, clock } = this.#context;
     const freezes = this.#freezes;
     const { policy } = policyApprovals.file;
-    const uncounted = (
+    const invalidFreezeError = (
       why: string,
       hint = 'ask an operator to freeze the key: ecdsa-mpc keys freeze KEY',
     ): MpcError =>
       new MpcError('FORBIDDEN', `the freeze of ${freeze.person} does not count: ${why}`, { hint });
     const [listed] = store.list([fromHex(freeze.key)!]);
-    if (listed === undefined) throw uncounted(`${self} has no such key`);
+    if (listed === undefined) throw invalidFreezeError(`${self} has no such key`);
     if (sender !== self) freezes.setHeldBy(sender, freeze, true);
-    else if (freezes.isLifted(freeze)) throw uncounted('it was lifted', 'try again');
+    else if (freezes.isLifted(freeze)) throw invalidFreezeError('it was lifted', 'try again');
     if (freezes.isActive(freeze) || freezes.isLifted(freeze)) return false;
     const { parties } = inForce(listed).sharing;
     let witnesses: readonly PartyName[] | undefined;
     try {
-      if (policy === undefined) throw uncounted(`${self} has no approval policy`);
+      if (policy === undefined) throw invalidFreezeError(`${self} has no approval policy`);
       checkFreeze(policy, freeze);
     } catch (error) {
       // The freeze cannot be verified, perhaps because its approver has since been removed from the approval
@@ -134,14 +134,15 @@ export class ApproverFreezes {
       // passkey.
       witnesses = parties.filter((peer) => freezes.isHeldBy(peer, freeze));
       const enough = Math.min(parties.length - 1, Math.floor(parties.length / 2) + 1);
-      const losses = recoveryStateOf(store);
-      const isTrusted = losses.isHeld(freeze.key) && witnesses.some((peer) => losses.trusted.includes(peer));
+      const recoveryState = recoveryStateOf(store);
+      const isTrusted =
+        recoveryState.isHeld(freeze.key) && witnesses.some((peer) => recoveryState.trusted.includes(peer));
       if (!isTrusted && witnesses.length < Math.max(1, enough)) throw error;
     }
     if (sender === self && freeze.policy !== policy?.hash)
-      throw uncounted('it names another approval policy', 'try again');
-    const full = freezes.limitReachedBy(freeze);
-    if (full !== undefined) throw uncounted(full);
+      throw invalidFreezeError('it names another approval policy', 'try again');
+    const reachedLimit = freezes.limitReachedBy(freeze);
+    if (reachedLimit !== undefined) throw invalidFreezeError(reachedLimit);
     keys.freezer.take(freeze, clock.now(), witnesses);
     return true;
   }

@@ -38,7 +38,7 @@ import { identitySchema, type StatementOf, type StatementRules } from './stateme
  * The maximum validity of an approval. A rejection is relayed for the same time, because by then the
  * approvals of its request have expired.
  */
-const MAX_MILLIS = 31 * 24 * 3_600_000;
+const MAX_VALIDITY_MILLIS = 31 * 24 * 3_600_000;
 
 /**
  * How far in the future a rejected request may be dated.
@@ -165,7 +165,7 @@ export class Decisions {
    */
   logged(id: string): void {
     const open = this.#open.get(id);
-    if (open === undefined) throw notOpen();
+    if (open === undefined) throw notOpenError();
     open.isLogged = true;
     for (const { approval } of open.given?.values() ?? []) this.#record(id, approval);
   }
@@ -222,7 +222,7 @@ export class Decisions {
     const { self, audit, clock, emit } = this.#context;
     const { person, decision, signature } = approval;
     const open = this.#open.get(id);
-    if (open === undefined && sender === self) throw notOpen();
+    if (open === undefined && sender === self) throw notOpenError();
     // Ignore an approval in two cases. If the request is not open here, nothing is lost: the initiator sends
     // the approvals again together with the request. If the audit log already has the request's result, the
     // approval comes too late. That can happen while the session is closing.
@@ -230,15 +230,15 @@ export class Decisions {
     open.given ??= new Map();
     const isKnown = [...open.given.values()].some((each) => each.approval.signature === signature);
     if (isKnown || decision !== 'approved') return false;
-    const uncounted = (why: string): MpcError =>
+    const invalidApprovalError = (why: string): MpcError =>
       new MpcError('FORBIDDEN', `the approval of ${person} does not count: ${why}`);
-    if (approval.until - clock.now().getTime() > MAX_MILLIS)
-      throw uncounted('it would count for more than 31 days');
+    if (approval.until - clock.now().getTime() > MAX_VALIDITY_MILLIS)
+      throw invalidApprovalError('it would count for more than 31 days');
     const console = checkPasskeyApproval(policyOf(this.#context), id, approval);
     const why = this.#whyInvalid(approval);
     if (why !== undefined) {
       if (sender === self) this.#prohibitions.prefer(person);
-      throw uncounted(why);
+      throw invalidApprovalError(why);
     }
     const earlier = open.given.get(`${person} ${console}`);
     // The approver has already approved at this console. While that earlier approval is valid, a second one
@@ -246,15 +246,15 @@ export class Decisions {
     // earlier approval may have expired at that peer, and may be about to expire here too.
     if (earlier !== undefined && !this.#whyInvalid(earlier.approval)) {
       if (sender === self) return false;
-      throw uncounted('an earlier one still counts');
+      throw invalidApprovalError('an earlier one still counts');
     }
     if (earlier === undefined && open.given.size >= MAX_APPROVALS)
-      throw uncounted(`the request has ${MAX_APPROVALS} approvals already`);
+      throw invalidApprovalError(`the request has ${MAX_APPROVALS} approvals already`);
     // Limit how often one approver can approve a request. Otherwise a peer that controls one passkey could
     // fill the audit log with approvals that expire immediately.
     open.counts ??= new Map();
     const count = open.counts.get(person) ?? 0;
-    if (count >= MAX_APPROVALS) throw uncounted(`they have approved the request ${count} times`);
+    if (count >= MAX_APPROVALS) throw invalidApprovalError(`they have approved the request ${count} times`);
     open.counts.set(person, count + 1);
     open.given.set(`${person} ${console}`, { approval, console });
     emit({ event: 'approval', party: self, id, person, console, decision });
@@ -271,7 +271,7 @@ export class Decisions {
     const { id, approval, request } = statement;
     const { person, decision } = approval;
     const [open, logged] = [this.#open.get(id), audit.unfinished().get(id)];
-    if (open === undefined && sender === self) throw notOpen();
+    if (open === undefined && sender === self) throw notOpenError();
     const operation = (open ?? logged?.request ?? request)?.operation;
     if (operation === undefined || decision !== 'rejected') return false;
     if (request !== undefined && requestId(request) !== id) return false;
@@ -368,7 +368,11 @@ export class Decisions {
     if (request === undefined) return;
     const ofKey = request.operation === 'sign' && holdersOfKey(this.#context, request.key ?? '');
     const peers = [...new Set([request.from, ...(holders ?? (ofKey || partiesOf(cluster)))])].toSorted();
-    this.#relayed.put(id, { message: { request, approval }, peers }, clock.now().getTime() + MAX_MILLIS);
+    this.#relayed.put(
+      id,
+      { message: { request, approval }, peers },
+      clock.now().getTime() + MAX_VALIDITY_MILLIS,
+    );
     this.#quotaOf(approval).set(id, clock.millis());
   }
 
@@ -386,7 +390,7 @@ export class Decisions {
 
 export const isRejection = ({ decision }: PasskeyApproval): boolean => decision === 'rejected';
 
-const notOpen = (): MpcError =>
+const notOpenError = (): MpcError =>
   new MpcError('USAGE', 'there is no open request of that id', {
     hint: 'list the open requests: ecdsa-mpc requests',
   });

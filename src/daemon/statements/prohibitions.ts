@@ -116,7 +116,7 @@ export class Prohibitions {
    * monotonic clock.
    */
   readonly #refilledAt = new Map<string, number>();
-  #preferred = '';
+  #preferredApprover = '';
 
   constructor(context: StatementsContext, listeners: ProhibitionListeners) {
     this.#context = context;
@@ -261,7 +261,10 @@ export class Prohibitions {
    */
   liftings(): readonly string[] {
     const everybody = this.#liftingIds([...policyOf(this.#context).people.keys()]);
-    return [...new Set([...this.#liftingIds([this.#preferred]), ...everybody])].slice(0, MAX_LIFTINGS);
+    return [...new Set([...this.#liftingIds([this.#preferredApprover]), ...everybody])].slice(
+      0,
+      MAX_LIFTINGS,
+    );
   }
 
   /**
@@ -269,7 +272,7 @@ export class Prohibitions {
    * has no room for the liftings of all approvers.
    */
   prefer(person: string): void {
-    this.#preferred = person;
+    this.#preferredApprover = person;
   }
 
   /**
@@ -631,18 +634,18 @@ export class Prohibitions {
   }
 
   /**
-   * Counts a change against the rate limit of the entry's author. If the limit is exceeded and `mayWait` is
-   * true, throws `FORBIDDEN`, so that the statement is deferred. Callers set `mayWait` only for a lifting, or
+   * Counts a change against the rate limit of the entry's author. If the limit is exceeded and `mayDefer` is
+   * true, throws `FORBIDDEN`, so that the statement is deferred. Callers set `mayDefer` only for a lifting, or
    * for a prohibition that has no new effect. So the limit never delays a prohibition that matters.
    */
-  #rateLimit({ of, author, subject }: ProhibitionEntry, mayWait: boolean): void {
-    this.#count(of === 'suspension' ? author : `${author} ${subject}`, author, mayWait);
+  #rateLimit({ of, author, subject }: ProhibitionEntry, mayDefer: boolean): void {
+    this.#count(of === 'suspension' ? author : `${author} ${subject}`, author, mayDefer);
   }
 
-  #count(quota: string, party: PartyName, mayWait: boolean): void {
+  #count(quota: string, party: PartyName, mayDefer: boolean): void {
     const now = this.#context.clock.millis();
     const refilledAt = Math.max(this.#refilledAt.get(quota) ?? now, now) + CHANGE_MILLIS;
-    if (mayWait && refilledAt - now > BURST * CHANGE_MILLIS)
+    if (mayDefer && refilledAt - now > BURST * CHANGE_MILLIS)
       throw forbidden(`${party} has made too many changes`);
     this.#refilledAt.set(quota, refilledAt);
   }

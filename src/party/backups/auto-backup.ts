@@ -54,7 +54,7 @@ export class AutoBackup {
   failed: () => void = () => {};
   readonly #recipient: Recipient;
   readonly #isDefault: boolean;
-  readonly #turn = new Semaphore(1);
+  readonly #backupLock = new Semaphore(1);
 
   /** Throws `FILE` or `BACKUP` if the recovery key cannot be loaded. The folder need not exist. */
   constructor({ to, folder }: BackupSettings, cluster: Pick<ClusterConfig, 'path'>, self: PartyName) {
@@ -91,7 +91,7 @@ export class AutoBackup {
 
   /** Returns the backup of `share` in the folder, and creates it if it does not exist. */
   async backUp(share: KeyShare, context: BackupContext): Promise<WrittenBackup> {
-    using _turn = await this.#turn.enter(context.signal);
+    using _lock = await this.#backupLock.enter(context.signal);
     this.checkFolder(context.store, share.sharing.keyId);
     try {
       const file = freeBackupFile(this.folder, backupStem(share.self, share.sharing));

@@ -53,9 +53,9 @@ export const lacksAttributesAt = (stage: RecoveryStage): boolean => STAGES[stage
  * The size limit for the spend totals that peers report: half of the maximum size of an encrypted file. If a
  * peer's answer does not fit, that peer counts as not having answered.
  */
-const MAX_FOLDER_BYTES = 8 * 2 ** 20;
+const MAX_SPEND_TOTALS_BYTES = 8 * 2 ** 20;
 
-const folderFields = {
+const newFolderFields = {
   /** The time at which the state folder was found empty, in milliseconds since 1970. */
   at: z.int(),
   /**
@@ -77,7 +77,7 @@ export const lossesSchema = z.strictObject({
    */
   trusted: z.array(z.string()),
   /** Set if the state folder was found empty. Such a folder may be the replacement for a lost one. */
-  folder: z.strictObject(folderFields).nullable(),
+  folder: z.strictObject(newFolderFields).nullable(),
   /**
    * For each recovered share, the fingerprint of the recovery key of its newest backup. The list is cleared
    * once the settings are known to name the right recovery key (see replaced-key.ts).
@@ -96,7 +96,7 @@ const version1 = z
     version: z.literal(1),
     terms: z.record(z.string(), z.enum(['held', 'usable', 'erased'])),
     trusted: z.array(z.string()),
-    folder: z.strictObject(folderFields).nullable(),
+    folder: z.strictObject(newFolderFields).nullable(),
   })
   .transform(
     ({ terms: attributes, trusted, folder }): LossesFile => ({
@@ -184,8 +184,9 @@ export class RecoveryState {
 
   /** Sets the stage of a key. Passing undefined ends the key's recovery. */
   setStage(key: string, stage: RecoveryStage | undefined): void {
-    const { [key]: present, ...keys } = this.#file.keys;
-    if (stage !== present) this.#change({ keys: stage === undefined ? keys : { ...keys, [key]: stage } });
+    const { [key]: currentStage, ...keys } = this.#file.keys;
+    if (stage !== currentStage)
+      this.#change({ keys: stage === undefined ? keys : { ...keys, [key]: stage } });
   }
 
   /**
@@ -242,7 +243,7 @@ export class RecoveryState {
   recordPeerSpendTotals(peer: PartyName, entries: readonly z.output<typeof entrySchema>[]): void {
     const { folder } = this.#file;
     if (folder === null) return;
-    if (Buffer.byteLength(JSON.stringify([folder, entries])) > MAX_FOLDER_BYTES) return;
+    if (Buffer.byteLength(JSON.stringify([folder, entries])) > MAX_SPEND_TOTALS_BYTES) return;
     const spendTotals = { ...folder.sums, [peer]: [...entries] };
     this.#change({ folder: { ...folder, sums: spendTotals } });
   }

@@ -17,8 +17,8 @@ import { type BackupManifest, confirmedEpoch, isConfirmed } from './manifest-fil
  * the attributes decide.
  */
 export function isNewer(one: BackupManifest, other: BackupManifest): boolean {
-  const numberIn = ({ attributes }: BackupManifest): number => attributes?.number ?? -1;
-  return (confirmedEpoch(one) - confirmedEpoch(other) || numberIn(one) - numberIn(other)) > 0;
+  const revisionIn = ({ attributes }: BackupManifest): number => attributes?.number ?? -1;
+  return (confirmedEpoch(one) - confirmedEpoch(other) || revisionIn(one) - revisionIn(other)) > 0;
 }
 
 /**
@@ -49,10 +49,10 @@ export function trustedManifest<M extends BackupManifest>(
     sharing === newest.sharing || isSameSharing(sharing, newest.sharing);
   const isEarlier = (sharing: Sharing): boolean =>
     sharing.epoch < newest.sharing.epoch && !lacksChainCodeOf(sharing, newest.sharing);
-  const counts = isConfirmed(newest)
+  const isTrusted = isConfirmed(newest)
     ? manifests.filter(isConfirmed).every(({ sharing }) => isSame(sharing) || isEarlier(sharing))
     : [...manifests.map(({ sharing }) => sharing), ...records].every(isSame);
-  return counts ? newest : undefined;
+  return isTrusted ? newest : undefined;
 }
 
 /**

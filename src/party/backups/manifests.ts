@@ -21,7 +21,7 @@ import {
   PUBLIC,
   putInPlace,
 } from '../../storage/files/files.js';
-import { nameOf, numberOf } from '../../storage/keystore/attributes.js';
+import { effectiveRevisionOf, nameOf } from '../../storage/keystore/attributes.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { inForce } from '../sharings.js';
 import { recoveryStateOf } from './losses.js';
@@ -112,7 +112,7 @@ export class BackupManifestWriter {
     for (const folder of new Set(backups.map(({ file }) => dirname(file)))) {
       const file = join(folder, manifestName(party, keyId));
       try {
-        if (!this.#replaces(manifest, file)) continue;
+        if (!this.#shouldOverwrite(manifest, file)) continue;
         using share = parties.includes(party) ? this.#store.loadShare(keyId, shid) : undefined;
         putInPlace(file, manifestText(manifest, share), PUBLIC);
       } catch (error) {
@@ -129,14 +129,14 @@ export class BackupManifestWriter {
    * Whether `manifest` should overwrite `file`. Throws `BACKUP` if the file is newer than this party's state.
    * That can happen if the state folder was restored from an old copy.
    */
-  #replaces(manifest: BackupManifest, file: string): boolean {
+  #shouldOverwrite(manifest: BackupManifest, file: string): boolean {
     const { keyId } = manifest.sharing;
     const key = this.#store.key(keyId);
     const own = key && inForce(key);
-    const present = validManifest(file);
-    if (present?.party !== manifest.party || !equalBytes(present.sharing.keyId, keyId)) return true;
-    if (isDeepStrictEqual(contentOf(present), contentOf(manifest))) return false;
-    if (present.confirmation !== null && manifest.confirmation === null) {
+    const existing = validManifest(file);
+    if (existing?.party !== manifest.party || !equalBytes(existing.sharing.keyId, keyId)) return true;
+    if (isDeepStrictEqual(contentOf(existing), contentOf(manifest))) return false;
+    if (existing.confirmation !== null && manifest.confirmation === null) {
       if (!own?.confirmed) return false;
       throw new MpcError('BACKUP', 'the sharing in force has no confirmation', {
         hint: 'refresh or reshare the key',
@@ -145,15 +145,15 @@ export class BackupManifestWriter {
     // Overwrite a file that was written before this party's sharing was created, even if the file has a
     // higher epoch or revision number. Both numbers restart when a key is deleted and imported again.
     const { origin, madeAt = '' } = own ?? {};
-    if (origin !== 'backup' && Date.parse(present.written) < Date.parse(madeAt)) return true;
-    const changesOf = ({ attributes }: BackupManifest): number =>
-      attributes === null ? -1 : numberOf(attributes, this.#store.clock);
+    if (origin !== 'backup' && Date.parse(existing.written) < Date.parse(madeAt)) return true;
+    const revisionNumberOf = ({ attributes }: BackupManifest): number =>
+      attributes === null ? -1 : effectiveRevisionOf(attributes, this.#store.clock);
     // Compare the revision numbers of the attributes only if both manifests have the same sharing. The author
     // of a manifest for another sharing could have chosen any number.
-    const changes = isSameSharing(present.sharing, manifest.sharing)
-      ? changesOf(present) - changesOf(manifest)
+    const revisionDifference = isSameSharing(existing.sharing, manifest.sharing)
+      ? revisionNumberOf(existing) - revisionNumberOf(manifest)
       : 0;
-    const ahead = confirmedEpoch(present) - confirmedEpoch(manifest) || changes;
+    const ahead = confirmedEpoch(existing) - confirmedEpoch(manifest) || revisionDifference;
     // On a tie, keep the file as long as this party's own attributes are missing or unverified after a
     // recovery.
     if (ahead <= 0) return ahead < 0 || !recoveryStateOf(this.#store).awaitsAttributes(printId(keyId));

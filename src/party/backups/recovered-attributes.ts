@@ -33,15 +33,19 @@ interface MessageToSign {
  * transaction contains the public keys of its signers. So a message is refused if it contains the public key
  * that would sign it.
  */
-export function checkNoPayment(store: Keystore, sharing: Sharing, items: readonly MessageToSign[]): void {
+export function checkNoSolanaPayment(
+  store: Keystore,
+  sharing: Sharing,
+  items: readonly MessageToSign[],
+): void {
   const key = printId(sharing.keyId);
   if (sharing.curve.name !== 'Ed25519' || !recoveryStateOf(store).lacksAttributes(key)) return;
-  const namesKey = ({ kind, message, path }: MessageToSign): boolean =>
+  const containsSigningKey = ({ kind, message, path }: MessageToSign): boolean =>
     kind === 'bytes' &&
     Buffer.from(message).includes(
       Buffer.from(deriveKey(rootKeyOf(sharing), path).publicKey.toUncompressed()),
     );
-  if (items.some(namesKey))
+  if (items.some(containsSigningKey))
     throw new MpcError(
       'DISAGREEMENT',
       `the bytes could be a payment on Solana, and ${store.party} has recovered the key ${key} without its message types`,

@@ -16,7 +16,7 @@ export interface GeneratedKeyMessage {
   readonly privatePem: Uint8Array;
 }
 
-const MAKER = fileURLToPath(new URL('./recovery-key-process.js', import.meta.url));
+const CHILD_SCRIPT = fileURLToPath(new URL('./recovery-key-process.js', import.meta.url));
 
 /**
  * Generates a key pair. If `signal` is aborted, kills the child process and rejects at once with the signal's
@@ -24,7 +24,7 @@ const MAKER = fileURLToPath(new URL('./recovery-key-process.js', import.meta.url
  */
 export async function makeKeyPair(type: RecipientKeyType, signal: AbortSignal): Promise<RecipientKeyPair> {
   throwIfAborted(signal);
-  const maker = fork(MAKER, [type], {
+  const child = fork(CHILD_SCRIPT, [type], {
     execArgv: [],
     stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     serialization: 'advanced',
@@ -33,14 +33,16 @@ export async function makeKeyPair(type: RecipientKeyType, signal: AbortSignal): 
   });
   try {
     return await new Promise((resolve, reject) => {
-      maker.once('message', (made: GeneratedKeyMessage) => resolve(received(made)));
-      maker.on('error', (cause) => reject(signal.aborted ? asMpcError(signal.reason) : notMade(cause)));
-      maker.once('exit', (status, killed) =>
-        reject(notMade(`the process ended with ${killed ?? `status ${status}`}`)),
+      child.once('message', (made: GeneratedKeyMessage) => resolve(received(made)));
+      child.on('error', (cause) =>
+        reject(signal.aborted ? asMpcError(signal.reason) : generationFailedError(cause)),
+      );
+      child.once('exit', (status, killed) =>
+        reject(generationFailedError(`the process ended with ${killed ?? `status ${status}`}`)),
       );
     });
   } finally {
-    maker.kill('SIGKILL');
+    child.kill('SIGKILL');
   }
 }
 
@@ -51,5 +53,5 @@ function received({ publicPem, privatePem }: GeneratedKeyMessage): RecipientKeyP
   return { publicPem, privatePem: Secret.own(copy) };
 }
 
-const notMade = (cause: unknown): MpcError =>
+const generationFailedError = (cause: unknown): MpcError =>
   new MpcError('BUG', 'the process that generates the recovery key has exited without a key', { cause });

@@ -33,7 +33,7 @@ export interface RecoveryKeyUse {
   readonly madeAt: string;
 }
 
-export const useOf = memoized(
+export const recoveryKeyUseOf = memoized(
   ({ subject, recipient }: Backup): RecoveryKeyUse => ({
     recipient: fingerprint(recipient),
     madeAt: dateInLabel(subject.label) ?? '',
@@ -47,9 +47,9 @@ const isLater = (a: RecoveryKeyUse, b: RecoveryKeyUse): boolean =>
 /** The backups of a sharing that were made after `since`, the newest first. */
 const laterBackups = (sharing: Sharing, files: readonly BackupFile[], since?: RecoveryKeyUse): BackupFile[] =>
   files
-    .filter(({ backup }) => since === undefined || isLater(useOf(backup), since))
+    .filter(({ backup }) => since === undefined || isLater(recoveryKeyUseOf(backup), since))
     .filter(({ backup }) => isSameSharing(backup.subject, sharing))
-    .toSorted((a, b) => useOf(b.backup).madeAt.localeCompare(useOf(a.backup).madeAt));
+    .toSorted((a, b) => recoveryKeyUseOf(b.backup).madeAt.localeCompare(recoveryKeyUseOf(a.backup).madeAt));
 
 /**
  * Caches whether each backup is valid. Verifying is slow, and the same backup may be checked once for each
@@ -89,10 +89,11 @@ export async function newerBackupOf(
   others: readonly BackupFile[],
   compute?: Compute,
 ): Promise<BackupFile | undefined> {
-  const isForOther = ({ backup }: BackupFile): boolean => useOf(backup).recipient !== useOf(opened).recipient;
-  const later = laterBackups(opened.subject, others, useOf(opened));
-  const newest = later.some(isForOther) ? await firstProved(later, compute) : undefined;
-  return newest && isForOther(newest) ? newest : undefined;
+  const usesOtherRecoveryKey = ({ backup }: BackupFile): boolean =>
+    recoveryKeyUseOf(backup).recipient !== recoveryKeyUseOf(opened).recipient;
+  const later = laterBackups(opened.subject, others, recoveryKeyUseOf(opened));
+  const newest = later.some(usesOtherRecoveryKey) ? await firstProved(later, compute) : undefined;
+  return newest && usesOtherRecoveryKey(newest) ? newest : undefined;
 }
 
 /**
@@ -115,13 +116,13 @@ export async function noteLaterKeys(
     const records = key.backups.filter(({ shid }) => equalBytes(shid, sharing.shid));
     const [first] = records;
     const isNew = ({ backup }: BackupFile): boolean =>
-      records.every(({ recipient }) => recipient !== useOf(backup).recipient);
+      records.every(({ recipient }) => recipient !== recoveryKeyUseOf(backup).recipient);
     const later = laterBackups(sharing, files, first).filter(
-      ({ backup }) => useOf(backup).recipient !== first?.recipient,
+      ({ backup }) => recoveryKeyUseOf(backup).recipient !== first?.recipient,
     );
     const newest = later.some(isNew) ? await firstProved(later, compute) : undefined;
     if (newest === undefined || !isNew(newest)) continue;
-    recoveryStateOf(store).noteRecoveryKey(useOf(newest.backup).recipient);
+    recoveryStateOf(store).noteRecoveryKey(recoveryKeyUseOf(newest.backup).recipient);
     // Also record the backup, so that the store knows its recovery key from now on. Otherwise a repeated
     // recovery would block backups again, even after the operator has run `backup setup`.
     recordFound(store, newest);

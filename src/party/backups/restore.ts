@@ -10,7 +10,7 @@ import type { Backup } from '../../protocol/backup/backup-file.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { printId } from '../../protocol/key-share.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
-import { numberOf } from '../../storage/keystore/attributes.js';
+import { effectiveRevisionOf } from '../../storage/keystore/attributes.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { KeyRing } from '../key-ring.js';
 import { recoveryStateOf } from './losses.js';
@@ -39,8 +39,8 @@ export interface DecryptedBackup extends BackupFile {
 export function restoreShare(store: Keystore, cluster: ClusterConfig, opened: DecryptedBackup): void {
   const { backup, share, manifest, isSingle, newer } = opened;
   const { keyId } = backup.subject;
-  const counts = manifest !== undefined && whyOverruled(manifest, store.key(keyId)) === undefined;
-  const origin = (counts && manifest.pending) || 'backup';
+  const isManifestUsable = manifest !== undefined && whyOverruled(manifest, store.key(keyId)) === undefined;
+  const origin = (isManifestUsable && manifest.pending) || 'backup';
   const lastKey = fingerprint((newer ?? opened).backup.recipient);
   storeRecovered(store, cluster, backup.subject, share, !isSingle, origin, lastKey);
   recordFound(store, opened);
@@ -76,7 +76,8 @@ export function restoreManifest(keys: KeyRing, manifest: BackupManifest): string
   if (isStored && isConfirmed(manifest)) keys.confirm(sharing, confirmation!);
   const lacksAttributes = recoveryStateOf(store).lacksAttributes(printId(keyId));
   if (attributes === null) return undefined;
-  const isLater = isStored && numberOf(attributes, store.clock) > numberOf(key.terms, store.clock);
+  const isLater =
+    isStored && effectiveRevisionOf(attributes, store.clock) > effectiveRevisionOf(key.terms, store.clock);
   if (!lacksAttributes && !isLater) return undefined;
   // Drop the name if another key has it. That can happen if this key was deleted and its name was reused.
   const { name } = attributes;

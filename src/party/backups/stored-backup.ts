@@ -98,7 +98,7 @@ export function confirmedOf(key: StoredKey): Sharing {
  *
  * A backup does not contain the key's attributes, so a key that is not yet stored gets default attributes. If
  * `needsAttributes` is set, a daemon does not sign with the key until the real attributes are known.
- * `lastKey` is the fingerprint of the recovery key that the share's newest backup uses (see replaced-key.ts).
+ * `newestRecoveryKey` is the fingerprint of the recovery key that the share's newest backup uses (see replaced-key.ts).
  *
  * Throws `BACKUP` if the backup belongs to another party, or if its share is already stored or superseded.
  * Throws `CONFIG` if the key's parties are not all in the cluster.
@@ -110,7 +110,7 @@ export function storeRecovered(
   x: Secret,
   needsAttributes = false,
   origin: SharingInfo['origin'] = 'backup',
-  lastKey?: string,
+  newestRecoveryKey?: string,
 ): void {
   checkOwner(subject, keystore.party);
   const sharing = sharingOf(subject, cluster);
@@ -121,12 +121,12 @@ export function storeRecovered(
   const [losses, id] = [recoveryStateOf(keystore), printId(keyId)];
   const hasAttributes = keystore.key(keyId) !== undefined && !losses.lacksAttributes(id);
   const stage = losses.stageOf(id);
-  const withoutAttributes =
+  const stageWithoutAttributes =
     stage === 'unknown' || stage === 'outdated' ? stage : needsAttributes ? 'unknown' : 'single';
   losses.noteIfEmpty(keystore.clock.now());
   losses.trust([]);
-  if (lastKey !== undefined) losses.noteRecoveryKey(lastKey);
-  losses.setStage(id, hasAttributes ? 'unverified' : withoutAttributes);
+  if (newestRecoveryKey !== undefined) losses.noteRecoveryKey(newestRecoveryKey);
+  losses.setStage(id, hasAttributes ? 'unverified' : stageWithoutAttributes);
   // The stored attributes may come from the backup manifest of an unconfirmed sharing. Anyone could forge
   // such a manifest, so it is trusted only while the key has no other sharing. A second sharing is about to
   // be added, so mark the attributes as outdated.
@@ -176,12 +176,12 @@ function checkNotStoredOrSuperseded(keystore: Keystore, recovered: Sharing): voi
   const { keyId, epoch, shid } = recovered;
   const sharings = keystore.key(keyId)?.sharings ?? [];
   const folder = displayPath(keystore.folder);
-  const namesake = sharings.find(({ sharing }) => equalBytes(sharing.shid, shid));
-  if (namesake !== undefined && !isSameSharing(namesake.sharing, recovered))
+  const storedWithSameId = sharings.find(({ sharing }) => equalBytes(sharing.shid, shid));
+  if (storedWithSameId !== undefined && !isSameSharing(storedWithSameId.sharing, recovered))
     throw new MpcError('BACKUP', `${folder} holds another share with the same sharing id, so one is forged`, {
       hint: 'compare the backups with those of another holder, using `ecdsa-mpc backup inspect`',
     });
-  if (namesake !== undefined)
+  if (storedWithSameId !== undefined)
     throw new MpcError('BACKUP', `the share of epoch ${epoch} in this backup is in ${folder} already`, {
       hint: 'nothing has to be recovered, and nothing was changed',
     });

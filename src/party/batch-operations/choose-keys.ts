@@ -18,7 +18,7 @@ import type { BackupInputs, KeyHolder } from '../operation.js';
 import { unlessDamaged } from '../operations/batch-entry.js';
 import type { BatchOperationParams } from '../operations/batch-operation.js';
 import { checkChanges, lostBy, policyAfter } from '../operations/holder-changes.js';
-import { knownOf, outsidersOf, possibleHolders } from '../operations/reshare.js';
+import { knownSharingsOf, outsidersOf, possibleHolders } from '../operations/reshare.js';
 import { inForce } from '../sharings.js';
 import { batchKeyOf, type KeyTally } from './tally.js';
 import { UnfinishedBatchOperation } from './unfinished.js';
@@ -82,11 +82,11 @@ export function chooseKeys(
       );
   }
   if (only === undefined) for (const problem of store.faults) tally.markFailed({}, problem);
-  const isNoted = only === undefined && !changesHolders(params);
+  const tracksProgress = only === undefined && !changesHolders(params);
   return {
     keys: keys.toSorted((one, other) => Buffer.compare(one.keyId, other.keyId)),
     omitted: [...except],
-    unfinished: isNoted ? new UnfinishedBatchOperation(store, now, params.again === true) : undefined,
+    unfinished: tracksProgress ? new UnfinishedBatchOperation(store, now, params.again === true) : undefined,
   };
 }
 
@@ -131,7 +131,7 @@ export function whyUnchanged(
   // Rely on `hasShare` only if every known sharing is confirmed, which means that all its holders have proved
   // that they have their shares. After an interrupted resharing, a party may report a share that is not from
   // the current sharing.
-  const isSettled = knownOf(key).every(({ confirmed }) => confirmed);
+  const isSettled = knownSharingsOf(key).every(({ confirmed }) => confirmed);
   return !params.again && isSettled && lost.every(hasShare)
     ? `${lost.join(', ')} already reports a share; --again includes such keys`
     : undefined;

@@ -87,18 +87,18 @@ export async function refreshAllOnce(
       party.prepareSetups(1);
       const offers = await compareKeys(party, options, planned);
       const agreed = planned.filter((each) => isAgreed(each, offers, tally));
-      const reached = new Map<PartyName, number>();
+      const lastIndexByPeer = new Map<PartyName, number>();
       for (const { key, request, participants } of agreed) {
         // Before a peer reaches this key, it may have to refresh other keys that this party does not hold. So
         // allow one timeout for each key that the peer has to process, up to and including this one.
-        const turns = participants.parties.map((peer) => {
+        const keysUntilThisOne = participants.parties.map((peer) => {
           const offer = offers.get(peer);
           const place = offer instanceof MpcError ? 0 : (offer?.get(key.keyId)?.place ?? 0);
-          const before = reached.get(peer) ?? -1;
-          reached.set(peer, place);
+          const before = lastIndexByPeer.get(peer) ?? -1;
+          lastIndexByPeer.set(peer, place);
           return place - before;
         });
-        const timeoutMillis = Math.min(Math.max(1, ...turns) * options.timeoutMillis, MAX_MILLIS);
+        const timeoutMillis = Math.min(Math.max(1, ...keysUntilThisOne) * options.timeoutMillis, MAX_MILLIS);
         try {
           checkConnected(party, self, participants.parties);
           const context = {
@@ -205,7 +205,7 @@ function isAgreed(
     if (offer === undefined) continue;
     if (offer instanceof MpcError || !offer.has(key.keyId)) {
       if (whyDone !== undefined) tally.skip(key, whyDone);
-      else tally.markFailed(key, offer instanceof MpcError ? offer : notOffered(peer));
+      else tally.markFailed(key, offer instanceof MpcError ? offer : notOfferedError(peer));
       return false;
     }
     isNeeded ||= offer.get(key.keyId)!.isNeeded;
@@ -224,7 +224,7 @@ function checkConnected(party: Party, self: PartyName, parties: readonly PartyNa
     });
 }
 
-const notOffered = (peer: PartyName): MpcError =>
+const notOfferedError = (peer: PartyName): MpcError =>
   new MpcError('DISAGREEMENT', `${peer} has no share of the key, or leaves the key out`, {
     hint: `see the output of the command at ${peer}`,
     culprits: [peer],

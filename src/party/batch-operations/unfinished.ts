@@ -30,7 +30,7 @@ type ProgressFile = z.output<typeof noteSchema>;
 
 export class UnfinishedBatchOperation {
   readonly #folder: SecretFolder;
-  readonly #note: ProgressFile;
+  readonly #progress: ProgressFile;
   readonly #isNew: boolean;
 
   /** Resumes from the file of an earlier run, unless the user wants to process all keys `again`. */
@@ -39,12 +39,12 @@ export class UnfinishedBatchOperation {
     const found = again ? undefined : this.#read(now);
     const epochs = store.list().map((key) => [printId(key.keyId), inForce(key).sharing.epoch]);
     this.#isNew = found === undefined;
-    this.#note = found ?? { version: 1, since: now.toISOString(), epochs: Object.fromEntries(epochs) };
+    this.#progress = found ?? { version: 1, since: now.toISOString(), epochs: Object.fromEntries(epochs) };
   }
 
   /** If the key has got new shares since the earlier run began, returns the reason for skipping it. */
   whyDone(key: ListedKey): string | undefined {
-    const { since, epochs } = this.#note;
+    const { since, epochs } = this.#progress;
     const isDone = inForce(key).sharing.epoch > (epochs[printId(key.keyId)] ?? Number.POSITIVE_INFINITY);
     return isDone
       ? `renewed since an unfinished run began at ${since}; --again takes such keys, too`
@@ -52,7 +52,7 @@ export class UnfinishedBatchOperation {
   }
 
   begin(): void {
-    if (this.#isNew) this.#folder.replace(FILE, Buffer.from(JSON.stringify(this.#note)));
+    if (this.#isNew) this.#folder.replace(FILE, Buffer.from(JSON.stringify(this.#progress)));
   }
 
   finish(): void {

@@ -18,7 +18,7 @@ export function checkUnfrozen(
   const freezes = freezesOf(store);
   const key = printId(keyId);
   if (!freezes.isFrozen(key)) return;
-  const name = nameIn(store, keyId);
+  const name = keyDisplayName(store, keyId);
   const people = [...new Set(freezes.byApprovers(key).map(({ freeze }) => freeze.person))];
   const who = [...(freezes.byOperator(key) === undefined ? [] : ['its operator']), ...people].join(' and ');
   const hint =
@@ -71,16 +71,18 @@ export function checkResharing(store: PublicStore, { sharing, policy, holders }:
   if (isSame && others.every((name) => holders.includes(name))) return;
   // Find the holders whose operators have not frozen the key. Leave out any peer that has not yet reported
   // all its freezes (see `reconciled`), because that peer may have frozen the key too.
-  const free = holders.filter((name) => freezes.reconciled.has(name) && !freezes.isByPeer(name, key));
-  if (isSatisfied(sharing.policy, new Set(free))) return;
+  const unfrozenHolders = holders.filter(
+    (name) => freezes.reconciled.has(name) && !freezes.isByPeer(name, key),
+  );
+  if (isSatisfied(sharing.policy, new Set(unfrozenHolders))) return;
   throw new MpcError(
     'DISAGREEMENT',
-    `the key ${nameIn(store, sharing.keyId)} is frozen at ${self} by its operator, and the new holders could sign without ${self}`,
+    `the key ${keyDisplayName(store, sharing.keyId)} is frozen at ${self} by its operator, and the new holders could sign without ${self}`,
     { hint: `choose a policy that needs ${self}, or lift the freeze first: ecdsa-mpc keys unfreeze ${key}` },
   );
 }
 
-function nameIn(store: PublicStore, keyId: Uint8Array): string {
+function keyDisplayName(store: PublicStore, keyId: Uint8Array): string {
   const [listed] = store.list([keyId]);
   return listed === undefined ? printId(keyId) : nameOf(listed);
 }

@@ -11,7 +11,12 @@ import { asMpcError, invariant, MpcError, type PartyName } from '../../core/erro
 import { isSatisfied } from '../../crypto/access/policy.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { broadcastRound, confirmRound, type Run } from '../../protocol/session/run.js';
-import { highestNumber, type KeyAttributes, nameOf, numberOf } from '../../storage/keystore/attributes.js';
+import {
+  effectiveRevisionOf,
+  type KeyAttributes,
+  maxRevisionAt,
+  nameOf,
+} from '../../storage/keystore/attributes.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { recoveryStateOf } from '../backups/losses.js';
 import { checkParties, chooseKey } from '../choose-key.js';
@@ -131,7 +136,7 @@ export const attributes: CallableOperation<z.output<typeof params>, AttributesRe
       operation: 'terms',
       ...commonFieldsFor({ clock, random, client, note }),
       key: stored.keyId,
-      number: numberOf(stored.terms, clock) + 1,
+      number: effectiveRevisionOf(stored.terms, clock) + 1,
       name: name ?? stored.terms.name,
       kinds: wanted,
       state: state ?? keptState(stored),
@@ -145,7 +150,7 @@ export const attributes: CallableOperation<z.output<typeof params>, AttributesRe
     const namesake = name === null ? undefined : store.find(name).find((each) => each.terms.name === name);
     if (namesake !== undefined && !equalBytes(namesake.keyId, change.key))
       throw nameTaken(`${store.party} has another key named ${name}`);
-    return { ...participants, parties: settersOf(store, participants.sharing!) };
+    return { ...participants, parties: attributeChangeParties(store, participants.sharing!) };
   },
 
   nameAfter: ({ name }) => name,
@@ -191,7 +196,10 @@ function checkAttributesKnown(store: KeyHolder['store'], { keyId }: StoredKey): 
  * - This party lacks the attributes of the key.
  * - All other holders report that they have no share.
  */
-function settersOf(store: KeyHolder['store'], { keyId, parties, policy }: Sharing): readonly PartyName[] {
+function attributeChangeParties(
+  store: KeyHolder['store'],
+  { keyId, parties, policy }: Sharing,
+): readonly PartyName[] {
   const losses = recoveryStateOf(store);
   const quorum = parties.filter((name) => name === store.party || losses.trusted.includes(name));
   const id = printId(keyId);
@@ -219,20 +227,20 @@ export function keptState(key: StoredKey): AttributesRequest['state'] {
  * revision number of the change is not higher than that of this party's attributes.
  *
  * There is one exception. After an interrupted attempt, this party may already have applied the change. The
- * numbers are then equal, and `isMade` returns true. The party takes part again, so that the others can
+ * numbers are then equal, and `isAlreadyApplied` returns true. The party takes part again, so that the others can
  * finish.
  */
 export function holdersOf(
   { key, number }: Pick<AttributeChange, 'key' | 'number'>,
   { cluster, store, clock }: KeyHolder,
-  isMade: (attributes: KeyAttributes) => boolean,
+  isAlreadyApplied: (attributes: KeyAttributes) => boolean,
 ): Participants {
   const stored = store.key(key);
   if (stored === undefined) throw new NotHolderError(`${store.party} has no key ${printId(key)}`);
   const { sharing } = newestOf(stored);
   checkParties(cluster, sharing);
-  const own = numberOf(stored.terms, clock);
-  if (number < own || (number === own && !isMade(stored.terms)))
+  const own = effectiveRevisionOf(stored.terms, clock);
+  if (number < own || (number === own && !isAlreadyApplied(stored.terms)))
     throw refused(`${store.party} has newer attributes for the key ${printId(key)}: ask at ${store.party}`);
   const { parties, curve, policy } = sharing;
   return { parties, curve, policy, sharing, hasSetup: true };
@@ -256,7 +264,7 @@ export async function changeAttributes(
     parties:
       changed.kinds === undefined
         ? newestOf(stored).sharing.parties
-        : settersOf(keys.store, newestOf(stored).sharing),
+        : attributeChangeParties(keys.store, newestOf(stored).sharing),
     keyId: key,
     // List all sharings, so that the participants can find one that they all hold. After an interrupted
     // refresh, some participants may not hold the newest one.
@@ -272,7 +280,7 @@ export async function changeAttributes(
       );
       invariant(sharing, 'the session chose a sharing that this party does not hold');
       await gate();
-      const highest = await agreeOnNumber(run, number, highestNumber(clock.now()));
+      const highest = await agreeOnNumber(run, number, maxRevisionAt(clock.now()));
       if (changed.kinds === undefined) keys.changeState(key, { ...changed, number: highest });
       else keys.changeAttributes(key, { ...stored.terms, ...changed, number: highest });
       isStored = true;

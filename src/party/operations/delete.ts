@@ -8,7 +8,7 @@ import { addressesOf } from '../../content/addresses.js';
 import { solanaAddressOf } from '../../content/solana/address.js';
 import { equalBytes } from '../../core/bytes.js';
 import { printId } from '../../protocol/key-share.js';
-import { nameOf, numberOf } from '../../storage/keystore/attributes.js';
+import { effectiveRevisionOf, nameOf } from '../../storage/keystore/attributes.js';
 import { checkParties, chooseKey } from '../choose-key.js';
 import { gated } from '../gate.js';
 import type { CallableOperation } from '../operation.js';
@@ -48,7 +48,7 @@ export const deletion: CallableOperation<z.output<typeof params>, DeleteRequest,
   requestOf({ key, days = DEFAULT_DAYS }, { cluster, store, clock, random, client, note }) {
     const stored = chooseKey(store, key);
     checkParties(cluster, newestOf(stored).sharing);
-    const number = numberOf(stored.terms, clock) + 1;
+    const number = effectiveRevisionOf(stored.terms, clock) + 1;
     return {
       operation: 'delete',
       ...commonFieldsFor({ clock, random, client, note }),

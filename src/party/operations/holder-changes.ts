@@ -93,16 +93,16 @@ export function policyAfter(before: Policy, changes: HolderChanges, cluster: Clu
   const { policy, replace = [], add = [], remove = [] } = changes;
   if (policy !== undefined) return parsePolicy(policy, partiesOf(cluster), true);
   const holders = leaves(before);
-  const unfit = (why: string): MpcError =>
+  const cannotApplyError = (why: string): MpcError =>
     new MpcError('USAGE', `${why}: the policy is ${formatPolicy(before)}`, {
       hint: 'give this key a policy of its own: ecdsa-mpc reshare --key KEY --policy JSON',
     });
   const successors = new Map(replace.filter(([old, next]) => old !== next && holders.includes(old)));
   const holding = [...successors.values()].find((name) => holders.includes(name));
-  if (holding !== undefined) throw unfit(`${holding} holds the key already`);
+  if (holding !== undefined) throw cannotApplyError(`${holding} holds the key already`);
   const added = add.filter((name) => !holders.includes(name));
   if (added.length > 0 && before.children.some(({ kind }) => kind !== 'leaf'))
-    throw unfit(`it is not clear in which group ${added.join(', ')} would be`);
+    throw cannotApplyError(`it is not clear in which group ${added.join(', ')} would be`);
   if (successors.size + added.length === 0 && !remove.some((name) => holders.includes(name))) return before;
 
   const jsonOf = (node: PolicyNode): readonly unknown[] => {
@@ -110,7 +110,7 @@ export function policyAfter(before: Policy, changes: HolderChanges, cluster: Clu
       return remove.includes(node.name) ? [] : [successors.get(node.name) ?? node.name];
     const of = [...node.children.flatMap(jsonOf), ...(node === before ? added : [])];
     if (of.length < (node.kind === 'and' ? 1 : node.threshold))
-      throw unfit(`too few holders would be left without ${remove.join(', ')}`);
+      throw cannotApplyError(`too few holders would be left without ${remove.join(', ')}`);
     return [node.kind === 'threshold' ? { threshold: node.threshold, of } : { [node.kind]: of }];
   };
   return parsePolicy(jsonOf(before)[0], partiesOf(cluster), true);

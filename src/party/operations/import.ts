@@ -221,7 +221,7 @@ export const importKey: CallableOperation<
   ),
 };
 
-const TWINS: Readonly<Partial<Record<CurveName, CurveName>>> = {
+const OTHER_SCHEME_CURVE: Readonly<Partial<Record<CurveName, CurveName>>> = {
   secp256k1: 'BIP-340',
   'BIP-340': 'secp256k1',
 };
@@ -240,9 +240,9 @@ function checkScheme({ curve: name, publicKey, chainCode }: ImportRequest, store
         hint: 'import each key by itself',
       },
     );
-  const twin = TWINS[name];
-  if (twin === undefined) return;
-  const curve = curveByName(twin);
+  const otherSchemeCurve = OTHER_SCHEME_CURVE[name];
+  if (otherSchemeCurve === undefined) return;
+  const curve = curveByName(otherSchemeCurve);
   const X = curve.point(publicKey)!;
   const held = [X, X.negate()]
     .map((point) => keyIdOf(curve, point))
@@ -250,7 +250,7 @@ function checkScheme({ curve: name, publicKey, chainCode }: ImportRequest, store
   if (held !== undefined)
     throw new MpcError(
       'USAGE',
-      `${store.party} has this private key on ${twin}, as ${printId(held)}: no key makes both ECDSA and Schnorr signatures`,
+      `${store.party} has this private key on ${otherSchemeCurve}, as ${printId(held)}: no key makes both ECDSA and Schnorr signatures`,
       {
         hint: `create a new key on ${name}, and move the coins`,
       },

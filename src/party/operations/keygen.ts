@@ -103,8 +103,8 @@ export const keygen: CallableOperation<
     if (unknownParties.length > 0)
       throw refused(`the policy names ${unknownParties.join(', ')}, not a party here`);
     // A pending key with this name is no conflict, because this operation completes it.
-    const isOther = (key: ListedKey) => key.terms.name === name && !isPending(newestOf(key));
-    if (name !== null && store.find(name).some(isOther))
+    const isNameConflict = (key: ListedKey) => key.terms.name === name && !isPending(newestOf(key));
+    if (name !== null && store.find(name).some(isNameConflict))
       throw nameTaken(`${store.party} has a key named ${name} already`);
     return { parties: partiesUnder(policy), curve: curveByName(curve), policy, hasSetup: false };
   },
@@ -200,12 +200,12 @@ export async function completePendingKey(
    * Searches the stored keys that have the requested attributes. Returns their sharings that satisfy both
    * `is` and `isWanted`.
    */
-  const made = (is: (info: ListedSharing) => boolean): SharingInfo[] =>
+  const findSharings = (is: (info: ListedSharing) => boolean): SharingInfo[] =>
     keys.store
       .list(keyId && [keyId])
       .filter((key) => key.sharings.some(is) && attributesText(key.terms) === attributesText(attributes))
       .flatMap((key) => keys.stored(key.keyId).sharings.filter((info) => is(info) && isWanted(info)));
-  const find = (wanted: Uint8Array) => made(({ sharing }) => equalBytes(sharing.shid, wanted))[0];
+  const find = (wanted: Uint8Array) => findSharings(({ sharing }) => equalBytes(sharing.shid, wanted))[0];
   const plan = {
     id: name,
     operation,
@@ -216,7 +216,7 @@ export async function completePendingKey(
   };
   const done = await openSession(session, plan, (run) =>
     completePending(run, session.curve, {
-      pending: made(keyId ? () => true : isPending).map(({ sharing }) => sharing.shid),
+      pending: findSharings(keyId ? () => true : isPending).map(({ sharing }) => sharing.shid),
       holds: (wanted) => find(wanted) !== undefined,
       loadShare: async (wanted) => {
         await gate();

@@ -26,7 +26,7 @@ import { openSession } from '../session.js';
 import { describeSharing } from '../sharing-facts.js';
 import { newestOf } from '../sharings.js';
 import { backUpNewShare } from './new-share.js';
-import { knownOf, outsidersOf } from './reshare.js';
+import { knownSharingsOf, outsidersOf } from './reshare.js';
 import { madeBackupField, resultOf, sharingFields } from './results.js';
 
 const params = z.strictObject({
@@ -127,7 +127,7 @@ async function refreshKey(
   const { keys, emit } = context;
   const stored = keys.stored(keyId);
   const { parties } = newestOf(stored).sharing;
-  const valid = stored.backups.filter(({ shid }) =>
+  const backupsOfStoredShares = stored.backups.filter(({ shid }) =>
     stored.sharings.some(({ sharing }) => equalBytes(sharing.shid, shid)),
   );
   const { sharing } = await keys.agree(context, keyId, { operation: 'refresh', parties });
@@ -135,13 +135,15 @@ async function refreshKey(
 
   // An earlier attempt may have been interrupted after all parties had stored the new shares. In that case
   // `keys.agree` above has just made those shares the current ones, and no further shares are needed.
-  const isMade = sharing.epoch > before;
-  if (isMade) await context.gate();
-  const { refreshed, backup } = isMade ? { refreshed: sharing } : await renewShares(context, sharing);
+  const isAlreadyRefreshed = sharing.epoch > before;
+  if (isAlreadyRefreshed) await context.gate();
+  const { refreshed, backup } = isAlreadyRefreshed
+    ? { refreshed: sharing }
+    : await renewShares(context, sharing);
   const { epoch, publicKey } = describeSharing(refreshed);
   const backedUp = keys.stored(keyId).backups.some(({ shid }) => equalBytes(shid, refreshed.shid));
   emit({ event: 'refreshed', party: keys.self, epoch, publicKey, backedUp });
-  const voided = valid.filter((each) => each.epoch < epoch).map(({ file }) => file);
+  const voided = backupsOfStoredShares.filter((each) => each.epoch < epoch).map(({ file }) => file);
   return { sharing: refreshed, backup, voided };
 }
 
@@ -183,7 +185,7 @@ async function renewShares(
     parties,
     keyId,
     // Pass all known sharings, because the new one must supersede every sharing that any participant knows.
-    sharings: knownOf(keys.stored(keyId))
+    sharings: knownSharingsOf(keys.stored(keyId))
       .map((known) => known.sharing)
       .toSorted((a, b) => b.epoch - a.epoch),
     rounds: refreshRounds(sharing, multiplication),

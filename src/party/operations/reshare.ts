@@ -28,7 +28,7 @@ import {
   sharingOfRecord,
 } from '../../protocol/stored-sharing.js';
 import type { KnownSharing } from '../../protocol/succession.js';
-import { attributesSchema, highestNumber, type KeyAttributes } from '../../storage/keystore/attributes.js';
+import { attributesSchema, type KeyAttributes, maxRevisionAt } from '../../storage/keystore/attributes.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { backupField } from '../backups/backup-field.js';
 import { newTarget, type WrittenBackup } from '../backups/stored-backup.js';
@@ -145,7 +145,7 @@ export const reshare: CallableOperation<
     const isRemoval = added.length === 0 && possible.some((name) => !leaves(policy).includes(name));
     const state = isRemoval && stored.terms.state === 'pending-deletion' ? 'disabled' : keptState(stored);
     // Also include the parties of earlier interrupted resharings, because they may have shares.
-    const tried = knownOf(stored).flatMap((each) => each.sharing.parties.filter(brings));
+    const interruptedParties = knownSharingsOf(stored).flatMap((each) => each.sharing.parties.filter(brings));
     return {
       operation: 'reshare',
       ...commonFieldsFor({ clock, random, client, note }),
@@ -154,7 +154,7 @@ export const reshare: CallableOperation<
       policy,
       holders,
       lost,
-      parties: [...new Set([...holders, ...added, ...tried])].toSorted(),
+      parties: [...new Set([...holders, ...added, ...interruptedParties])].toSorted(),
       newcomers,
     };
   },
@@ -181,7 +181,7 @@ export const reshare: CallableOperation<
     if (holders.includes(store.party)) {
       if (!stored?.sharings.some((info) => isSameSharing(info.sharing, sharing)))
         throw refused(`${store.party} has no share of epoch ${sharing.epoch} of ${printId(keyId)}`);
-      if (added.length > 0 && !isWithin(attributes, stored.terms))
+      if (added.length > 0 && !allowsNoMoreThan(attributes, stored.terms))
         throw refused(
           `${store.party} has different attributes for the key: ${textOf(stored.terms)}; reshare the key to its current holders only, then change its attributes`,
         );
@@ -231,7 +231,7 @@ export const reshare: CallableOperation<
  * Whether the attributes for the newcomers allow no more than this holder's `own` attributes. The two need
  * not be equal, because holders can have different attributes after an interrupted change.
  */
-const isWithin = ({ name, kinds, state }: KeyAttributes, own: KeyAttributes): boolean =>
+const allowsNoMoreThan = ({ name, kinds, state }: KeyAttributes, own: KeyAttributes): boolean =>
   name === own.name &&
   kinds.every((kind) => own.kinds.includes(kind)) &&
   own.state !== 'pending-deletion' &&
@@ -260,7 +260,7 @@ function explain(asked: ReshareRequest, stored: StoredKey | undefined): readonly
 }
 
 /**
- * Describes for approvers who holds a key before and after a resharing. `tried` lists the parties that may
+ * Describes for approvers who holds a key before and after a resharing. `interruptedParties` lists the parties that may
  * have got a share in an earlier, interrupted resharing.
  */
 export function holderRows(
@@ -271,7 +271,7 @@ export function holderRows(
     lost,
     newcomers,
   }: Pick<ReshareRequest, 'policy' | 'parties' | 'lost' | 'newcomers'>,
-  tried: readonly PartyName[],
+  interruptedParties: readonly PartyName[],
   format: (policy: Policy) => string = formatPolicy,
 ): readonly DisplayField[] {
   const [parties, then] = [leaves(before), leaves(policy)];
@@ -284,7 +284,7 @@ export function holderRows(
     ['not here, and keeps an old share', parties.filter(isAbsent)],
     [
       'not here, and may have a share of an attempt that was cut off',
-      tried.filter((name) => !parties.includes(name) && isAbsent(name)),
+      interruptedParties.filter((name) => !parties.includes(name) && isAbsent(name)),
     ],
     ['said to have lost its share: whoever has it can use it with others', lost],
     [
@@ -298,7 +298,7 @@ const fieldsOf = (rows: readonly (readonly [string, readonly string[]])[]): read
   rows.flatMap(([name, values]) => values.map((value) => ({ name, value })));
 
 /** Returns all sharings of a key that this party has stored or noted. */
-export const knownOf = ({ sharings, successors }: StoredKey): readonly KnownSharing[] => [
+export const knownSharingsOf = ({ sharings, successors }: StoredKey): readonly KnownSharing[] => [
   // A sharing that was recovered from a backup counts as confirmed, as long as the key has no sharing that is
   // really confirmed.
   ...sharings.map(({ sharing, confirmed, origin }) => ({
@@ -325,7 +325,7 @@ export const possibleHolders = ({ sharings, successors }: ListedKey): readonly P
  * resharing.
  */
 export function outsidersOf(key: StoredKey | undefined, parties: readonly PartyName[]): readonly PartyName[] {
-  const attempts = key === undefined ? [] : knownOf(key).filter(({ confirmed }) => !confirmed);
+  const attempts = key === undefined ? [] : knownSharingsOf(key).filter(({ confirmed }) => !confirmed);
   return [...new Set(attempts.flatMap(({ sharing }) => sharing.parties))].filter(
     (name) => !parties.includes(name),
   );
@@ -340,7 +340,7 @@ export function sharingsToReport(
   keyId: Uint8Array,
 ): readonly KnownSharing[] {
   const key = store.key(keyId);
-  const known = key === undefined ? [] : knownOf(key);
+  const known = key === undefined ? [] : knownSharingsOf(key);
   const left = known.some(({ confirmed }) => confirmed) ? undefined : store.lastConfirmed(keyId);
   return left === undefined ? known : [{ sharing: left.sharing, confirmed: true }, ...known];
 }
@@ -395,7 +395,7 @@ async function reshareKey(context: KeyContext & BackupInputs, asked: ReshareRequ
         if (stored !== undefined) store.addSuccessor(successor);
       },
       store: async (share) => {
-        const number = Math.min(attributes.number, highestNumber(clock.now()));
+        const number = Math.min(attributes.number, maxRevisionAt(clock.now()));
         // This party still has the key stored but brings no share, so it is rejoining the key. It takes the
         // attributes from the request, because it has missed all changes since it left.
         if (stored !== undefined && held === undefined)

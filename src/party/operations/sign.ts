@@ -24,7 +24,7 @@ import { printId } from '../../protocol/key-share.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import { predecessorsField } from '../../storage/audit/fields.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
-import { checkNoPayment } from '../backups/recovered-attributes.js';
+import { checkNoSolanaPayment } from '../backups/recovered-attributes.js';
 import { checkComplete, checkEnabled, checkParties, chooseKey } from '../choose-key.js';
 import { checkUnfrozen, frozenLast } from '../freezes/check.js';
 import { gated } from '../gate.js';
@@ -143,7 +143,7 @@ export const sign: CallableOperation<z.output<typeof order>, SignRequest, typeof
     const other = items.find(({ kind }) => !kinds.includes(kind));
     if (other !== undefined)
       throw refused(`the key signs ${kinds.join(', ')} at ${party.store.party}, not ${other.kind}`);
-    checkNoPayment(party.store, inForce(stored).sharing, items);
+    checkNoSolanaPayment(party.store, inForce(stored).sharing, items);
     return signers;
   },
 

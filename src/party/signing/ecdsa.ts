@@ -19,7 +19,7 @@ import { listOf, openSession } from '../session.js';
 import { decodeItems } from './messages.js';
 import { presignBatch } from './presign.js';
 import {
-  descriptorOf,
+  descriptorWithMessageHash,
   keyAt,
   type SignatureScheme,
   type SigningParameters,
@@ -32,7 +32,7 @@ export const ecdsa: SignatureScheme = {
 
   sign: (context, asked) =>
     context.presignatures === undefined
-      ? signAtOnce(context, asked)
+      ? presignAndSign(context, asked)
       : signPrepared(context, context.presignatures, asked),
 
   resendSession(sharing, messages, { partials, presignatures }) {
@@ -57,10 +57,13 @@ export const ecdsa: SignatureScheme = {
 };
 
 /** Creates presignatures and signs with them. */
-async function signAtOnce(context: KeyContext & SignInputs, asked: SigningParameters): Promise<SignOutcome> {
+async function presignAndSign(
+  context: KeyContext & SignInputs,
+  asked: SigningParameters,
+): Promise<SignOutcome> {
   const { keys, session, name, shared } = context;
   const { key, quorum, items } = asked;
-  const use = { operation: 'sign', parties: quorum, terms: descriptorOf(asked), shared };
+  const use = { operation: 'sign', parties: quorum, terms: descriptorWithMessageHash(asked), shared };
   using state = await keys.open(context, key, use);
   const { sharing } = state.share;
   const messages = context.messages ?? (await decodeItems(items, sharing, session.cluster));

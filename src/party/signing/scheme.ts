@@ -81,7 +81,7 @@ export const signingDescriptor = ({
  * Returns the parameters on which the participants must agree when they choose a sharing for a signing. At
  * that point the messages may not be decoded yet, so the parameters include a hash of the raw messages.
  */
-export const descriptorOf = (asked: SigningParameters): Descriptor => ({
+export const descriptorWithMessageHash = (asked: SigningParameters): Descriptor => ({
   ...signingDescriptor(asked),
   message: toHex(
     messageDigest(

@@ -19,7 +19,7 @@ import { openSession } from '../session.js';
 import { usableOf } from '../sharings.js';
 import { decodeItems } from './messages.js';
 import {
-  descriptorOf,
+  descriptorWithMessageHash,
   keyAt,
   type SignatureScheme,
   type SigningParameters,
@@ -86,7 +86,7 @@ export const schnorr: SignatureScheme = {
 async function sharingsOffered(context: KeyContext, asked: SigningParameters): Promise<readonly Sharing[]> {
   const { keys, shared } = context;
   if (shared) return usableOf(keys.stored(asked.key)).map(({ sharing }) => sharing);
-  const use = { operation: 'sign', parties: asked.quorum, terms: descriptorOf(asked) };
+  const use = { operation: 'sign', parties: asked.quorum, terms: descriptorWithMessageHash(asked) };
   using state = await keys.open(context, asked.key, use);
   return [state.share.sharing];
 }

@@ -22,7 +22,7 @@ export type FinalEnd = (typeof FINAL_ENDS)[number];
 /** The maximum number of requests that are stored by id. They take about 5 MB of memory. */
 export const MAX_BEGUN = 50_000;
 /** When {@link MAX_BEGUN} is exceeded, this many of the newest requests are kept. */
-const KEPT = 45_000;
+const KEPT_AFTER_TRIM = 45_000;
 
 /**
  * Returns the first half of an id, which is enough to identify a request. Two requests with the same first
@@ -96,9 +96,9 @@ export class BegunRequests {
     // long ago may have a creation time in the future, if the initiator's clock was ahead. Dropping it would
     // move the cutoff into the future, and all new requests would be refused until then.
     const latest = [...this.#createdAt].toSorted(([, one], [, other]) => other - one);
-    this.forget(latest[KEPT]![1]);
-    this.#createdAt = new Map(latest.slice(0, KEPT).reverse());
-    for (const [forgotten] of latest.slice(KEPT)) this.#ends.delete(forgotten);
+    this.forget(latest[KEPT_AFTER_TRIM]![1]);
+    this.#createdAt = new Map(latest.slice(0, KEPT_AFTER_TRIM).reverse());
+    for (const [forgotten] of latest.slice(KEPT_AFTER_TRIM)) this.#ends.delete(forgotten);
   }
 
   forget(until: number): void {

@@ -7,7 +7,14 @@ import { type PartyName, throwIfAborted } from '../../core/errors.js';
 import { trimmedLine } from '../../core/saved-text.js';
 import { type FileLine, readLines } from '../files/append.js';
 import { newerVersion } from '../files/files.js';
-import { type AuditRecord, type LogHead, MAX_RECORD_BYTES, NEWER, readRecord, startOf } from './record.js';
+import {
+  type AuditRecord,
+  type LogHead,
+  MAX_RECORD_BYTES,
+  NEWER_FORMAT_FAULT,
+  readRecord,
+  startOf,
+} from './record.js';
 
 /**
  * The result of reading a line. There are three cases:
@@ -116,7 +123,7 @@ export async function* readLog(
   chain: HashChainChecker,
   signal?: AbortSignal,
 ): AsyncGenerator<LogLine> {
-  let isCut = false;
+  let isInWrappedRecord = false;
   for (const line of readLines(path, MAX_RECORD_BYTES)) {
     const { number, isWhole } = line;
     if (number % LINES_AT_ONCE === 0) await new Promise((resolve) => setImmediate(resolve));
@@ -128,11 +135,11 @@ export async function* readLog(
       return;
     }
     const read = chain.read({ bytes });
-    if (read.fault === NEWER) throw newerVersion(path);
+    if (read.fault === NEWER_FORMAT_FAULT) throw newerVersion(path);
     // An editor or a mail program may have wrapped a long record. The first part then starts with a brace but
     // is not a record, and the following lines have no opening brace.
-    const isRest: boolean = isCut && read.record === undefined && bytes?.[0] !== BRACE;
-    isCut = isRest || (read.record === undefined && bytes?.[0] === BRACE);
-    yield isRest ? { number, fault: WRAPPED } : { number, ...read };
+    const isWrappedRest: boolean = isInWrappedRecord && read.record === undefined && bytes?.[0] !== BRACE;
+    isInWrappedRecord = isWrappedRest || (read.record === undefined && bytes?.[0] === BRACE);
+    yield isWrappedRest ? { number, fault: WRAPPED } : { number, ...read };
   }
 }

@@ -106,10 +106,10 @@ export function boundedFacts(
   const text = asciiJson(all) + (whole === undefined ? '' : asciiJson(whole));
   if (text.length <= MAX_FACT_BYTES) return { facts: [...all], readings: whole };
   const empty = asciiJson(all.map(() => ({}))).length;
-  const quota = new ByteBudget(MAX_FACT_BYTES - (whole === undefined ? empty : 2 * empty));
+  const budget = new ByteBudget(MAX_FACT_BYTES - (whole === undefined ? empty : 2 * empty));
   const decodings = whole?.map(
     ({ grave: riskFlags }): RecordedDecoding =>
-      riskFlags && quota.tryReserve({ grave: riskFlags }) ? { grave: riskFlags } : {},
+      riskFlags && budget.tryReserve({ grave: riskFlags }) ? { grave: riskFlags } : {},
   );
   // Amounts and change paths get space before recipients do. The recipients of a transaction can be looked up
   // on the blockchain later, but the change paths cannot.
@@ -117,52 +117,52 @@ export function boundedFacts(
     read[at]?.change
       ? keepFacts(
           pick(message, (name) => ['asset', 'amount', 'fee'].includes(name)),
-          quota,
+          budget,
         )
       : {},
   );
   for (const [at, kept] of decodings?.entries() ?? []) {
     const { change } = read[at]!;
-    if (change !== undefined) Object.assign(kept, keepFacts({ change }, quota));
+    if (change !== undefined) Object.assign(kept, keepFacts({ change }, budget));
   }
   const facts = first.map((kept, at) =>
     Object.assign(
       kept,
       keepFacts(
         pick(all[at]!, (name) => name !== 'arguments' && !Object.hasOwn(kept, name)),
-        quota,
+        budget,
       ),
     ),
   );
   const pairs = [
     ...all.map((message, at): FullAndKeptFacts => [message, facts[at]!]),
-    ...(decodings ?? []).flatMap((kept, at) => keepCalls(read[at]!, kept, quota)),
-    ...(decodings ?? []).flatMap((kept, at) => keepRest(read[at]!, kept, quota)),
+    ...(decodings ?? []).flatMap((kept, at) => keepCalls(read[at]!, kept, budget)),
+    ...(decodings ?? []).flatMap((kept, at) => keepRest(read[at]!, kept, budget)),
   ];
-  const lacking = (): number => countOf([all, whole]) - countOf([facts, decodings]);
-  const onlyArguments = lacking() === countOf(pairs.map(([each]) => each.arguments)) || undefined;
-  for (const pair of pairs) keepArguments(pair, quota);
-  const omitted = lacking();
+  const countOmitted = (): number => countOf([all, whole]) - countOf([facts, decodings]);
+  const onlyArguments = countOmitted() === countOf(pairs.map(([each]) => each.arguments)) || undefined;
+  for (const pair of pairs) keepArguments(pair, budget);
+  const omitted = countOmitted();
   // The count can be 0 although something was dropped, because empty lists contain no values.
   if (omitted === 0) return { facts, readings: decodings };
   return { facts, readings: decodings, omitted, onlyArguments, factsHash: hashOfContent(text) };
 }
 
 /**
- * Returns the decoded fields that fit into `quota`. Single values get space before lists do, so that a list
+ * Returns the decoded fields that fit into `budget`. Single values get space before lists do, so that a list
  * of a thousand recipients cannot push out the amount.
  */
-function keepFacts(message: MessageFacts, quota: ByteBudget): MessageFacts {
+function keepFacts(message: MessageFacts, budget: ByteBudget): MessageFacts {
   const kept: MessageFacts = {};
   const entries = Object.entries(message);
   for (const [name, value] of entries)
-    if (!Array.isArray(value) && quota.tryReserve({ [name]: value })) kept[name] = value;
+    if (!Array.isArray(value) && budget.tryReserve({ [name]: value })) kept[name] = value;
   for (const [name, value] of entries) {
     if (!Array.isArray(value)) continue;
     const list: string[] = [];
     for (const entry of value)
-      if (quota.tryReserve(list.length === 0 ? { [name]: [entry] } : entry)) list.push(entry);
-    if (list.length > 0 || (value.length === 0 && quota.tryReserve({ [name]: [] }))) kept[name] = list;
+      if (budget.tryReserve(list.length === 0 ? { [name]: [entry] } : entry)) list.push(entry);
+    if (list.length > 0 || (value.length === 0 && budget.tryReserve({ [name]: [] }))) kept[name] = list;
   }
   return kept;
 }
@@ -175,15 +175,15 @@ function keepFacts(message: MessageFacts, quota: ByteBudget): MessageFacts {
 function keepCalls(
   { shared, calls }: RecordedDecoding,
   kept: RecordedDecoding,
-  quota: ByteBudget,
+  budget: ByteBudget,
 ): FullAndKeptFacts[] {
   const common = shared && withoutArguments(shared);
-  if (calls === undefined || !quota.tryReserve({ shared: common, calls: [] })) return [];
+  if (calls === undefined || !budget.tryReserve({ shared: common, calls: [] })) return [];
   const pairs: FullAndKeptFacts[] = [];
   for (const call of calls) {
     const wanted = withoutArguments(call);
-    const isWhole = quota.tryReserve(wanted);
-    const part = isWhole ? wanted : quota.tryReserve({}) ? keepFacts(wanted, quota) : {};
+    const isWhole = budget.tryReserve(wanted);
+    const part = isWhole ? wanted : budget.tryReserve({}) ? keepFacts(wanted, budget) : {};
     if (isWhole || part.to !== undefined) pairs.push([call, part]);
     if (!isWhole) break;
   }
@@ -192,10 +192,10 @@ function keepCalls(
   return shared && common ? [[shared, common], ...pairs] : pairs;
 }
 
-function keepRest(whole: RecordedDecoding, kept: RecordedDecoding, quota: ByteBudget): FullAndKeptFacts[] {
+function keepRest(whole: RecordedDecoding, kept: RecordedDecoding, budget: ByteBudget): FullAndKeptFacts[] {
   const { signer, paths, basicFacts } = whole;
   const rest = { signer, paths, basicFacts: basicFacts && withoutArguments(basicFacts) };
-  if (countOf(rest) === 0 || !quota.tryReserve(rest)) return [];
+  if (countOf(rest) === 0 || !budget.tryReserve(rest)) return [];
   Object.assign(kept, rest);
   return basicFacts && rest.basicFacts ? [[basicFacts, rest.basicFacts]] : [];
 }
@@ -203,11 +203,11 @@ function keepRest(whole: RecordedDecoding, kept: RecordedDecoding, quota: ByteBu
 /**
  * Copies the call arguments that fit into `kept`. Each argument is copied with all its values, or not at all.
  */
-function keepArguments([whole, kept]: FullAndKeptFacts, quota: ByteBudget): void {
+function keepArguments([whole, kept]: FullAndKeptFacts, budget: ByteBudget): void {
   const entries: [string, string[]][] = [];
   for (const [name, values] of Object.entries(whole.arguments ?? {})) {
     const entry = Object.fromEntries([[name, values]]);
-    if (quota.tryReserve(entries.length === 0 ? { arguments: entry } : entry)) entries.push([name, values]);
+    if (budget.tryReserve(entries.length === 0 ? { arguments: entry } : entry)) entries.push([name, values]);
   }
   if (entries.length > 0) kept.arguments = Object.fromEntries(entries);
 }

@@ -70,7 +70,7 @@ interface LoggedAttempt {
 interface LoggedRequest {
   facts: ComparedFields;
   /**
-   * The values of the decoded fields in {@link PAYEES}, for all messages. Set only if the logs record decoded
+   * The values of the decoded fields in {@link RECIPIENT_FIELDS}, for all messages. Set only if the logs record decoded
    * fields.
    */
   payees?: Map<string, string>;
@@ -137,10 +137,10 @@ export class LogComparison {
     if (record.event === 'done' && record.unneeded && logged.facts.operation === 'sign')
       logged.isSignedByOthers = true;
     const isDone = hasReleasedPartial(part) && (record.event === 'done' || record.event === 'signed');
-    const twice = isDone ? takeSignature(logged, party, place) : undefined;
+    const secondSignature = isDone ? takeSignature(logged, party, place) : undefined;
     if (differs !== undefined)
       return `says of ${id}: ${differs}, as is told from line ${logged.first.line} of ${logged.first.file} on`;
-    if (twice !== undefined) return `tells of a second signature of ${id}: ${twice}`;
+    if (secondSignature !== undefined) return `tells of a second signature of ${id}: ${secondSignature}`;
     if (record.event !== 'signing') return undefined;
     return presignaturesOf(record)
       .map((presignature) => this.#takeUse(presignature, id))
@@ -148,11 +148,11 @@ export class LogComparison {
   }
 
   #takeUse(presignature: string, id: string): string | undefined {
-    const user = this.#requestByPresignature.get(presignature) ?? id;
-    this.#requestByPresignature.set(presignature, user);
-    return user === id
+    const firstRequestId = this.#requestByPresignature.get(presignature) ?? id;
+    this.#requestByPresignature.set(presignature, firstRequestId);
+    return firstRequestId === id
       ? undefined
-      : `uses for ${id} the presignature ${presignature}, which ${user} has used`;
+      : `uses for ${id} the presignature ${presignature}, which ${firstRequestId} has used`;
   }
 
   /**
@@ -253,7 +253,7 @@ function comparableFacts(record: AuditRecord, { attempts }: LoggedRequest): Comp
  * The decoded fields that are equal at every party. Assets, amounts and hosts are not compared, because each
  * party decodes them with the lists in its own configuration, such as its list of tokens.
  */
-const PAYEES = ['to', 'contract', 'names'];
+const RECIPIENT_FIELDS = ['to', 'contract', 'names'];
 /**
  * If a message has one of these risk flags, its recipient is not compared. The recipient then depends on each
  * party's own configuration, which determines:
@@ -286,7 +286,7 @@ function takePayees(record: AuditRecord, logged: LoggedRequest): string | undefi
   if (record.event !== 'facts' || (record.omitted !== undefined && !record.onlyArguments)) return undefined;
   logged.payees ??= new Map();
   for (const { title, facts, grave: riskFlags } of messagesAndCallsOf(record))
-    for (const name of PAYEES) {
+    for (const name of RECIPIENT_FIELDS) {
       if (
         facts[name] === undefined ||
         (name === 'to' && riskFlags.some((each) => LIST_DEPENDENT_FLAGS.includes(each)))

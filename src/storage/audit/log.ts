@@ -30,7 +30,7 @@ import {
   type AuditRecord,
   type LogHead,
   MAX_RECORD_BYTES,
-  NEWER,
+  NEWER_FORMAT_FAULT,
   recordLine,
   startOf,
 } from './record.js';
@@ -54,13 +54,13 @@ export const auditFiles = (folder: string): string[] =>
 const FULL_BYTES = 16 * 1024 * 1024;
 
 /** The number of recent records that are kept in memory for display. */
-const NEWEST = 30;
+const MAX_RECENT_RECORDS = 30;
 
 const NEWLINE = Uint8Array.of(10);
 const CR = 13;
 
 /** The events at the start of a file that carry state over from the previous file. */
-const CARRIED: ReadonlySet<AuditEvent['event']> = new Set(['continued', 'carried', 'begun']);
+const CARRIED_EVENTS: ReadonlySet<AuditEvent['event']> = new Set(['continued', 'carried', 'begun']);
 
 /** The open audit log of one party. Appends records, and tracks the state of the requests in them. */
 export class AuditLog implements Disposable {
@@ -102,9 +102,9 @@ export class AuditLog implements Disposable {
     const file = AppendOnlyFile.open(join(folder, AUDIT_FILE));
     const log = new AuditLog(file, party, fullBytes);
     try {
-      const left = log.#read();
+      const tornBytes = log.#read();
       log.#durable = log.#head;
-      if (left > 0) log.#repair(left);
+      if (tornBytes > 0) log.#repair(tornBytes);
       return log;
     } catch (error) {
       log[Symbol.dispose]();
@@ -121,7 +121,7 @@ export class AuditLog implements Disposable {
       const { record, fault: problem } = line.isWhole ? chain.read(line) : { fault: 'has no end' };
       if (record === undefined && this.#isTorn(line, end, hashes)) return this.#file.length - end;
       end = line.end;
-      if (problem === NEWER) throw newerVersion(this.#file.path);
+      if (problem === NEWER_FORMAT_FAULT) throw newerVersion(this.#file.path);
       if (record === undefined || problem !== undefined)
         throw new MpcError('FILE', `${displayPath(this.#file.path)}: line ${line.number} ${problem}`, {
           hint: 'nothing was changed: find out what has changed the log, keep it, and move it out of the folder',
@@ -130,7 +130,7 @@ export class AuditLog implements Disposable {
       this.#requests.take(record);
       this.#rememberRecent(record);
       this.#head = { n: record.n, hash: record.hash };
-      if (!CARRIED.has(record.event)) continue;
+      if (!CARRIED_EVENTS.has(record.event)) continue;
       this.#carriedBytes = line.end;
       this.#newest.length = 0;
     }
@@ -171,13 +171,13 @@ export class AuditLog implements Disposable {
   }
 
   #rememberRecent(record: AuditRecord): void {
-    if (CARRIED.has(record.event)) return;
+    if (CARRIED_EVENTS.has(record.event)) return;
     this.#newest.push(record);
-    if (this.#newest.length > NEWEST) this.#newest.shift();
+    if (this.#newest.length > MAX_RECENT_RECORDS) this.#newest.shift();
   }
 
   /**
-   * The last {@link NEWEST} records, oldest first, without those that were carried over from an earlier file.
+   * The last {@link MAX_RECENT_RECORDS} records, oldest first, without those that were carried over from an earlier file.
    */
   get newest(): readonly AuditRecord[] {
     return this.#newest;

@@ -469,14 +469,14 @@ export function recordLine(
   head: LogHead,
   time: Date,
 ): { record: AuditRecord; line: Uint8Array; head: LogHead } {
-  const printed =
+  const sanitized =
     'reason' in event && event.reason !== undefined ? { ...event, reason: recordable(event.reason) } : event;
   const n = head.n + 1;
   // Apply these fields last. An event that is repeated at the start of the next file may still have its old
   // number, time and hashes, which must be overwritten.
   const chainFields = { n, time: time.toISOString(), previous: head.hash, hash: NO_HASH };
   const schema: z.ZodType<AuditRecord> = SCHEMA_OF_EVENT.get(event.event) ?? recordSchema;
-  const parsed = compiled(schema).safeParse(Object.assign({}, printed, chainFields));
+  const parsed = compiled(schema).safeParse(Object.assign({}, sanitized, chainFields));
   invariant(parsed.success, `not an event of the audit log: ${parsed.error && problemOf(parsed.error)}`);
   const record = parsed.data;
   const text = textOf(record);
@@ -497,7 +497,7 @@ const problemOf = (error: z.ZodError | undefined): string => {
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** The error that {@link readRecord} returns if a record announces a format above {@link FORMAT_VERSION}. */
-export const NEWER = 'was written by a newer version of ecdsa-mpc';
+export const NEWER_FORMAT_FAULT = 'was written by a newer version of ecdsa-mpc';
 
 /**
  * Parses a line without its newline. Returns the record, or a description of why the line is not a valid
@@ -507,12 +507,13 @@ export function readRecord(line: Uint8Array): AuditRecord | string {
   const read = parse(line);
   if (read === undefined) return 'is no record: not JSON of such a shape';
   const { text, json, parsed } = read;
-  if (isNewer(text, json)) return NEWER;
+  if (isNewer(text, json)) return NEWER_FORMAT_FAULT;
   if (!parsed.success) return `is no record: ${problemOf(parsed.error)}`;
   const { data } = parsed;
   if (textOf(data) !== text) {
-    const twice = findDuplicateField(text);
-    const what = twice === undefined ? '' : `: the field ${recordable(fieldName(twice))} stands twice`;
+    const duplicateField = findDuplicateField(text);
+    const what =
+      duplicateField === undefined ? '' : `: the field ${recordable(fieldName(duplicateField))} stands twice`;
     return `is no record as this program writes it${what}`;
   }
   return hashOf(text, data.previous) === data.hash ? data : 'has another hash than it says: it was changed';

@@ -12,7 +12,7 @@ export const FORMAT_WITH_IDS = 4;
 type RequestEvent = AuditEventOf<'requested' | 'carried' | 'rejection'>;
 
 /** The events that show that a request was signed or has succeeded. */
-const ADVANCING: ReadonlySet<AuditRecord['event']> = new Set(['signing', 'done', 'signed']);
+const SIGNED_OR_DONE_EVENTS: ReadonlySet<AuditRecord['event']> = new Set(['signing', 'done', 'signed']);
 
 /** Checks the request ids in the log of one party. The files of the log must be passed in order. */
 export class RequestIdChecker {
@@ -49,7 +49,7 @@ export class RequestIdChecker {
         return this.#hasIds &&
           request !== undefined &&
           request.nonce === undefined &&
-          ADVANCING.has(record.event)
+          SIGNED_OR_DONE_EVENTS.has(record.event)
           ? `is ${record.event}, and the id ${request.id} cannot be computed again: its nonce is missing`
           : undefined;
     }

@@ -122,7 +122,7 @@ export class RequestTracker {
   #approvalPolicy: AuditEventOf<'approval-policy'> | undefined;
   #settings: AuditEventOf<'settings'> | undefined;
   /** The pairwise setups that must never be used again, but could not be erased, by id. */
-  readonly #void = new Map<string, AuditEventOf<'setup-void'>>();
+  readonly #voidSetups = new Map<string, AuditEventOf<'setup-void'>>();
   #isRunning = false;
   #signatures = 0;
   #undecided = 0;
@@ -165,7 +165,7 @@ export class RequestTracker {
    * setup. True only for a setup that could not be erased.
    */
   isVoid(setup: string): boolean {
-    return this.#void.has(setup);
+    return this.#voidSetups.has(setup);
   }
 
   /** The requests that have not ended, by id, oldest first. */
@@ -207,7 +207,7 @@ export class RequestTracker {
       { event: 'continued', party, format: FORMAT_VERSION },
       ...policy,
       ...(this.#settings === undefined ? [] : [this.#settings]),
-      ...this.#void.values(),
+      ...this.#voidSetups.values(),
       ...carried,
       ...begun,
     ];
@@ -238,7 +238,7 @@ export class RequestTracker {
         : undefined;
     if (event.event === 'rejection') return open && `is rejection, and ${id} is open`;
     if (open === undefined) return `is ${event.event}, and ${id} has ended, or nobody has asked for it`;
-    const differs = difference(comparedFieldsOf(event), bindingFacts(event, open));
+    const differs = difference(comparedFieldsOf(event), fixedFieldsFor(event, open));
     return differs === undefined ? this.#problemWithin(event, open) : `says of ${id}: ${differs}`;
   }
 
@@ -298,21 +298,21 @@ export class RequestTracker {
     }
     if (event.event === 'approval-policy') this.#approvalPolicy = event;
     if (event.event === 'command-signed') this.#signatures += 1;
-    if (event.event === 'setup-void' && !event.erased) this.#void.set(event.setup, event);
+    if (event.event === 'setup-void' && !event.erased) this.#voidSetups.set(event.setup, event);
     if (!('id' in event)) return;
     if (event.event === 'signing') for (const name of presignaturesOf(event)) this.#presignatures.add(name);
     const open = this.#unfinished.get(event.id);
     if (event.event === 'undecided' && !event.unneeded && open?.request.operation === SIGN)
       this.#undecided += 1;
     if (event.event === 'requested' || event.event === 'carried') this.#open(event);
-    else if (event.event === 'rejection') this.#rejected(event, event);
+    else if (event.event === 'rejection') this.#markRejected(event, event);
     else if (open !== undefined) this.#takeWithin(event, open);
   }
 
   #takeWithin(event: AuditEvent & { id: string }, open: TrackedRequest): void {
     if (event.event === 'approval') {
       open.approvals.push(event);
-      if (event.decision === 'rejected') this.#rejected(open.request, event);
+      if (event.decision === 'rejected') this.#markRejected(open.request, event);
     } else if (event.event === 'lasting') open.isDurable = true;
     else if (event.event === 'facts') open.read = event;
     else if (event.event === 'committed') takeGate(event, open);
@@ -323,7 +323,7 @@ export class RequestTracker {
       open.rule = undefined;
       open.rules = undefined;
     } else if (event.event === 'signing') {
-      this.#neverAgain(open.request, 'signing');
+      this.#forbidRestart(open.request, 'signing');
       takeQuorum(event, open);
       takeGate(event, open);
       Object.assign(open.facts, comparedFieldsOf(event));
@@ -338,7 +338,7 @@ export class RequestTracker {
       // A request without a nonce comes from an older log (before format 4, see record.ts). Such a request
       // never becomes final here, because the versions that wrote those logs let the initiator send it again.
       const end = open.request.nonce === undefined ? undefined : finalEndOf(event);
-      if (end !== undefined) this.#neverAgain(open.request, end);
+      if (end !== undefined) this.#forbidRestart(open.request, end);
       this.#unfinished.delete(event.id);
     }
   }
@@ -347,12 +347,12 @@ export class RequestTracker {
    * Makes an approver's rejection final. Otherwise a peer could send the request again, with only the
    * approvals of the other approvers.
    */
-  #rejected(request: RequestReference, rejection: AuditEventOf<'approval' | 'rejection'>): void {
-    this.#neverAgain(request, 'rejected');
+  #markRejected(request: RequestReference, rejection: AuditEventOf<'approval' | 'rejection'>): void {
+    this.#forbidRestart(request, 'rejected');
     this.begun(request.from).addRejection(rejection);
   }
 
-  #neverAgain({ from, id, made }: RequestReference, end: FinalEnd): void {
+  #forbidRestart({ from, id, made }: RequestReference, end: FinalEnd): void {
     this.begun(from).add(id, made, end);
   }
 
@@ -396,10 +396,11 @@ type RequestReference = Pick<UnfinishedRequest['request'], 'from' | 'id' | 'made
  *   for one quorum only: those by the operator, by the approval hook, and by the setting `"approval":
  *   "auto"`.
  */
-function bindingFacts({ event }: AuditEvent, { request, facts, by }: TrackedRequest): ComparedFields {
+function fixedFieldsFor({ event }: AuditEvent, { request, facts, by }: TrackedRequest): ComparedFields {
   if (request.receiver === undefined) return facts;
-  const isFree = event === 'proposed' || (event === 'signing' && (by === 'policy' || by === 'asker'));
-  if (!isFree) return facts;
+  const mayChangeQuorum =
+    event === 'proposed' || (event === 'signing' && (by === 'policy' || by === 'asker'));
+  if (!mayChangeQuorum) return facts;
   const { quorum: _, receivers: _all, ...others } = facts;
   return request.receiver === 'all' ? others : { ...others, receivers: request.receiver };
 }

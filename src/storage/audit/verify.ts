@@ -128,9 +128,9 @@ export async function verifyLogs(
     visit,
   }: VerifyLogsOptions = {},
 ): Promise<AuditVerification> {
-  const agreement = paths.length > 1 ? new LogComparison() : undefined;
+  const comparison = paths.length > 1 ? new LogComparison() : undefined;
   const policies = new PolicyHistory();
-  const unseen = new Set(heads);
+  const unseenHeads = new Set(heads);
   const logs: LogFileVerifier[] = [];
   const checkers = new Map<PartyName, ApproverChecker | undefined>();
   const checkerOf = (party: PartyName): ApproverChecker | undefined => {
@@ -141,7 +141,7 @@ export async function verifyLogs(
   const ends = new Map<string | undefined, LogFileVerifier>();
   const unchecked = new Set<LogFileVerifier>();
   for (const [step, { index, lines }] of plan.files.entries()) {
-    const log = new LogFileVerifier(paths[index]!, unseen, agreement, policies, checkerOf);
+    const log = new LogFileVerifier(paths[index]!, unseenHeads, comparison, policies, checkerOf);
     for await (const line of readLog(paths[index]!, log.chain, signal)) {
       if ((line.number > lines && line.unfinishedBytes === undefined) || !log.read(line)) break;
       if (line.record && log.chain.party) visit?.(line.record, log.chain.party, paths[index]!);
@@ -153,25 +153,25 @@ export async function verifyLogs(
       if (each.follows(each.before && ends.get(each.before.hash))) unchecked.delete(each);
     for (const [hash = '', each] of ends) if (!plan.comesAfter(step, hash)) each.leftOpen = undefined;
     if (plan.parties !== undefined)
-      agreement?.settle(plan.parties, lost, (name) => plan.comesAfter(step, name));
+      comparison?.settle(plan.parties, lost, (name) => plan.comesAfter(step, name));
   }
-  const unknown = [...unseen].map((head) => ({
+  const unknown = [...unseenHeads].map((head) => ({
     file: paths.length === 1 ? paths[0] : undefined,
     fault: `there is no record with the hash ${head}: the log was rewritten or cut, or the record is in another file`,
   }));
   const parties = [...new Set(logs.flatMap(({ chain }) => chain.party ?? []))];
-  agreement?.settle(parties, lost);
+  comparison?.settle(parties, lost);
   const gaps = logs.flatMap(({ before }) => (before === undefined || ends.has(before.hash) ? [] : [before]));
   const differences = policies.differences();
   return {
     logs: logs.map((log) => log.report()),
-    faults: [...logs.flatMap(({ faults: problems }) => problems), ...unknown, ...(agreement?.faults ?? [])],
+    faults: [...logs.flatMap(({ faults: problems }) => problems), ...unknown, ...(comparison?.faults ?? [])],
     missing: [
       ...gaps.filter(({ party, until }) => until > (lost.get(party) ?? '')),
-      ...(agreement?.missing(parties) ?? []),
+      ...(comparison?.missing(parties) ?? []),
     ].map(({ party, what, until }) => ({ party, what, until })),
     policyDifferences: differences.length > 0 ? differences : undefined,
-    signatures: agreement?.signatures,
+    signatures: comparison?.signatures,
   };
 }
 
@@ -241,7 +241,7 @@ class LogFileVerifier {
     return false;
   }
 
-  #take(line: number, record: AuditRecord, isInPlace: boolean): void {
+  #take(line: number, record: AuditRecord, followsChain: boolean): void {
     this.unseen.delete(record.hash);
     this.#records += 1;
     if (record.event === 'requested') this.#requested += 1;
@@ -256,11 +256,11 @@ class LogFileVerifier {
       this.before = { n, hash, party: record.party, what, until: record.time };
     }
     const problem = this.#requests.problemOf(record);
-    if (isInPlace && problem === undefined) this.#note(line, record);
+    if (followsChain && problem === undefined) this.#note(line, record);
     this.#requests.take(record);
     // If the record breaks the hash chain, that error has already been reported. Do not also report that the
     // record is out of order, which is only a consequence.
-    if (isInPlace) this.#add(line, problem);
+    if (followsChain) this.#add(line, problem);
     const { party } = this.chain;
     if (party === undefined || problem !== undefined) return;
     this.policies.take(party, record);
@@ -305,9 +305,9 @@ class LogFileVerifier {
       }
       case 'approval-policy': {
         const { policy, request, nonce } = record;
-        const isTied = nonce !== undefined || this.#format < FORMAT_WITH_IDS;
+        const isBoundToText = nonce !== undefined || this.#format < FORMAT_WITH_IDS;
         const isByOperator = this.#mayOperatorDecide && !record.approvals?.length;
-        const isProved = this.#hasPolicy && request !== undefined && isTied && !isByOperator;
+        const isProved = this.#hasPolicy && request !== undefined && isBoundToText && !isByOperator;
         if (this.before !== undefined && this.#records === 2) this.#carriedPolicy = policy;
         else if (!isProved && policy !== this.#requests.approvalPolicy) this.#installed.push(policy);
         this.#hasPolicy = true;

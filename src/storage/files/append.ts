@@ -122,7 +122,7 @@ const syncData = promisify(fs.fdatasync);
 const HINT = 'free up disk space, check that this user may write there, and start again';
 
 /** Returns the temporary path of the file that will replace the one at `path`. */
-const nextOf = (path: string): string => `${path}.next`;
+const replacementPathOf = (path: string): string => `${path}.next`;
 
 /**
  * Cleans up after a process that died during {@link AppendOnlyFile.replace}. If the old file is still at
@@ -130,7 +130,7 @@ const nextOf = (path: string): string => `${path}.next`;
  * the old file was already renamed, moves the new file to `path`.
  */
 function recoverInterruptedReplace(path: string): void {
-  const next = nextOf(path);
+  const next = replacementPathOf(path);
   if (!exists(next)) return;
   if (exists(path)) fs.rmSync(next);
   else fs.renameSync(next, path);
@@ -193,7 +193,7 @@ export class AppendOnlyFile implements Disposable {
   /** Yields all lines. Call it only once, before anything is appended. */
   *lines(maxBytes: number): Generator<FileLine> {
     try {
-      yield* linesOf(bytesOf(this.#open()), maxBytes);
+      yield* linesOf(bytesOf(this.#openHandle()), maxBytes);
     } catch (error) {
       throw fileError(this.path, error, 'FILE', HINT);
     }
@@ -250,17 +250,18 @@ export class AppendOnlyFile implements Disposable {
   }
 
   /**
-   * Renames the file to `kept`, which must not exist, and continues in a new file that starts with
+   * Renames the file to `archivePath`, which must not exist, and continues in a new file that starts with
    * `contents`. If the process dies at any point, the next {@link open} finds either the old file or the
    * complete new one. Throws like {@link sync}.
    */
-  replace(kept: string, contents: Uint8Array): void {
+  replace(archivePath: string, contents: Uint8Array): void {
     this.#change((handle) => {
       fs.fdatasyncSync(handle);
-      const next = nextOf(this.path);
-      if (exists(kept)) throw new MpcError('FILE', `${displayPath(kept)} exists already`, { hint: HINT });
+      const next = replacementPathOf(this.path);
+      if (exists(archivePath))
+        throw new MpcError('FILE', `${displayPath(archivePath)} exists already`, { hint: HINT });
       putInPlace(next, contents, SECRET);
-      fs.renameSync(this.path, kept);
+      fs.renameSync(this.path, archivePath);
       // Sync between the two renames, so that they stay in this order even after a power failure.
       syncFolder(dirname(this.path));
       fs.renameSync(next, this.path);
@@ -296,8 +297,8 @@ export class AppendOnlyFile implements Disposable {
 
   /** Returns the file descriptor. Throws if the file is closed, or if an earlier write failed. */
   #checkUsable(): number {
-    if (this.#failed) throw this.#refusal('could not be written before');
-    return this.#open();
+    if (this.#failed) throw this.#unusableError('could not be written before');
+    return this.#openHandle();
   }
 
   /**
@@ -307,18 +308,18 @@ export class AppendOnlyFile implements Disposable {
   #checkNotModified(handle: number, length: number): void {
     const { ino, dev, size } = fs.fstatSync(handle);
     const named = fs.lstatSync(this.path, { throwIfNoEntry: false });
-    if (named === undefined) throw this.#refusal('was removed or renamed while it was in use');
-    if (named.ino !== ino || named.dev !== dev) throw this.#refusal('was replaced while it was in use');
-    if (size !== length) throw this.#refusal('was changed by another process');
+    if (named === undefined) throw this.#unusableError('was removed or renamed while it was in use');
+    if (named.ino !== ino || named.dev !== dev) throw this.#unusableError('was replaced while it was in use');
+    if (size !== length) throw this.#unusableError('was changed by another process');
   }
 
-  #refusal(reason: string): MpcError {
+  #unusableError(reason: string): MpcError {
     return new MpcError('FILE', `${displayPath(this.path)} ${reason}`, {
       hint: 'put the file back if it was moved, check that no other process changes it and that the disk has space, and start again',
     });
   }
 
-  #open(): number {
+  #openHandle(): number {
     invariant(this.#handle !== undefined, 'a closed file was used');
     return this.#handle;
   }

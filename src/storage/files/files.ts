@@ -283,49 +283,51 @@ export const writeNewFile = (path: string, contents: string | Uint8Array, mode: 
   );
 
 /**
- * Atomically writes the file at `path`, replacing any existing file. If `kept` is given, the old file is
- * preserved under that name. Returns `kept` if a file was preserved.
+ * Atomically writes the file at `path`, replacing any existing file. If `preservedPath` is given, the old file is
+ * preserved under that name. Returns `preservedPath` if a file was preserved.
  *
- * Throws `FILE` if writing fails or if `kept` exists. The old file is then still in place.
+ * Throws `FILE` if writing fails or if `preservedPath` exists. The old file is then still in place.
  */
 export const putInPlace = (
   path: string,
   contents: string | Uint8Array,
   mode: number,
-  kept?: string,
+  preservedPath?: string,
 ): string | undefined =>
   withFile(path, WRITE_HINT, () => {
-    const old = preserveOldFile(path, kept);
+    const old = preserveOldFile(path, preservedPath);
     writeAndPlace(path, contents, mode, (temporary) => fs.renameSync(temporary, path));
     return old;
   });
 
 /** Like {@link putInPlace}, but moves the existing file at `from` into place. */
-export const moveInPlace = (from: string, path: string, kept?: string): string | undefined =>
+export const moveInPlace = (from: string, path: string, preservedPath?: string): string | undefined =>
   withFile(path, WRITE_HINT, () => {
     const owner = ownerFor(path);
     if (owner !== undefined) fs.lchownSync(from, owner.uid, owner.gid);
-    const old = preserveOldFile(path, kept);
+    const old = preserveOldFile(path, preservedPath);
     fs.renameSync(from, path);
     syncFolder(dirname(path));
     return old;
   });
 
 /**
- * If a file exists at `path`, gives it the second name `kept`. Uses a hard link, or a copy if the file system
+ * If a file exists at `path`, gives it the second name `preservedPath`. Uses a hard link, or a copy if the file system
  * has no hard links.
  */
-function preserveOldFile(path: string, kept: string | undefined): string | undefined {
-  if (kept === undefined || !exists(path)) return undefined;
-  if (exists(kept))
-    throw new MpcError('FILE', `${displayPath(kept)} exists already`, { hint: 'move the file away' });
+function preserveOldFile(path: string, preservedPath: string | undefined): string | undefined {
+  if (preservedPath === undefined || !exists(path)) return undefined;
+  if (exists(preservedPath))
+    throw new MpcError('FILE', `${displayPath(preservedPath)} exists already`, {
+      hint: 'move the file away',
+    });
   try {
-    fs.linkSync(path, kept);
+    fs.linkSync(path, preservedPath);
   } catch (error) {
     if (!NO_HARD_LINKS.includes(codeOf(error))) throw error;
-    fs.copyFileSync(path, kept, fs.constants.COPYFILE_EXCL);
+    fs.copyFileSync(path, preservedPath, fs.constants.COPYFILE_EXCL);
   }
-  return kept;
+  return preservedPath;
 }
 
 /** Removes the file at `path`, durably. Throws `FILE` when it cannot. */
@@ -336,12 +338,12 @@ export const removeFile = (path: string): void =>
   });
 
 /**
- * Renames the file at `path` to `kept`, which must not exist. Returns false if there is no file at `path`.
+ * Renames the file at `path` to `preservedPath`, which must not exist. Returns false if there is no file at `path`.
  */
-export const setAside = (path: string, kept: string): boolean =>
+export const setAside = (path: string, preservedPath: string): boolean =>
   exists(path) &&
-  withFile(kept, `move ${displayPath(path)} away`, () => {
-    renameToFree(path, kept);
+  withFile(preservedPath, `move ${displayPath(path)} away`, () => {
+    renameToFree(path, preservedPath);
     return true;
   });
 

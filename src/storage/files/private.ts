@@ -20,8 +20,8 @@ import {
 
 // Masks for the permission bits of the group and of other users. They are 0 on Windows, which has no such
 // bits.
-const ANY = process.platform === 'win32' ? 0 : 0o077;
-const WRITE = process.platform === 'win32' ? 0 : 0o022;
+const GROUP_OTHER_BITS = process.platform === 'win32' ? 0 : 0o077;
+const GROUP_OTHER_WRITE_BITS = process.platform === 'win32' ? 0 : 0o022;
 const GROUP_READ = 0o040;
 /**
  * The sticky bit. In a folder that has it, such as /tmp, users can rename and remove only their own files.
@@ -36,7 +36,7 @@ const STICKY = 0o1000;
  */
 export function isOpenToOthers(file: string | number): boolean {
   const { mode, uid } = typeof file === 'number' ? fs.fstatSync(file) : fs.statSync(file);
-  return (mode & (isProvidedByRoot(uid) ? ANY & ~GROUP_READ : ANY)) !== 0;
+  return (mode & (isProvidedByRoot(uid) ? GROUP_OTHER_BITS & ~GROUP_READ : GROUP_OTHER_BITS)) !== 0;
 }
 
 /** Whether the file's owner `uid` is root, while this process is not root. */
@@ -84,10 +84,10 @@ function ownerHint(shown: string, owner: number, user: number): string {
  */
 export function checkOwnerOnly(path: string, stats: fs.Stats): void {
   const user = process.getuid?.();
-  const isOthers = user !== undefined && stats.uid !== user;
-  if (!isOthers && (stats.mode & ANY) === 0) return;
+  const belongsToOtherUser = user !== undefined && stats.uid !== user;
+  if (!belongsToOtherUser && (stats.mode & GROUP_OTHER_BITS) === 0) return;
   const shown = displayPath(path);
-  if (isOthers)
+  if (belongsToOtherUser)
     throw new MpcError('FILE', `${shown} belongs to another user (id ${stats.uid})`, {
       hint: ownerHint(shown, stats.uid, user),
     });
@@ -155,7 +155,7 @@ function checkWriters(path: string, stats: fs.Stats): void {
   // sticky folder is safe too, because other users cannot replace entries that they do not own.
   if (stats.isSymbolicLink() || (stats.isDirectory() && (stats.mode & STICKY) !== 0)) return;
   if (
-    (stats.mode & WRITE) !== 0 &&
+    (stats.mode & GROUP_OTHER_WRITE_BITS) !== 0 &&
     !(stats.isDirectory() && isKubernetesVolume(path) && isMountedReadOnly(path))
   )
     throw new MpcError('FILE', `${shown} can be changed by other users`, {
@@ -214,9 +214,13 @@ export function socketAt(path: string, hint: string): SocketFile | undefined {
  * or if the removal fails.
  */
 export function removeSocket(path: string, socket: SocketFile, hint: string): void {
-  const now = socketAt(path, hint);
-  if (now === undefined) return;
-  if (now.dev !== socket.dev || now.ino !== socket.ino || now.ctimeNs !== socket.ctimeNs)
+  const currentSocket = socketAt(path, hint);
+  if (currentSocket === undefined) return;
+  if (
+    currentSocket.dev !== socket.dev ||
+    currentSocket.ino !== socket.ino ||
+    currentSocket.ctimeNs !== socket.ctimeNs
+  )
     throw new MpcError('FILE', `${displayPath(path)} has just been taken by another process`, { hint });
   withFile(path, 'see that this user may delete there', () => fs.unlinkSync(path));
 }

@@ -4,23 +4,23 @@ import { MpcError } from '../../core/errors.js';
 import { quoted } from '../../core/untrusted.js';
 import { END_STATES, type EndState } from './entry.js';
 
-const given = z.string().max(200).optional();
+const filterText = z.string().max(200).optional();
 
 /** A filter, as users write it. */
 export const filterSchema = z.strictObject({
   /** The id of a request, or its first digits. */
-  id: given,
+  id: filterText,
   /**
    * The start and the end of the period. Each is a month, a day, a time, or a duration before the present,
    * such as `7d`. Both are inclusive: if `until` is a day, that whole day is included.
    */
-  since: given,
-  until: given,
+  since: filterText,
+  until: filterText,
   /** The name of a key, or the first digits of its id. */
-  key: given,
-  person: given,
-  payee: given,
-  state: given,
+  key: filterText,
+  person: filterText,
+  payee: filterText,
+  state: filterText,
 });
 export type RawHistoryFilter = z.output<typeof filterSchema>;
 
@@ -35,7 +35,7 @@ const MOMENT = /^(\d{4}-\d\d(?:-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?)?)?) ?(
 const FIRST = '0000-01-01T00:00:00.000';
 const LAST = '0000-01-01T23:59:59.999';
 
-const bad = (name: string, value: string, what: string, hint: string): MpcError =>
+const invalidFilterError = (name: string, value: string, what: string, hint: string): MpcError =>
   new MpcError('USAGE', `the filter ${name} is ${quoted(value, 80)}, which is ${what}`, { hint });
 
 /**
@@ -62,7 +62,12 @@ function timeOf(text: string | undefined, limit: 'since' | 'until', now: Date): 
   if (text === undefined) return undefined;
   const time: string | null = new Date(millisOf(text.trim(), limit, now)).toJSON();
   if (time?.length === FIRST.length + 1) return time;
-  throw bad(limit, text, 'no time', 'write for example 2026-11, 2026-11-22, 2026-11-22T10:02Z, 24h or 7d');
+  throw invalidFilterError(
+    limit,
+    text,
+    'no time',
+    'write for example 2026-11, 2026-11-22, 2026-11-22T10:02Z, 24h or 7d',
+  );
 }
 
 const NAME = /^[a-z][a-z0-9-]{0,39}$/;
@@ -79,7 +84,7 @@ function stateOf(written: string | undefined): EndState | undefined {
   const state = written?.toLowerCase();
   if (state === undefined || isEndState(state)) return state;
   const hint = `use one of ${END_STATES.join(', ')}; \`ecdsa-mpc requests\` lists the open requests`;
-  throw bad('state', state, 'no state of an ended request', hint);
+  throw invalidFilterError('state', state, 'no state of an ended request', hint);
 }
 
 /** Validates and normalizes a filter. Throws `USAGE` if it is invalid. */
@@ -92,7 +97,7 @@ export function filterOf(written: RawHistoryFilter, now: Date): ValidatedHistory
   ) => {
     const text = written[name]?.trim().toLowerCase();
     if (text === undefined || fits(text)) return text;
-    throw bad(name, written[name]!, what, hint);
+    throw invalidFilterError(name, written[name]!, what, hint);
   };
   const [since, until] = [timeOf(written.since, 'since', now), timeOf(written.until, 'until', now)];
   if (since !== undefined && until !== undefined && since > until)

@@ -12,9 +12,9 @@ import { BlockFile } from '../files/blocks.js';
 import { exists } from '../files/files.js';
 import type { HistoryLine } from './entry.js';
 import {
-  ENDING,
   HistoryLineBuilder,
   type KeyNames,
+  LINE_PRODUCING_RECORD,
   type NewRequestLine as NewEnd,
   type NewUpdate,
   updateOf,
@@ -80,7 +80,7 @@ function endsAfter({ record: [, hash] }: ResumeMark, file: BlockFile): boolean |
   let hasEnd = false;
   for (const block of file.backwards()) {
     const at = block.indexOf(`"hash":"${hash}`);
-    hasEnd ||= ENDING.test(block.toString('latin1', Math.max(0, at)));
+    hasEnd ||= LINE_PRODUCING_RECORD.test(block.toString('latin1', Math.max(0, at)));
     if (at >= 0) return hasEnd;
   }
   return undefined;
@@ -107,9 +107,9 @@ function* filesAfter(
   }
 }
 
-function lineOf(ends: HistoryLineBuilder, record: AuditRecord): NewHistoryLine | undefined {
+function lineOf(lineBuilder: HistoryLineBuilder, record: AuditRecord): NewHistoryLine | undefined {
   try {
-    return record.event === 'transaction' ? updateOf(record) : ends.take(record);
+    return record.event === 'transaction' ? updateOf(record) : lineBuilder.take(record);
   } catch {
     // Skip a malformed record. Records are not validated here, and an archived file may be damaged.
     return undefined;
@@ -127,12 +127,12 @@ export function* unwrittenLines(
 ): Generator<readonly NewHistoryLine[]> {
   for (const { file, isNew, hasEnd } of filesAfter(folder, mark)) {
     if (!hasEnd) continue;
-    const ends = new HistoryLineBuilder(nameOf);
+    const lineBuilder = new HistoryLineBuilder(nameOf);
     const lines: NewHistoryLine[] = [];
     for (const block of file.forwards(0)) {
       for (const text of block.toString().split('\n')) {
         const record = recordIn(text);
-        const line = record && lineOf(ends, record);
+        const line = record && lineOf(lineBuilder, record);
         if (line !== undefined && isNew(record!)) lines.push(line);
       }
       yield [];
@@ -150,7 +150,7 @@ interface ReadPosition {
 /** Follows the audit log of a running daemon as it grows, starting after the mark. */
 export class LogFollower {
   readonly #folder: string;
-  readonly #ends: HistoryLineBuilder;
+  readonly #lineBuilder: HistoryLineBuilder;
   /** The read position in each file, by the hash of the file's first record. */
   readonly #positions = new Map<string, ReadPosition>();
   /** The paths of the archived files that have no unread records. */
@@ -161,7 +161,7 @@ export class LogFollower {
   /** Throws `FILE` if the audit log cannot be read. */
   constructor(folder: string, mark: ResumeMark | undefined, nameOf: KeyNames) {
     this.#folder = folder;
-    this.#ends = new HistoryLineBuilder(nameOf);
+    this.#lineBuilder = new HistoryLineBuilder(nameOf);
     this.#finished = new Set(auditFiles(folder));
     for (const { file, first, isNew } of filesAfter(folder, mark)) {
       this.#finished.delete(file.path);
@@ -202,7 +202,7 @@ export class LogFollower {
         const end = block.indexOf(10, start) + 1 || block.length;
         const record = recordIn(block.toString('utf8', start, end));
         if (record !== undefined && record.n > last) break;
-        const line = record && lineOf(this.#ends, record);
+        const line = record && lineOf(this.#lineBuilder, record);
         if (line !== undefined && position.isNew(record!)) lines.push(line);
         start = end;
       }

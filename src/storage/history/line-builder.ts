@@ -42,7 +42,7 @@ export const updateOf = ({ time, request, transaction, n, hash }: RecordOf<'tran
 export type KeyNames = (key: string) => string | undefined;
 
 /** Matches, in the text of an audit log, a record that produces a history line. */
-export const ENDING =
+export const LINE_PRODUCING_RECORD =
   /"event":"(?:done|signed|refreshed|generated|failed|undecided|rejection|transaction)"|"decision":"rejected"/;
 
 /**
@@ -109,7 +109,7 @@ export class HistoryLineBuilder {
   take(record: AuditRecord): NewRequestLine | undefined {
     if (record.event === 'opened' || record.event === 'settings') this.#recordsFacts = record.facts === true;
     if (record.event === 'holders') this.#newKeys.set(record.key, record.name);
-    if (record.event === 'unfreeze') this.#lifted(record);
+    if (record.event === 'unfreeze') this.#addLiftedFreeze(record);
     if (!('id' in record)) return undefined;
     const { id } = record;
     if (record.event === 'rejection') return this.#rejected(record);
@@ -161,7 +161,7 @@ export class HistoryLineBuilder {
    * The `requested` record identifies the freeze only by a hash, so both values come from the `unfreeze`
    * record.
    */
-  #lifted({ request, person, freeze }: RecordOf<'unfreeze'>): void {
+  #addLiftedFreeze({ request, person, freeze }: RecordOf<'unfreeze'>): void {
     const draft = request === undefined ? undefined : this.#open.get(request);
     if (draft !== undefined)
       draft.messages = draft.messages?.map((message) => ({ ...message, facts: { person, freeze } }));

@@ -54,15 +54,16 @@ const amountsOf = ({ messages = [] }: NewRequestLine): string =>
  * has not ended at any party.
  */
 export function mergedLine(reports: readonly PartyReport[]): (NewRequestLine & PartyComparison) | undefined {
-  const last = new Map<PartyName, NewRequestLine | undefined>();
+  const lineByParty = new Map<PartyName, NewRequestLine | undefined>();
   for (const { party, line, transaction } of reports)
-    if (!transaction && (!last.has(party) || weightOf(line) > weightOf(last.get(party))))
-      last.set(party, line);
-  const parties = [...last.keys()].sort();
+    if (!transaction && (!lineByParty.has(party) || weightOf(line) > weightOf(lineByParty.get(party))))
+      lineByParty.set(party, line);
+  const parties = [...lineByParty.keys()].sort();
   // Among lines of equal weight, prefer the line from the initiator's own log.
-  const rank = (line: NewRequestLine): number => 2 * weightOf(line) + (last.get(line.from) === line ? 1 : 0);
+  const rank = (line: NewRequestLine): number =>
+    2 * weightOf(line) + (lineByParty.get(line.from) === line ? 1 : 0);
   const lines = parties
-    .flatMap((party) => last.get(party) ?? [])
+    .flatMap((party) => lineByParty.get(party) ?? [])
     .sort((one, other) => rank(other) - rank(one));
   const [main] = lines;
   if (main === undefined) return undefined;
@@ -71,15 +72,15 @@ export function mergedLine(reports: readonly PartyReport[]): (NewRequestLine & P
   const complete = lines.filter((line) => hasFacts(line) && !line.lacksFacts);
   const { messages, payees, lacksFacts, hasAllPayees } =
     complete[0] ?? lines.find(hasFacts) ?? lines.find((line) => !line.lacksFacts) ?? main;
-  const equals = lines.filter((line) => weightOf(line) === weightOf(main));
-  const { by, rule, rules } = equals.find((line) => line.rule !== undefined) ?? main;
+  const topLines = lines.filter((line) => weightOf(line) === weightOf(main));
+  const { by, rule, rules } = topLines.find((line) => line.rule !== undefined) ?? main;
   // If a rule of the approval policy allowed the request, take approvals only from the lines with the highest
   // weight. Only the parties that signed know which approvals counted. Take rejections from all lines.
   const people = lines
     .flatMap(
       (line) =>
         line.people?.filter(
-          ({ decision }) => decision === 'rejected' || rule === undefined || equals.includes(line),
+          ({ decision }) => decision === 'rejected' || rule === undefined || topLines.includes(line),
         ) ?? [],
     )
     .filter(
@@ -87,7 +88,7 @@ export function mergedLine(reports: readonly PartyReport[]): (NewRequestLine & P
         at === all.findIndex(({ person, decision }) => person === one.person && decision === one.decision),
     );
   const states: PartyComparison['states'] = Object.fromEntries(
-    parties.map((party) => [party, last.get(party)?.state ?? 'open']),
+    parties.map((party) => [party, lineByParty.get(party)?.state ?? 'open']),
   );
   const compared = { state: Object.values(states), amount: complete.map(amountsOf) };
   const unlessEmpty = <T>(list: T[]): T[] | undefined => (list.length > 0 ? list : undefined);
@@ -101,7 +102,7 @@ export function mergedLine(reports: readonly PartyReport[]): (NewRequestLine & P
       (['state', 'amount'] as const).filter((name) => new Set(compared[name]).size > 1),
     ),
     missingLogs: unlessEmpty(
-      [...new Set([main.from, ...(main.quorum ?? [])])].filter((party) => !last.has(party)),
+      [...new Set([main.from, ...(main.quorum ?? [])])].filter((party) => !lineByParty.has(party)),
     ),
   };
 }

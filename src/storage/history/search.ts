@@ -44,16 +44,16 @@ const TIME_BYTES = 24;
 /** Groups of search strings. A matching line contains at least one string of each group. */
 type Needles = readonly (readonly string[])[];
 
-const field = (name: keyof HistoryLine | 'person', value: string): string => `"${name}":"${value}`;
+const fieldNeedle = (name: keyof HistoryLine | 'person', value: string): string => `"${name}":"${value}`;
 /**
  * Returns the needle for a boolean field: its name from the first capital letter on, such as `Facts` for
  * `lacksFacts`. A short needle that begins with a rare letter is found ten times faster than the whole field
  * name.
  */
-const flag = (name: 'replacesEarlier' | 'lacksFacts'): string => name.slice(name.search(/[A-Z]/));
+const flagNeedle = (name: 'replacesEarlier' | 'lacksFacts'): string => name.slice(name.search(/[A-Z]/));
 /** The needle for update lines: the end of the field name `updateOf`. */
 const UPDATES = [['Of":"']];
-const REPLACES = [[flag('replacesEarlier')]];
+const REPLACES = [[flagNeedle('replacesEarlier')]];
 
 /** Yields the entries that match the filter. Throws the reason of the signal if it is aborted. */
 export async function* search(
@@ -74,12 +74,12 @@ export async function* search(
   const keyId = named === undefined ? key : named.key;
   const needles = (): Needles =>
     [
-      filter.id && [field('id', filter.id)],
-      payee && [`"${payee}"`, ...(warned.has(NO_FACTS) ? [] : [flag('lacksFacts')])],
-      filter.person && [field('person', `${filter.person}"`)],
-      filter.state && [field('state', `${filter.state}"`)],
+      filter.id && [fieldNeedle('id', filter.id)],
+      payee && [`"${payee}"`, ...(warned.has(NO_FACTS) ? [] : [flagNeedle('lacksFacts')])],
+      filter.person && [fieldNeedle('person', `${filter.person}"`)],
+      filter.state && [fieldNeedle('state', `${filter.state}"`)],
       key &&
-        [keyId && field('key', keyId), name && field('keyName', `${name}"`)].filter(
+        [keyId && fieldNeedle('key', keyId), name && fieldNeedle('keyName', `${name}"`)].filter(
           (text) => text !== undefined,
         ),
     ].filter((group) => typeof group === 'object');
@@ -123,13 +123,13 @@ export function matcherOf(
  * search can then find the key's requests under its other names too.
  */
 async function lastNamed(name: string, source: HistorySearchOptions): Promise<HistoryLine | undefined> {
-  let unmade: HistoryLine | undefined;
-  for await (const line of linesWith(() => [[field('keyName', `${name}"`)]], {}, false, source)) {
+  let lineWithoutKeyId: HistoryLine | undefined;
+  for await (const line of linesWith(() => [[fieldNeedle('keyName', `${name}"`)]], {}, false, source)) {
     if (line.keyName !== name) continue;
     if (line.key !== undefined) return line;
-    unmade = line;
+    lineWithoutKeyId = line;
   }
-  return unmade;
+  return lineWithoutKeyId;
 }
 
 const isWithin = (time: string, { since = time, until = time }: ValidatedHistoryFilter): boolean =>

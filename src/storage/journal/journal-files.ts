@@ -11,7 +11,7 @@ import { invariant } from '../../core/errors.js';
 import type { GrowingFile, GrowingFolder, StagedFile } from '../files/growing-folder.js';
 import { type JournalEntry, JournalIndex } from './entries.js';
 import { FILE_HEAD, type JournalChange, type JournalCipher } from './format.js';
-import { damaged, findSegments, Segment, SegmentReader } from './segment.js';
+import { damagedFileError, findSegments, Segment, SegmentReader } from './segment.js';
 
 /** A change that is not written yet. */
 interface QueuedChange {
@@ -73,7 +73,7 @@ export class JournalFiles implements Disposable {
     for (const frame of new SegmentReader(this.folder, this.seals, segment).frames(isLast)) {
       const isFirst = segment.length === 0;
       if (isFirst && !segment.isCompact && before?.isCompact === false && before.length !== frame.follows)
-        throw damaged(this.folder, before.name, 'has lost its end');
+        throw damagedFileError(this.folder, before.name, 'has lost its end');
       let at = frame.values;
       for (const change of frame.changes) {
         this.entries.take(change, segment, at);
@@ -98,7 +98,7 @@ export class JournalFiles implements Disposable {
     invariant(!this.#isClosed, 'a closed journal was used');
     const sealed = typeof at === 'number' ? this.folder.read(segment.name, at, length) : at;
     const value = this.seals.openValue({ table, key, serial }, sealed);
-    if (value === undefined) throw damaged(this.folder, segment.name, `is damaged at byte ${at}`);
+    if (value === undefined) throw damagedFileError(this.folder, segment.name, `is damaged at byte ${at}`);
     return value;
   }
 

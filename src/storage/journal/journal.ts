@@ -20,7 +20,7 @@ import { compact } from './compaction.js';
 import type { JournalEntry } from './entries.js';
 import { type DeriveKey, JournalCipher } from './format.js';
 import { JournalFiles } from './journal-files.js';
-import { damaged } from './segment.js';
+import { damagedFileError } from './segment.js';
 
 /** A table of values of one type, by key. An expired value counts as missing. */
 export interface JournalTable<T> {
@@ -78,7 +78,7 @@ const UNSETTLED_MILLIS = 600_000;
  * A compaction starts immediately once this many files have filled up since the last compaction. Uncompacted
  * files consist of many small writes, which are slow to read at startup.
  */
-const MAX_LOOSE_FILES = 4;
+const MAX_UNCOMPACTED_FILES = 4;
 
 export class Journal implements Disposable {
   /**
@@ -93,12 +93,12 @@ export class Journal implements Disposable {
   /**
    * Files are numbered consecutively. This is the highest number that existed when the last compaction began.
    */
-  #compactedAt: number;
+  #lastFileAtCompaction: number;
 
   private constructor(options: JournalOptions, files: JournalFiles) {
     this.#options = options;
     this.#files = files;
-    this.#compactedAt = this.#lastFile;
+    this.#lastFileAtCompaction = this.#lastFile;
     if (files.segments.length > 0) this.#scheduleCompaction(FIRST_COMPACTION_MILLIS);
   }
 
@@ -107,11 +107,11 @@ export class Journal implements Disposable {
    * file is damaged or missing, or was written by a newer version of ecdsa-mpc.
    */
   static open(options: JournalOptions): Journal {
-    const seals = new JournalCipher(options.deriveKey);
+    const cipher = new JournalCipher(options.deriveKey);
     try {
-      return new Journal(options, new JournalFiles(options.folder, seals, options.fullBytes ?? FULL_BYTES));
+      return new Journal(options, new JournalFiles(options.folder, cipher, options.fullBytes ?? FULL_BYTES));
     } catch (error) {
-      seals[Symbol.dispose]();
+      cipher[Symbol.dispose]();
       options.folder.close?.();
       throw error;
     }
@@ -138,7 +138,7 @@ export class Journal implements Disposable {
         if (entry === undefined) return undefined;
         const parsed = schema.safeParse(decodeOwn(files.read(name, key, entry)));
         if (parsed.success) return parsed.data;
-        throw damaged(
+        throw damagedFileError(
           files.folder,
           entry.segment.name,
           `has an entry of ${name} that this version cannot read`,
@@ -204,7 +204,7 @@ export class Journal implements Disposable {
     const files = this.#files;
     try {
       await pause();
-      this.#compactedAt = this.#lastFile;
+      this.#lastFileAtCompaction = this.#lastFile;
       if (!files.isClosed) await compact(files, boundsOf(clock).settled, pause);
     } catch (error) {
       if (files.isClosed) return;
@@ -227,7 +227,7 @@ export class Journal implements Disposable {
     } finally {
       if (!this.#files.isClosed) this.onChange();
     }
-    if (this.#lastFile - this.#compactedAt >= MAX_LOOSE_FILES) void this.compact();
+    if (this.#lastFile - this.#lastFileAtCompaction >= MAX_UNCOMPACTED_FILES) void this.compact();
     else this.#scheduleCompaction(COMPACTION_MILLIS);
   }
 

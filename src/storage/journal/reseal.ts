@@ -5,7 +5,7 @@
 import type { GrowingFolder } from '../files/growing-folder.js';
 import { FILE_HEAD, type JournalCipher } from './format.js';
 import { JournalFiles } from './journal-files.js';
-import { damaged, SegmentReader } from './segment.js';
+import { damagedFileError, SegmentReader } from './segment.js';
 
 /** Yields the name and the new content of each file. Throws `FILE` if a file is damaged. */
 export function* resealJournal(
@@ -26,7 +26,7 @@ export function* resealJournal(
         .filter(({ length }) => length > 0)
         .map((change) => {
           const value = from.openValue(change, reader.bytes(at, change.length));
-          if (value === undefined) throw damaged(folder, segment.name, `is damaged at byte ${at}`);
+          if (value === undefined) throw damagedFileError(folder, segment.name, `is damaged at byte ${at}`);
           at += change.length;
           return to.sealValue(change, value);
         });

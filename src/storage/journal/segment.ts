@@ -65,7 +65,7 @@ export interface JournalFrame extends ChangeList {
   readonly end: number;
 }
 
-export const damaged = (folder: GrowingFolder, name: string, what = 'is damaged'): MpcError =>
+export const damagedFileError = (folder: GrowingFolder, name: string, what = 'is damaged'): MpcError =>
   new MpcError('FILE', `${displayPath(join(folder.path, name))} ${what}`, { hint: DAMAGE_HINT });
 
 /**
@@ -82,29 +82,30 @@ export function findSegments(folder: GrowingFolder): { used: Segment[]; replaced
   const used: Segment[] = [];
   const replaced: Segment[] = [];
   let next = 1;
-  const missing = (): MpcError => damaged(folder, new Segment(next, next, false).name, 'is missing');
+  const missingFileError = (): MpcError =>
+    damagedFileError(folder, new Segment(next, next, false).name, 'is missing');
   for (const segment of all) {
     if (segment.last < next) replaced.push(segment);
-    else if (segment.first !== next) throw missing();
+    else if (segment.first !== next) throw missingFileError();
     else used.push(segment);
     next = Math.max(next, segment.last + 1);
   }
-  if (used.at(-1)?.isCompact) throw missing();
+  if (used.at(-1)?.isCompact) throw missingFileError();
   return { used, replaced };
 }
 
 /** Reads the frames of one file. All methods throw `FILE` when the file is damaged. */
 export class SegmentReader {
   readonly #folder: GrowingFolder;
-  readonly #seals: JournalCipher;
+  readonly #cipher: JournalCipher;
   readonly #name: string;
   readonly #length: number;
   #window: Uint8Array = new Uint8Array(0);
   #windowStart = 0;
 
-  constructor(folder: GrowingFolder, seals: JournalCipher, { name }: Segment) {
+  constructor(folder: GrowingFolder, cipher: JournalCipher, { name }: Segment) {
     this.#folder = folder;
-    this.#seals = seals;
+    this.#cipher = cipher;
     this.#name = name;
     this.#length = folder.lengthOf(name);
   }
@@ -123,7 +124,11 @@ export class SegmentReader {
       if (frame === undefined || (mayBeTorn && isLast && !this.#hasValues(frame))) {
         // The first frame cannot be torn, because a file is created atomically together with that frame.
         if (mayBeTorn && offset > FILE_HEAD.length && this.#isTorn(offset)) return;
-        throw damaged(this.#folder, this.#name, `is damaged at byte ${offset}, or belongs to another folder`);
+        throw damagedFileError(
+          this.#folder,
+          this.#name,
+          `is damaged at byte ${offset}, or belongs to another folder`,
+        );
       }
       yield frame;
       offset = frame.end;
@@ -144,14 +149,14 @@ export class SegmentReader {
     const head = bufferOf(this.bytes(0, 32)).toString('latin1');
     const version = Number(/^ecdsa-mpc journal ([1-9]\d*)\n/.exec(head)?.[1]);
     if (version > JOURNAL_VERSION) throw newerVersion(join(this.#folder.path, this.#name));
-    if (Number.isNaN(version)) throw damaged(this.#folder, this.#name);
+    if (Number.isNaN(version)) throw damagedFileError(this.#folder, this.#name);
   }
 
   #frameAt(offset: number): JournalFrame | undefined {
     const head = frameHead(this.bytes(offset, FRAME_HEAD_BYTES));
     if (head === undefined || offset + head.length > this.#length) return undefined;
     const sealed = this.bytes(offset + FRAME_HEAD_BYTES, head.listEnd - FRAME_HEAD_BYTES);
-    const list = this.#seals.openList({ file: this.#name, offset }, head.length, sealed);
+    const list = this.#cipher.openList({ file: this.#name, offset }, head.length, sealed);
     return list && { ...list, values: offset + head.listEnd, end: offset + head.length };
   }
 
@@ -160,7 +165,7 @@ export class SegmentReader {
     return changes.every((change) => {
       const sealed = this.bytes(offset, change.length);
       offset += change.length;
-      return change.length === 0 || this.#seals.openValue(change, sealed) !== undefined;
+      return change.length === 0 || this.#cipher.openValue(change, sealed) !== undefined;
     });
   }
 

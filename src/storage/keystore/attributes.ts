@@ -65,14 +65,16 @@ export const isDeletionDue = ({ deletedAt }: KeyAttributes, now: Date): boolean 
  * Otherwise a peer could raise the number at party A up to the limit of party B. Every later change would
  * then be too low for A or too high for B.
  */
-export const highestNumber = (now: Date): number => Math.floor((now.getTime() - Date.UTC(2020, 0)) / 1000);
+export const maxRevisionAt = (now: Date): number => Math.floor((now.getTime() - Date.UTC(2020, 0)) / 1000);
 
 /**
  * Returns the revision number that the next change must exceed. Normally this is the stored number.
  *
- * But a stored number counts as 0 if it exceeds what {@link highestNumber} will allow a day from now.
+ * But a stored number counts as 0 if it exceeds what {@link maxRevisionAt} will allow a day from now.
  * Otherwise no change could follow it. Such a number results from a wrong clock, or an earlier version
  * accepted it from a peer.
  */
-export const numberOf = ({ number }: KeyAttributes, clock: Pick<Clock, 'now'> | undefined): number =>
-  clock !== undefined && number > highestNumber(clock.now()) + 24 * 3_600 ? 0 : number;
+export const effectiveRevisionOf = (
+  { number }: KeyAttributes,
+  clock: Pick<Clock, 'now'> | undefined,
+): number => (clock !== undefined && number > maxRevisionAt(clock.now()) + 24 * 3_600 ? 0 : number);

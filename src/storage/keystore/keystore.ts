@@ -50,7 +50,7 @@ import {
   shareFile,
 } from './manifest.js';
 import { type KeystoreOptions, prepareFolder, unlockFolder } from './opening.js';
-import { mayFollow, notedAfter, replacedBy, withoutRecord } from './replaced.js';
+import { isCreatedAfter, notedAfter, replacedBy, withoutRecord } from './replaced.js';
 import { settleStaging } from './staging.js';
 
 export type { BackupRecord, ListedSharing, SetupInfo, SharingInfo } from './manifest.js';
@@ -148,7 +148,7 @@ export class Keystore implements Disposable {
    */
   static inMemory(party: PartyName, folder = folderInMemory(), fileKey = Secret.random(32)): Keystore {
     const lock = { check: () => {}, [Symbol.dispose]: () => {} };
-    return new Keystore(folder.path, party, new KeyFiles(folder, party, fileKey, lock)).#recovered();
+    return new Keystore(folder.path, party, new KeyFiles(folder, party, fileKey, lock)).#loadOrClose();
   }
 
   /**
@@ -171,10 +171,14 @@ export class Keystore implements Disposable {
       lock[Symbol.dispose]();
       throw error;
     }
-    return new Keystore(folder, party, new KeyFiles(folderOnDisk(folder), party, fileKey, lock)).#recovered();
+    return new Keystore(
+      folder,
+      party,
+      new KeyFiles(folderOnDisk(folder), party, fileKey, lock),
+    ).#loadOrClose();
   }
 
-  #recovered(): this {
+  #loadOrClose(): this {
     try {
       this.#files.load();
       return this;
@@ -254,7 +258,7 @@ export class Keystore implements Disposable {
     const before = stored.sharings.length === 0 ? { ...stored, terms: attributes } : stored;
     this.#checkName(before);
     if (before.sharings.some((each) => equalBytes(each.sharing.shid, shid)))
-      throw this.#storedAlready('sharing', shid);
+      throw this.#alreadyStoredError('sharing', shid);
     const setups = setup ? [setup.info] : [];
     const madeAt = this.clock.now().toISOString();
     const info: SharingInfo = { sharing, confirmed: false, confirmation: null, origin, madeAt, setups };
@@ -335,9 +339,9 @@ export class Keystore implements Disposable {
     const info = manifest.sharings.find((each) => isThis(each.sharing));
     const known = manifest.successors.map(sharingOfRecord);
     const sharing = info?.sharing ?? known.find((each) => isThis(each) && !each.parties.includes(this.party));
-    if (sharing === undefined) throw this.#unknown('sharing', shid);
+    if (sharing === undefined) throw this.#notStoredError('sharing', shid);
     const obsolete = replacedBy(sharing, manifest.sharings, known);
-    const successors = manifest.successors.filter((_, at) => mayFollow(known[at]!, sharing, known));
+    const successors = manifest.successors.filter((_, at) => isCreatedAfter(known[at]!, sharing, known));
     const isNew =
       info !== undefined && (!info.confirmed || (confirmation !== null && info.confirmation === null));
     // A share from a resharing must not be used until it is confirmed, but a backup does not say how its
@@ -414,7 +418,8 @@ export class Keystore implements Disposable {
   addSetup(keyId: Uint8Array, shid: Uint8Array, setup: NewSetup): void {
     const { manifest, info } = this.#sharing(keyId, shid);
     const { id } = setup.info;
-    if (info.setups.some((each) => equalBytes(each.id, id))) throw this.#storedAlready('pairwise setup', id);
+    if (info.setups.some((each) => equalBytes(each.id, id)))
+      throw this.#alreadyStoredError('pairwise setup', id);
     using content = this.#setupContent(info, setup);
     const setups = [setup.info, ...info.setups];
     const file = setupFile(keyId, shid, id);
@@ -426,7 +431,7 @@ export class Keystore implements Disposable {
   loadSetup(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array): StoredSetup {
     const { info } = this.#sharing(keyId, shid);
     const setup = info.setups.find((each) => equalBytes(each.id, id));
-    if (setup === undefined) throw this.#unknown('pairwise setup', id);
+    if (setup === undefined) throw this.#notStoredError('pairwise setup', id);
     const file = setupFile(keyId, shid, id);
     using content = this.#files.readSecret(keyId, file);
     const peers = setup.parties.filter((name) => name !== this.party);
@@ -449,7 +454,7 @@ export class Keystore implements Disposable {
   eraseSupersededSetups(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array): void {
     const { manifest, info } = this.#sharing(keyId, shid);
     const index = info.setups.findIndex((each) => equalBytes(each.id, id));
-    if (index < 0) throw this.#unknown('pairwise setup', id);
+    if (index < 0) throw this.#notStoredError('pairwise setup', id);
     const served = info.setups[index]!.parties.filter((name) => name !== this.party);
     const isObsolete = (each: SetupInfo, age: number): boolean =>
       age > index && each.parties.some((name) => served.includes(name));
@@ -512,7 +517,7 @@ export class Keystore implements Disposable {
 
   #manifest(keyId: Uint8Array): KeyManifest {
     const manifest = this.#files.manifest(keyId);
-    if (manifest === undefined) throw this.#unknown('key', keyId);
+    if (manifest === undefined) throw this.#notStoredError('key', keyId);
     return manifest;
   }
 
@@ -522,17 +527,17 @@ export class Keystore implements Disposable {
   ): { readonly manifest: KeyManifest; readonly info: SharingInfo } {
     const manifest = this.#manifest(keyId);
     const info = manifest.sharings.find((each) => equalBytes(each.sharing.shid, shid));
-    if (info === undefined) throw this.#unknown('sharing', shid);
+    if (info === undefined) throw this.#notStoredError('sharing', shid);
     return { manifest, info };
   }
 
-  #unknown(what: string, id: Uint8Array): MpcError {
+  #notStoredError(what: string, id: Uint8Array): MpcError {
     return new MpcError('FILE', `${displayPath(this.folder)} holds no ${what} ${printId(id)}`, {
       hint: 'list the stored keys: ecdsa-mpc keys',
     });
   }
 
-  #storedAlready(what: string, id: Uint8Array): MpcError {
+  #alreadyStoredError(what: string, id: Uint8Array): MpcError {
     return new MpcError('FILE', `${displayPath(this.folder)} holds the ${what} ${printId(id)} already`, {
       hint: 'nothing was changed; list the stored keys to see it',
     });

@@ -127,8 +127,8 @@ function stateOf(holder: LockHolder): 'running' | 'ended' | 'unknown' {
   const facts = processFacts(holder.pid);
   if (facts === undefined) return 'running';
   // Compare the start times, because the process id may have been reused.
-  const isOther = holder.start !== undefined && holder.start !== facts.start;
-  return facts.ended || isOther ? 'ended' : 'running';
+  const isPidReused = holder.start !== undefined && holder.start !== facts.start;
+  return facts.ended || isPidReused ? 'ended' : 'running';
 }
 
 /**
@@ -173,7 +173,7 @@ async function isRenewed(path: string, millis: number): Promise<boolean> {
   return false;
 }
 
-function inUse(folder: string, path: string, holder: LockHolder): MpcError {
+function inUseError(folder: string, path: string, holder: LockHolder): MpcError {
   const user = `${displayPath(folder)} is in use by process ${holder.pid}`;
   if (stateOf(holder) === 'running')
     return new MpcError('FILE', user, { hint: 'wait until that process has ended, or end it' });
@@ -292,9 +292,9 @@ export async function takeLock(folder: string, silentMillis = SILENT_MILLIS): Pr
       if (holder === undefined || state === 'ended') {
         const lock = tryTakeLock(folder, last);
         if (lock !== undefined) return lock;
-      } else if (state === 'running' || holder.version === undefined) throw inUse(folder, path, holder);
+      } else if (state === 'running' || holder.version === undefined) throw inUseError(folder, path, holder);
       else if (!(await isRenewed(path, silentMillis))) abandoned = last;
-      else if (readHolder(path) !== undefined) throw inUse(folder, path, holder);
+      else if (readHolder(path) !== undefined) throw inUseError(folder, path, holder);
     }
   } catch (error) {
     if (error instanceof MpcError) throw error;

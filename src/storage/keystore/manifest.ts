@@ -282,7 +282,7 @@ export const encodeManifest = (manifest: KeyManifest): Uint8Array =>
  */
 const fieldsOf = (bytes: Uint8Array, version: number): z.output<typeof manifestSchema> =>
   version === 1
-    ? withoutHistory(decodeAs(manifestSchema1, bytes, CONTENT_MAX_BYTES, Infinity))
+    ? upgradeFromVersion1(decodeAs(manifestSchema1, bytes, CONTENT_MAX_BYTES, Infinity))
     : decodeAs(compiled(manifestSchema), bytes, CONTENT_MAX_BYTES, Infinity);
 
 /**
@@ -351,7 +351,7 @@ export function decodeManifest(
 }
 
 /** Converts the fields of version 1 to those of the newest version. */
-const withoutHistory = (fields: z.output<typeof manifestSchema1>): z.output<typeof manifestSchema> => ({
+const upgradeFromVersion1 = (fields: z.output<typeof manifestSchema1>): z.output<typeof manifestSchema> => ({
   ...fields,
   terms: DEFAULT_ATTRIBUTES,
   sharings: fields.sharings.map((sharing) => ({ ...sharing, certificate: null, history: null })),

@@ -68,7 +68,7 @@ export function replacedBy(
 }
 
 /** Whether `sharing`, which must be in `noted`, was created after `confirmed`. */
-export const mayFollow = (sharing: Sharing, confirmed: Sharing, noted: readonly Sharing[]): boolean =>
+export const isCreatedAfter = (sharing: Sharing, confirmed: Sharing, noted: readonly Sharing[]): boolean =>
   sharing.epoch === confirmed.epoch
     ? isNotedLater(sharing, confirmed, noted)
     : sharing.epoch > confirmed.epoch;

@@ -13,7 +13,7 @@ import { Recovery } from '#src/daemon/keys/recovery.js';
 import { reportFor } from '#src/daemon/keys/recovery-report.js';
 import type { RecoveryReport } from '#src/daemon/keys/recovery-step.js';
 import { RecoveryState, recoveryStateOf } from '#src/party/backups/losses.js';
-import { checkNoPayment } from '#src/party/backups/recovered-attributes.js';
+import { checkNoSolanaPayment } from '#src/party/backups/recovered-attributes.js';
 import { NO_LOG } from '#src/party/key-log.js';
 import { KeyRing } from '#src/party/key-ring.js';
 import { printId } from '#src/protocol/key-share.js';
@@ -118,7 +118,7 @@ test('a clock that was ahead neither drops the inherited spend totals nor blocks
 test('treats only a `bytes` message that contains the Ed25519 public key as a possible payment', () => {
   const check = (curve: CurveName, kind: string): void => {
     const { store, sharing } = recovered(curve);
-    checkNoPayment(store, sharing, [{ kind, path: [], message: sharing.publicKey.toUncompressed() }]);
+    checkNoSolanaPayment(store, sharing, [{ kind, path: [], message: sharing.publicKey.toUncompressed() }]);
   };
   assert.throws(() => check('Ed25519', 'bytes'), /could be a payment/);
   check('Ed25519', 'ssh');

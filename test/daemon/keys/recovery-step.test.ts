@@ -5,7 +5,7 @@ import { systemClock as clock } from '#src/core/clock.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { nextStep, type RecoveryReport, type RecoveryStep } from '#src/daemon/keys/recovery-step.js';
 import type { RecoveryStage } from '#src/party/backups/losses.js';
-import { DEFAULT_ATTRIBUTES, highestNumber, type KeyAttributes } from '#src/storage/keystore/attributes.js';
+import { DEFAULT_ATTRIBUTES, type KeyAttributes, maxRevisionAt } from '#src/storage/keystore/attributes.js';
 import type { SharingInfo } from '#src/storage/keystore/keystore.js';
 import { testKey } from '../../support/storage/stored-keys.js';
 
@@ -113,7 +113,7 @@ test('takes the lowest attribute number and the latest deletion date, and caps t
   const hasty = { ...deleted, deletedAt: '2001-01-01T00:00:00.000Z', number: 99 };
   takes(stepOf(twoOfThree, { bob: hasty, charlie: deleted }), deleted, 'bob', 'charlie');
   const step = stepOf(twoOfThree, { bob: { number: 0xffffffff } }, { trusted: ['bob'] });
-  assert.ok(step.do === 'take' && step.terms.number <= highestNumber(new Date()));
+  assert.ok(step.do === 'take' && step.terms.number <= maxRevisionAt(new Date()));
 });
 
 for (const [what, dave, reason] of [

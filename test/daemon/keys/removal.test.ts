@@ -8,7 +8,7 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import { MAX_INTERRUPTED_REFRESHES } from '#src/party/operations/refresh.js';
 import { type OperationRequest, operationOf } from '#src/party/operations/table.js';
 import { makeSharing } from '#src/protocol/key-share.js';
-import { highestNumber } from '#src/storage/keystore/attributes.js';
+import { maxRevisionAt } from '#src/storage/keystore/attributes.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import { assertAgreement, failure, refreshContent } from '../../support/daemons/daemons.js';
 import { HOLDERS, HONEST, type Holders, HoldersOfKey, WITHOUT_BOB } from '../../support/daemons/holders.js';
@@ -71,11 +71,11 @@ test('an attribute number that was pushed to its limit at one party blocks chang
     ...holders.request('bob', 'terms', { state: 'disabled' }),
     number,
   });
-  const { message } = await failure(holders.run('bob', withNumber(highestNumber(clock.now()) + 1)));
+  const { message } = await failure(holders.run('bob', withNumber(maxRevisionAt(clock.now()) + 1)));
   assert.match(message, /of the key attributes is too early by the clock of /);
   // After a failed request, bob's next request is delayed, so advance the clock.
   clock.pass(1000);
-  await changeHalf(holders, withNumber(highestNumber(clock.now())));
+  await changeHalf(holders, withNumber(maxRevisionAt(clock.now())));
   await removeBob(holders);
   clock.pass(1000);
   await holders.order('alice', 'terms', { state: 'enabled' });
@@ -87,7 +87,7 @@ test('a resharing cannot give a new holder an attribute number so high that no c
   const holders = await key.start({ clock }, [...HOLDERS, 'dave']);
   const honest = holders.request('bob', 'reshare', { policy: { and: ['alice', 'dave'] } });
   assert.ok(honest.operation === 'reshare');
-  const number = highestNumber(clock.now()) + 3_600;
+  const number = maxRevisionAt(clock.now()) + 3_600;
   await holders.run('bob', { ...honest, terms: { ...honest.terms, number } });
   clock.pass(1000);
   await holders.order('dave', 'terms', { state: 'disabled' });

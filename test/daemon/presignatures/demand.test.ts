@@ -9,7 +9,7 @@ import {
   MIN_POOL_SIZE,
   PoolDemand,
 } from '#src/daemon/presignatures/demand.js';
-import { BATCH, PipelineDepth } from '#src/daemon/presignatures/pipeline-depth.js';
+import { MAX_BATCH_SIZE, PipelineDepth } from '#src/daemon/presignatures/pipeline-depth.js';
 import { PresignaturePool } from '#src/daemon/presignatures/pool.js';
 import { TestClock } from '../../support/daemons/clock.js';
 
@@ -55,7 +55,7 @@ test('batches run in parallel only if network latency is a significant part of t
       cluster: { multiplication },
       roundTripTo: () => roundTrip,
     });
-    pipelineDepth.took(BATCH, millis);
+    pipelineDepth.took(MAX_BATCH_SIZE, millis);
     pipelineDepth.took(1, 10);
     return pipelineDepth.of(quorum);
   };

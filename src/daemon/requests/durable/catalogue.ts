@@ -52,8 +52,8 @@ export const journalKeyOf = ({
 }: CatalogueEntry): string =>
   [id, owner, number, key, name, state, bytes, until].concat(endedAt ?? []).join(' ');
 
-export function entryOf(label: string): CatalogueEntry {
-  const [id = '', owner, number, key, name, state, bytes, until, endedAt] = label.split(' ');
+export function entryOf(journalKey: string): CatalogueEntry {
+  const [id = '', owner, number, key, name, state, bytes, until, endedAt] = journalKey.split(' ');
   const entry: CatalogueEntry = {
     id,
     owner: owner || undefined,
@@ -85,9 +85,9 @@ const LIMITS: CatalogueLimits = {
   kept: { count: 500_000, bytes: 2048 * MIB },
 };
 
-const unused = (): CatalogueLimits => ({ open: { count: 0, bytes: 0 }, kept: { count: 0, bytes: 0 } });
+const emptyUsage = (): CatalogueLimits => ({ open: { count: 0, bytes: 0 }, kept: { count: 0, bytes: 0 } });
 
-const FULL = {
+const QUOTA_ERROR_TEXTS = {
   open: ['open durable requests', 'ask again when some have ended, or cancel some'],
   kept: [
     'results of durable requests',
@@ -126,7 +126,7 @@ export class DurableCatalogue {
   readonly #retention: Retention;
   /** Expired entries whose quota has been freed, but which have not been dropped yet. */
   readonly #freed = new WeakSet<CatalogueEntry>();
-  readonly #readEnds = new WeakMap<CatalogueEntry, number>();
+  readonly #endTimesFromDisk = new WeakMap<CatalogueEntry, number>();
   readonly #now: () => number;
   readonly #settled: () => number;
   readonly #limits: CatalogueLimits;
@@ -134,9 +134,9 @@ export class DurableCatalogue {
   readonly #byName = new Map<string, CatalogueEntry>();
   /** All entries, sorted by `number`. */
   #entries: CatalogueEntry[] = [];
-  readonly #all = unused();
+  readonly #all = emptyUsage();
   readonly #owners = new Map<string | undefined, CatalogueLimits>();
-  #swept = { at: -Infinity, keepMillis: 0 };
+  #lastSweep = { at: -Infinity, keepMillis: 0 };
 
   /**
    * `now` returns the time that decides whether an entry has expired. `settled` returns a more cautious time,
@@ -191,13 +191,13 @@ export class DurableCatalogue {
    */
   checkQuota(owner: string | undefined, bytes: number): void {
     this.#sweep();
-    const own = this.#owners.get(owner) ?? unused();
+    const own = this.#owners.get(owner) ?? emptyUsage();
     for (const kind of ['open', 'kept'] as const) {
       const fits = (by: keyof StorageUse, more: number): boolean =>
         // This is `own + more <= limit - (all + more)`: the owner's new use must not exceed what stays free.
         own[kind][by] + this.#all[kind][by] + 2 * more <= this.#limits[kind][by];
       if (fits('count', 1) && fits('bytes', bytes)) continue;
-      const [what, hint] = FULL[kind];
+      const [what, hint] = QUOTA_ERROR_TEXTS[kind];
       const who = owner === undefined ? 'the operator' : 'the client';
       throw new MpcError('UNREACHABLE', `${who} has too many ${what}`, { hint });
     }
@@ -256,18 +256,18 @@ export class DurableCatalogue {
   }
 
   #expiry(entry: CatalogueEntry): number {
-    const endedAt = entry.endedAt ?? this.#readEnds.get(entry) ?? Infinity;
+    const endedAt = entry.endedAt ?? this.#endTimesFromDisk.get(entry) ?? Infinity;
     return Math.min(entry.until ?? Infinity, endedAt + this.#retention.keepMillis());
   }
 
   #sweep(): void {
     const [now, keepMillis] = [this.#retention.now(), this.#retention.keepMillis()];
     if (
-      Math.abs(now - this.#swept.at) < Math.min(SWEEP_MILLIS, keepMillis) &&
-      keepMillis === this.#swept.keepMillis
+      Math.abs(now - this.#lastSweep.at) < Math.min(SWEEP_MILLIS, keepMillis) &&
+      keepMillis === this.#lastSweep.keepMillis
     )
       return;
-    this.#swept = { at: now, keepMillis };
+    this.#lastSweep = { at: now, keepMillis };
     const settled = this.#settled();
     let reads = 0;
     this.#entries = this.#entries.filter((entry) => {
@@ -275,8 +275,8 @@ export class DurableCatalogue {
       // began, so read its result from disk only if it is old enough to have expired.
       const mayBeOver =
         entry.endedAt === undefined && (entry.until ?? 0) > now && entry.number + keepMillis <= now;
-      if (mayBeOver && !this.#readEnds.has(entry) && reads++ < READS_PER_SWEEP)
-        this.#readEnds.set(entry, this.#retention.readEnd(entry) ?? Infinity);
+      if (mayBeOver && !this.#endTimesFromDisk.has(entry) && reads++ < READS_PER_SWEEP)
+        this.#endTimesFromDisk.set(entry, this.#retention.readEnd(entry) ?? Infinity);
       const expiry = this.#expiry(entry);
       if (expiry <= settled) this.#forget(entry);
       else if (expiry <= now) {
@@ -296,7 +296,7 @@ export class DurableCatalogue {
   #count(entry: CatalogueEntry, sign: 1 | -1): void {
     if (this.#freed.has(entry)) return;
     const { owner, bytes, until } = entry;
-    const own = this.#owners.get(owner) ?? unused();
+    const own = this.#owners.get(owner) ?? emptyUsage();
     for (const { open, kept } of [own, this.#all])
       for (const use of until === undefined ? [open, kept] : [kept]) {
         use.count += sign;

@@ -72,7 +72,7 @@ export class DurableRequests {
   /** The callbacks that wait for a request to end, by request id. */
   readonly #waiting = new Map<string, Set<() => void>>();
   /** The locks that {@link turnOf} takes, by the hash that identifies the API call. */
-  readonly #turns = new Map<string, Semaphore>();
+  readonly #callLocks = new Map<string, Semaphore>();
   /**
    * When each request ended, by the monotonic clock. Only kept for requests that a retry of their API call
    * can find.
@@ -262,13 +262,13 @@ export class DurableRequests {
   ): Promise<Disposable> {
     signal.throwIfAborted();
     const name = nameOf(owner, repetition);
-    const turn = this.#turns.get(name) ?? new Semaphore(1);
-    this.#turns.set(name, turn);
+    const turn = this.#callLocks.get(name) ?? new Semaphore(1);
+    this.#callLocks.set(name, turn);
     const lock = await turn.enter(signal);
     return {
       [Symbol.dispose]: () => {
         lock[Symbol.dispose]();
-        if (turn.isUnused) this.#turns.delete(name);
+        if (turn.isUnused) this.#callLocks.delete(name);
       },
     };
   }
@@ -298,7 +298,7 @@ export class DurableRequests {
     }
     if (own?.hasEnded === false) await this.#untilEnded(id, {});
     const state = this.entry(id)?.state ?? own?.state;
-    if (state !== 'cancelled') throw notCancelled(state);
+    if (state !== 'cancelled') throw notCancelledError(state);
   }
 
   linkUp(): void {
@@ -379,7 +379,9 @@ export class DurableRequests {
           id,
           'undecided',
           failedEnd(
-            logged.commitState === 'partial-released' ? afterPartial(error) : mayHaveTakenEffect(error),
+            logged.commitState === 'partial-released'
+              ? failedAfterPartialError(error)
+              : mayHaveTakenEffect(error),
           ),
         );
       else this.#storeEnd(id, state, failedEnd(error));
@@ -449,12 +451,12 @@ const failedEnd = (
   isByRules,
 });
 
-const afterPartial = ({ message }: MpcError): MpcError =>
+const failedAfterPartialError = ({ message }: MpcError): MpcError =>
   new MpcError('UNDECIDED', `this party has sent its partial signature, and then ${message}`, {
     hint: 'treat the message as signed until you know that it is not',
   });
 
-function notCancelled(state: RequestState | undefined): MpcError {
+function notCancelledError(state: RequestState | undefined): MpcError {
   if (state === undefined)
     return new MpcError('USAGE', 'this party has no open or durable request with that id', {
       hint: 'cancel a request at the party that has made it; any other party can reject it',

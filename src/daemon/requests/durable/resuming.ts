@@ -35,7 +35,7 @@ export interface RequestRunner {
  * How long startup waits for the requests to be resumed. Usually all of them are resumed within this time, so
  * that even the first API call that lists requests gets a complete list.
  */
-const AWAITED_MILLIS = 500;
+const STARTUP_WAIT_MILLIS = 500;
 /** The pause before another try after an I/O error. */
 const RETRY_MILLIS = 1_000;
 
@@ -61,7 +61,7 @@ export interface RequestResumerOptions {
 export class RequestResumer {
   readonly #options: RequestResumerOptions;
   /** Signalled whenever a peer connects. */
-  readonly #links = new Condition();
+  readonly #peerConnected = new Condition();
   readonly #stop = new AbortController();
 
   constructor(options: RequestResumerOptions) {
@@ -69,7 +69,7 @@ export class RequestResumer {
   }
 
   /**
-   * Starts to resume the requests. Resolves when all are resumed, or after {@link AWAITED_MILLIS} if that
+   * Starts to resume the requests. Resolves when all are resumed, or after {@link STARTUP_WAIT_MILLIS} if that
    * comes first. Any remaining requests are then resumed in the background. Never rejects.
    */
   begin(entries: readonly CatalogueEntry[]): Promise<void> {
@@ -78,10 +78,10 @@ export class RequestResumer {
     return new Promise((resolve) => {
       const resumeAll = async (): Promise<void> => {
         for (const entry of entries) {
-          if (this.#isOver) return;
+          if (this.#isStopped) return;
           await new Promise<void>((next) => void this.#resume(entry, next).then(next));
           await setImmediate();
-          if (clock.millis() - start > AWAITED_MILLIS) resolve();
+          if (clock.millis() - start > STARTUP_WAIT_MILLIS) resolve();
         }
       };
       void resumeAll().then(resolve);
@@ -89,7 +89,7 @@ export class RequestResumer {
   }
 
   linkUp(): void {
-    this.#links.changed();
+    this.#peerConnected.changed();
   }
 
   /** Stops resuming. The remaining requests stay on disk for the next start. */
@@ -97,7 +97,7 @@ export class RequestResumer {
     this.#stop.abort();
   }
 
-  get #isOver(): boolean {
+  get #isStopped(): boolean {
     return this.#stop.signal.aborted || this.#options.context.signal.aborted;
   }
 
@@ -106,7 +106,7 @@ export class RequestResumer {
    */
   async #resume(entry: CatalogueEntry, next: () => void): Promise<void> {
     const { context, daemon, store, end } = this.#options;
-    const isOpen = (): boolean => !this.#isOver && store.catalogue.get(entry.id) === entry;
+    const isOpen = (): boolean => !this.#isStopped && store.catalogue.get(entry.id) === entry;
     if (!isOpen()) return;
     try {
       const { content, caller, deadline, limit = Infinity } = this.#read(entry);
@@ -135,7 +135,9 @@ export class RequestResumer {
     } catch (cause) {
       if (isTransient(cause)) context.clock.after(RETRY_MILLIS, () => void this.#resume(entry, next));
       else if (isOpen())
-        this.#guarded(() => end(entry.id, { state: 'failed', error: notResumed(asMpcError(cause)) }));
+        this.#ignoringStorageErrors(() =>
+          end(entry.id, { state: 'failed', error: notResumedError(asMpcError(cause)) }),
+        );
     }
   }
 
@@ -189,13 +191,13 @@ export class RequestResumer {
       timedOut(`the request ${id} has waited too long`, missing(), context, 'ask again');
     using _expiry = this.#expire(id, expiryOf({ made: timeOf(content.nonce) }, context), error);
     using _deadline = deadline?.();
-    await this.#links.until(() => missing().length === 0, this.#stop.signal);
+    await this.#peerConnected.until(() => missing().length === 0, this.#stop.signal);
   }
 
   #expire(id: string, time: number, error: () => MpcError): Disposable {
     const { context, end } = this.#options;
     const expire = (): void => {
-      if (!this.#isOver) this.#guarded(() => end(id, { state: 'expired', error: error() }));
+      if (!this.#isStopped) this.#ignoringStorageErrors(() => end(id, { state: 'expired', error: error() }));
     };
     // If `time` has already passed, expire the request synchronously. Otherwise the request could begin
     // before the timer fires.
@@ -207,7 +209,7 @@ export class RequestResumer {
    * Runs `write`, and ignores storage errors. They need no handling here, because the daemon shuts down
    * anyway if it cannot write its stored requests or its audit log.
    */
-  #guarded(write: () => void): void {
+  #ignoringStorageErrors(write: () => void): void {
     try {
       write();
     } catch (error) {
@@ -216,5 +218,5 @@ export class RequestResumer {
   }
 }
 
-const notResumed = ({ code, message, hint, culprits }: MpcError): MpcError =>
+const notResumedError = ({ code, message, hint, culprits }: MpcError): MpcError =>
   new MpcError(code, `the request cannot continue after a restart: ${message}`, { hint, culprits });
