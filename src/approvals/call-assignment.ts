@@ -54,7 +54,7 @@ export class CallAssigner {
    * checked again for single parts. A condition that holds for all parts together also holds for any subset
    * of them.
    */
-  readonly #unmet = new Map<Rule, typeof CONTENT_ROWS>();
+  readonly #failedConditions = new Map<Rule, typeof CONTENT_ROWS>();
 
   /**
    * The caller must already have checked that each of `rules` allows the requester, the key and the time of
@@ -71,15 +71,15 @@ export class CallAssigner {
     this.#parts = partsOf(setting.request.messages, { allow: [] });
     for (const rule of rules) {
       const judged = conditionContextOf(rule, setting);
-      this.#unmet.set(
+      this.#failedConditions.set(
         rule,
         CONTENT_ROWS.filter(({ field, refusals }) => !isEmpty(refusals(rule[field], judged))),
       );
     }
-    const takes = (rule: Rule, part: RequestPart): boolean =>
+    const allowsPart = (rule: Rule, part: RequestPart): boolean =>
       isEmpty(this.#refusals(rule, part, new PartTally(rule, setting)));
     this.#matchingRules = new Map(
-      this.#parts.map((part) => [part, sorted.filter((rule) => takes(rule, part))]),
+      this.#parts.map((part) => [part, sorted.filter((rule) => allowsPart(rule, part))]),
     );
   }
 
@@ -126,6 +126,6 @@ export class CallAssigner {
       parts: [part],
       totals: () => tally.with(part),
     };
-    return contentRefusals(rule, judged, this.#unmet.get(rule));
+    return contentRefusals(rule, judged, this.#failedConditions.get(rule));
   }
 }

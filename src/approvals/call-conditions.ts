@@ -231,7 +231,7 @@ const extremesOf = memoized((all: readonly string[]): readonly string[] => {
   return [sorted[0], sorted.at(-1)].map(String);
 });
 
-function* mustMeet(
+function* argumentRefusals(
   name: string,
   allowed: AllowedArgumentValues,
   { facts, own }: RequestPart,
@@ -271,7 +271,7 @@ export const callArguments = {
       .describe('required values for the [arguments](#arguments) of a call, or for fields of typed data'),
     *refusals(all = {}, judged) {
       for (const [name, allowed] of Object.entries(all))
-        yield* ofEach(judged, (part) => mustMeet(name, allowed, part, judged));
+        yield* ofEach(judged, (part) => argumentRefusals(name, allowed, part, judged));
     },
     covers: (wide = {}, narrow = {}) =>
       Object.entries(wide).every(([name, allowed]) =>

@@ -13,7 +13,7 @@ import { BASIC_FUNCTIONS, plainName, shortName } from './call-conditions.js';
 import { itemsOf, meansOwn } from './comparisons.js';
 import { hasCoin, isForCoin } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
-import { some } from './wording.js';
+import { joinedAbridged } from './wording.js';
 
 /**
  * Yields the warnings for a rule. Each warning is a sentence without a subject: the caller puts the rule's
@@ -21,9 +21,9 @@ import { some } from './wording.js';
  */
 export function* warningsOfCalls(rule: Rule, policy: ApprovalPolicy): Generator<string> {
   const { allow, account, codeHash, contract, kind, asset, value, approvals } = rule;
-  const isOfOthers = account?.some((text) => !meansOwn(text, policy.lists));
+  const namesOtherAccounts = account?.some((text) => !meansOwn(text, policy.lists));
   const isByAllowance = rule.function?.every((name) => name === 'transferFrom' || name === 'permit');
-  if (allow === undefined && isOfOthers && !isByAllowance)
+  if (allow === undefined && namesOtherAccounts && !isByAllowance)
     yield 'sees no calls of other accounts: add allow, which may be empty';
   if (allow === undefined && contract !== undefined && kind?.join() === 'ethereum')
     yield 'sees no contract of a transaction: add allow, which may be empty';
@@ -35,7 +35,7 @@ export function* warningsOfCalls(rule: Rule, policy: ApprovalPolicy): Generator<
     yield 'allows no delegation: add contract, with the delegates';
   yield* warningsOfEntries(rule, policy);
   if (asset !== undefined && !isForCoin(rule, policy))
-    yield* openAddresses(
+    yield* unrestrictedAddressWarnings(
       rule,
       entriesOf(rule, policy).filter(({ listed }) => listed.asset === asset),
     );
@@ -110,7 +110,10 @@ const addressesOf = memoized((entry: ListedFunction): readonly (readonly string[
  * its function always moves the same asset. But an address argument could select a different token, which the
  * rule's limits would not count.
  */
-export function* openAddresses(rule: Rule, entries: readonly ListedContractFunction[]): Generator<string> {
+export function* unrestrictedAddressWarnings(
+  rule: Rule,
+  entries: readonly ListedContractFunction[],
+): Generator<string> {
   const restricted = new Set(Object.keys(rule.arguments ?? {}).map(plainName));
   const open = entries.flatMap(({ name, listed }) =>
     addressesOf(listed).flatMap((names) =>
@@ -118,7 +121,7 @@ export function* openAddresses(rule: Rule, entries: readonly ListedContractFunct
     ),
   );
   if (open.length > 0)
-    yield `allows any address as ${some(open)}, so a call may move tokens other than the ${entries[0]!.listed.asset} of its entry: add arguments`;
+    yield `allows any address as ${joinedAbridged(open)}, so a call may move tokens other than the ${entries[0]!.listed.asset} of its entry: add arguments`;
 }
 
 /** Warns about conditions that no entry in `contracts` can satisfy. */

@@ -22,7 +22,7 @@ import type { ApprovalPolicy, approvalPolicySchema, Rule } from './policy.js';
 import { phrasesOfRule, textOfRule } from './sentences.js';
 import { rulesOf } from './summary.js';
 import { warningsOf } from './warnings.js';
-import { capital, counted, inQuotes, joined, some, titled, word } from './wording.js';
+import { capital, counted, inQuotes, joined, joinedAbridged, titled, word } from './wording.js';
 
 type PolicySection = Exclude<keyof typeof approvalPolicySchema.shape, 'version' | 'previous'>;
 type SectionComparison = (before: ApprovalPolicy, after: ApprovalPolicy) => Iterable<ItemDifference>;
@@ -46,7 +46,9 @@ function usedBy(
     for (const text of new Set(textsOf(rule))) users.set(text, [...(users.get(text) ?? []), rule.name]);
   return (name) => {
     const titles = users.get(`@${name}`)?.map(titled);
-    return titles ? [`this counts for the rule${titles.length === 1 ? '' : 's'} ${some(titles)}`] : [];
+    return titles
+      ? [`this counts for the rule${titles.length === 1 ? '' : 's'} ${joinedAbridged(titles)}`]
+      : [];
   };
 }
 
@@ -89,7 +91,7 @@ const SECTIONS = {
         ...person.passkeys.map((passkey) => `passkey with the fingerprint ${enrolmentId(name, passkey)}`),
         ...person.asks.map((party) => `operates ${party}, and cannot approve its requests`),
       ],
-      effects: () => [`can approve ${some(rulesOf(name, policy).map(titled)) || 'nothing'}`],
+      effects: () => [`can approve ${joinedAbridged(rulesOf(name, policy).map(titled)) || 'nothing'}`],
     })),
   ),
   rpId: ({ rpId: old }, { rpId }) =>

@@ -69,7 +69,7 @@ export function* problemsOf(policy: ApprovalPolicy): Generator<ConfigProblem> {
  * is enough for a list of 3,000 addresses in every rule. Without a limit, a peer could propose a short file
  * that expands to a hundred million values.
  */
-const MAX_NAMED = 300_000;
+const MAX_EXPANDED_VALUES = 300_000;
 
 function* sizeProblems({ rules, lists, groups }: ApprovalPolicy): Generator<ConfigProblem> {
   const count = (texts: readonly string[] = [], named = lists): number =>
@@ -79,9 +79,9 @@ function* sizeProblems({ rules, lists, groups }: ApprovalPolicy): Generator<Conf
     all += count(rule.of, groups);
     for (const [, texts] of listedOf(rule)) all += count(texts);
   }
-  if (all > MAX_NAMED)
+  if (all > MAX_EXPANDED_VALUES)
     yield {
-      what: `rules name more than ${MAX_NAMED} values and approvers, including the members of their lists and groups`,
+      what: `rules name more than ${MAX_EXPANDED_VALUES} values and approvers, including the members of their lists and groups`,
       hint: 'name long lists in fewer places',
     };
 }
@@ -153,14 +153,14 @@ export function keyOf({ algorithm, key }: Passkey): KeyObject | undefined {
   const der = Buffer.from(key, 'base64url');
   try {
     const read = createPublicKey({ key: der, type: 'spki', format: 'der' });
-    const isUsual = read.export({ type: 'spki', format: 'der' }).equals(der);
-    return isUsual && FITS[algorithm](read, der) ? read : undefined;
+    const isCanonical = read.export({ type: 'spki', format: 'der' }).equals(der);
+    return isCanonical && KEY_CHECKS[algorithm](read, der) ? read : undefined;
   } catch {
     return undefined;
   }
 }
 
-const FITS: Readonly<Record<Passkey['algorithm'], (key: KeyObject, der: Uint8Array) => boolean>> = {
+const KEY_CHECKS: Readonly<Record<Passkey['algorithm'], (key: KeyObject, der: Uint8Array) => boolean>> = {
   // 91 bytes is the length of a key with an uncompressed point. A compressed point is refused, because the
   // same key could otherwise be listed twice, in two encodings.
   '-7': ({ asymmetricKeyDetails }, der) =>
@@ -243,7 +243,7 @@ function* fieldCombinationProblems(rule: Rule, field: string): Generator<ConfigP
 }
 
 /** The conditions that may refer to a list. */
-const LISTED = CONTENT_ROWS.filter(({ lists }) => lists !== undefined).map(({ field }) => field);
+const LIST_CONDITIONS = CONTENT_ROWS.filter(({ lists }) => lists !== undefined).map(({ field }) => field);
 const ADDRESSES = CONTENT_ROWS.filter(({ lists }) => lists === 'addresses').map(({ field }) => field);
 
 /** The conditions that accept the placeholder `@own`, which stands for the sender's own address. */
@@ -259,7 +259,7 @@ const textsOf = (fields: ConditionFields, name: ConditionName): readonly string[
 
 /** Returns those conditions of a rule that may refer to a list, each with its values. */
 export const listedOf = (rule: Rule): readonly (readonly [name: ConditionName, texts: readonly string[]])[] =>
-  LISTED.filter((name) => rule[name] !== undefined).map((name) => [name, textsOf(rule, name)]);
+  LIST_CONDITIONS.filter((name) => rule[name] !== undefined).map((name) => [name, textsOf(rule, name)]);
 
 const BITCOINS = ['BTC', 'tBTC'];
 
@@ -337,14 +337,14 @@ function* referenceProblems(rule: Rule, field: string, policy: ApprovalPolicy): 
 }
 
 /** The operations that can give a key a new name. Only tests of these operations may have `request.name`. */
-const NAMING = OPERATION_NAMES.filter((name) => OPERATION_ROWS[name].keyName === 'set');
+const RENAMING_OPERATIONS = OPERATION_NAMES.filter((name) => OPERATION_ROWS[name].keyName === 'set');
 
 function* testProblems({ people, consoles, tests }: ApprovalPolicy): Generator<ConfigProblem> {
   for (const [index, { request }] of tests.entries())
-    if (request.name !== undefined && !NAMING.includes(request.operation))
+    if (request.name !== undefined && !RENAMING_OPERATIONS.includes(request.operation))
       yield {
         what: `tests[${index}].request.name renames the key, which ${request.operation} cannot do`,
-        hint: `use the field only in tests of ${NAMING.join(' and ')}`,
+        hint: `use the field only in tests of ${RENAMING_OPERATIONS.join(' and ')}`,
       };
   for (const [index, { approvals }] of tests.entries())
     for (const [person, consoleParties] of Object.entries(approvals)) {
@@ -364,14 +364,14 @@ function* testProblems({ people, consoles, tests }: ApprovalPolicy): Generator<C
 export function* checksumProblems({ lists, tokens, rules, tests }: ApprovalPolicy): Generator<ConfigProblem> {
   const namedBy = (fields: readonly ConditionName[]): ReadonlySet<string> =>
     new Set(rules.flatMap((rule) => fields.flatMap((name) => textsOf(rule, name))));
-  const [named, namedForAddresses] = [namedBy(LISTED), namedBy(ADDRESSES)];
+  const [named, namedForAddresses] = [namedBy(LIST_CONDITIONS), namedBy(ADDRESSES)];
   for (const [list, items] of lists) {
     // If the rules never use this list for addresses, it holds other values, such as user names or JWT
     // subjects. Such a value can look like a Base58 address by chance. In such a list, check only the items
     // that are clearly addresses: those that start with `0x` or `bc1`.
-    const isOfTexts = named.has(`@${list}`) && !namedForAddresses.has(`@${list}`);
+    const holdsOtherValues = named.has(`@${list}`) && !namedForAddresses.has(`@${list}`);
     for (const [index, item] of items.entries())
-      if (!(isOfTexts && !/^(0x|bc1)/i.test(item)) && hasWrongChecksum(item))
+      if (!(holdsOtherValues && !/^(0x|bc1)/i.test(item)) && hasWrongChecksum(item))
         yield checksumProblem(`lists.${list}[${index}]`, item);
   }
   yield* tokenProblems(tokens);

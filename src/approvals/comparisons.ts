@@ -72,7 +72,7 @@ const asServerName = asNames(/^[\w*.-]+$/);
  * Compares the names in a certificate that is not just for a TLS server, such as a client certificate. Domain
  * names are case-insensitive. A name without a dot may be a user name, so it stays case-sensitive.
  */
-const asHolderName = asNames(/^[\w*-]+\.[\w*.-]+$/);
+const asCertificateName = asNames(/^[\w*-]+\.[\w*.-]+$/);
 /**
  * Compares the names or fingerprints of SSH servers. Only fingerprints (`SHA256:…`) and the hashed names of a
  * `known_hosts` file (`|…`) are case-sensitive.
@@ -88,7 +88,7 @@ export const asSite: ValueComparison = asNames(/^/);
 export function comparisonOfNames(kind: string, { type, purposes }: DecodedFields): ValueComparison {
   if (kind === 'ssh-certificate') return type === 'host' ? asServerName : asName;
   if (kind !== 'certificate' && kind !== 'certificate-request') return asName;
-  return purposes?.join() === 'serverAuth' ? asServerName : asHolderName;
+  return purposes?.join() === 'serverAuth' ? asServerName : asCertificateName;
 }
 /**
  * Compares the values of call arguments. Hex values are case-insensitive, and an address with a wrong
@@ -148,15 +148,15 @@ export function allows(
     .some((form) => texts.has(form) || (comparison.hasPatterns && patternsOf(texts).match(form)));
 }
 
-const seen = new WeakMap<readonly string[], ReadonlySet<string>>();
+const distinctCache = new WeakMap<readonly string[], ReadonlySet<string>>();
 
 /**
  * Returns `values` without duplicates. The result is cached, because all rules evaluate the same list of
  * recipients again and again while a request waits.
  */
 export function distinct(values: readonly string[]): ReadonlySet<string> {
-  const once = seen.get(values) ?? new Set(values);
-  seen.set(values, once);
+  const once = distinctCache.get(values) ?? new Set(values);
+  distinctCache.set(values, once);
   return once;
 }
 
@@ -242,7 +242,7 @@ function formatterOf(zone: string): Intl.DateTimeFormat {
   // Time zone names are case-insensitive, so use one spelling as the cache key. Otherwise a peer could fill
   // the cache, by proposing policies that spell one zone in millions of ways.
   const timeZone = zone.toLowerCase();
-  const clock =
+  const formatter =
     formatters.get(timeZone) ??
     new Intl.DateTimeFormat('en-GB', {
       timeZone,
@@ -251,8 +251,8 @@ function formatterOf(zone: string): Intl.DateTimeFormat {
       minute: '2-digit',
       hourCycle: 'h23',
     });
-  formatters.set(timeZone, clock);
-  return clock;
+  formatters.set(timeZone, formatter);
+  return formatter;
 }
 
 /** Whether `now` is within the given days and hours, in their time zone. */

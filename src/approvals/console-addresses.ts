@@ -14,7 +14,7 @@ const SYSTEM_SUFFIXES = '/usr/share/publicsuffix/public_suffix_list.dat';
  * Patterns for top-level domains and the most common other public suffixes, for machines that lack the Public
  * Suffix List.
  */
-const USUAL_SUFFIXES = [
+const COMMON_SUFFIXES = [
   /^[^.]+$/,
   /^(ac|co|com|edu|gov|ne|net|or|org)\.[a-z]{2}$/,
   /^((amazonaws|herokuapp|onrender|trycloudflare)\.com|(azurewebsites|cloudfront|ddns|ts)\.net|(duckdns|dyndns)\.org)$/,
@@ -27,10 +27,10 @@ function isPublicSuffix(domain: string): boolean {
   // wildcard.
   const rules = [domain, `*.${domain}`, domain.replace(/^[^.]+/, '*')];
   if (rules.some((rule) => listed.has(rule))) return !listed.has(`!${domain}`);
-  return USUAL_SUFFIXES.some((pattern) => pattern.test(domain));
+  return COMMON_SUFFIXES.some((pattern) => pattern.test(domain));
 }
 
-export const unusableConsole = (why: string, hint: string): MpcError =>
+export const unusableConsoleError = (why: string, hint: string): MpcError =>
   new MpcError('CONFIG', `passkeys cannot work: ${why}`, { hint });
 
 /**
@@ -38,7 +38,7 @@ export const unusableConsole = (why: string, hint: string): MpcError =>
  */
 export function consoleOrigin(party: PartyName, text: string): string {
   const refused = (why: string): MpcError =>
-    unusableConsole(
+    unusableConsoleError(
       `the console address of ${party}, ${quoted(text, 100)}, ${why}`,
       `use an address such as https://${party}.mpc.example.org:9443`,
     );
@@ -60,7 +60,7 @@ export function passkeyDomain(consoles: ReadonlyMap<PartyName, string>): string 
   const hosts = Array.from(consoles, ([party, url]) => new URL(consoleOrigin(party, url)).hostname);
   const domain = commonDomain(hosts);
   const refused = (why: string): MpcError =>
-    unusableConsole(
+    unusableConsoleError(
       `the consoles ${why} (${Array.from(consoles, (each) => each.join(' at ')).join(', ')})`,
       'give each party its own name under one domain that you own: ecdsa-mpc console setup URL',
     );

@@ -61,8 +61,9 @@ export function unsatisfiableReason(rule: Rule, policy: ApprovalPolicy): string 
   const approvers = approversOf(rule, policy);
   const forParty = (party: PartyName): number =>
     approvers.filter((name) => !policy.people.get(name)?.asks.includes(party)).length;
-  const most = Math.max(0, ...(rule.from ?? [...policy.consoles.keys()]).map(forParty));
-  if (rule.approvals > most) return `needs ${rule.approvals} approvers, but only ${most} could approve`;
+  const eligibleCount = Math.max(0, ...(rule.from ?? [...policy.consoles.keys()]).map(forParty));
+  if (rule.approvals > eligibleCount)
+    return `needs ${rule.approvals} approvers, but only ${eligibleCount} could approve`;
   const [needed, { size }] = [consolesOf(rule), policy.consoles];
   return needed > size ? `needs ${needed} consoles, and there would be ${size}` : undefined;
 }
@@ -82,14 +83,17 @@ function checkPossible(before: ApprovalPolicy, after: ApprovalPolicy): void {
   );
 }
 
-/** Removes from the array at `path` the items for which `isGone` returns true. */
+/** Removes from the array at `path` the items for which `shouldRemove` returns true. */
 const without = <T>(
   text: string,
   path: JsonEditPath,
   items: readonly T[],
-  isGone: (item: T) => boolean,
+  shouldRemove: (item: T) => boolean,
 ): string =>
-  items.reduceRight((rest, item, index) => (isGone(item) ? removeAt(rest, [...path, index]) : rest), text);
+  items.reduceRight(
+    (rest, item, index) => (shouldRemove(item) ? removeAt(rest, [...path, index]) : rest),
+    text,
+  );
 
 // Approvers
 
@@ -139,21 +143,24 @@ export const removeApprover: PolicyTextEdit<{ readonly name: string }> = edit((p
   if (!policy.people.has(name))
     throw refusal(`there is no approver ${show(name)}`, listing('approvers', policy.people.keys()));
   let text = removeAt(policy.text, ['people', name]);
-  const isGone = (each: string): boolean => each === name;
-  for (const [group, members] of policy.groups) text = without(text, ['groups', group], members, isGone);
+  const shouldRemove = (each: string): boolean => each === name;
+  for (const [group, members] of policy.groups)
+    text = without(text, ['groups', group], members, shouldRemove);
   for (const [index, { name: title, of = [] }] of policy.rules.entries()) {
     // Removing the last name from `of` is an error. The field cannot simply be dropped, because a rule
     // without `of` accepts every approver.
-    if (of.length > 0 && of.every(isGone))
+    if (of.length > 0 && of.every(shouldRemove))
       throw refusal(`a rule could never be met: "${title}" names only ${name}`, 'change the rule first');
-    text = without(text, ['rules', index, 'of'], of, isGone);
+    text = without(text, ['rules', index, 'of'], of, shouldRemove);
   }
   const permissionsOf = (person: string): string =>
     `${policy.rules.map((rule) => approversOf(rule, policy).includes(person))} ${policy.people.get(person)?.asks}`;
-  const equals = [...policy.people.keys()].filter((person) => permissionsOf(person) === permissionsOf(name));
+  const equivalentApprovers = [...policy.people.keys()].filter(
+    (person) => permissionsOf(person) === permissionsOf(name),
+  );
   for (const [index, { approvals }] of [...policy.tests.entries()].reverse()) {
     if (!Object.hasOwn(approvals, name)) continue;
-    const other = equals.find((person) => !Object.hasOwn(approvals, person));
+    const other = equivalentApprovers.find((person) => !Object.hasOwn(approvals, person));
     const path = ['tests', index, 'approvals'];
     text =
       other === undefined
@@ -246,11 +253,12 @@ const isSameName = (one?: string, other?: string): boolean =>
  */
 export const removePayee: PolicyTextEdit<{ readonly payee: string; readonly list?: string | undefined }> =
   edit((policy, { payee, list: named }) => {
-    const isGone = (item: string): boolean =>
+    const shouldRemove = (item: string): boolean =>
       isSameAddress(item, payee) || isSameName(policy.names.get(normalizedAddress(item) ?? ''), payee);
     const lists = named === undefined ? payeeLists(policy) : [listNamed(policy, named)];
     let { text } = policy;
-    for (const list of lists) text = without(text, ['lists', list], policy.lists.get(list) ?? [], isGone);
+    for (const list of lists)
+      text = without(text, ['lists', list], policy.lists.get(list) ?? [], shouldRemove);
     if (text !== policy.text) return text;
     throw refusal(
       `${show(payee)} is ${named === undefined ? 'in no allowlist' : `not in the list ${lists[0]}`}`,
@@ -285,13 +293,14 @@ type CatalogEntry = Pick<Token, 'chain' | 'address'> & { readonly name: string }
 const tokensOf = ({ tokens }: ApprovalPolicy): readonly CatalogEntry[] =>
   tokens.map(({ chain, address, symbol }) => ({ chain, address, name: symbol }));
 
-const isCalled = ({ name, address }: CatalogEntry, text: string): boolean =>
+const matchesNameOrAddress = ({ name, address }: CatalogEntry, text: string): boolean =>
   [name, address].some((each) => each.toLowerCase() === text.toLowerCase());
 
 function checkNew(entries: readonly CatalogEntry[], chain: ChainId, address: string, symbol = address): void {
   checkAddress(address);
   const old = entries.find(
-    (each) => each.chain === chain && (isCalled(each, address) || isCalled(each, symbol)),
+    (each) =>
+      each.chain === chain && (matchesNameOrAddress(each, address) || matchesNameOrAddress(each, symbol)),
   );
   if (old !== undefined)
     throw refusal(
@@ -301,7 +310,9 @@ function checkNew(entries: readonly CatalogEntry[], chain: ChainId, address: str
 }
 
 function indexIn(entries: readonly CatalogEntry[], what: string, { name, chain }: CatalogEntryName): number {
-  const found = entries.filter((each) => isCalled(each, name) && each.chain === (chain ?? each.chain));
+  const found = entries.filter(
+    (each) => matchesNameOrAddress(each, name) && each.chain === (chain ?? each.chain),
+  );
   if (found.length === 1) return entries.indexOf(found[0]!);
   const titles = (some: readonly CatalogEntry[]): string[] =>
     some.map((each) => `${each.name} on chain ${each.chain}`);

@@ -198,11 +198,11 @@ export class Enrolments {
    * own console, so that the caller can report them to the peers.
    */
   withdrawInvitations(fingerprints: ReadonlySet<string>): readonly FirstUse[] {
-    const isMeant = ({ person, passkey, invited = false }: FirstUse): boolean =>
+    const needsWithdrawal = ({ person, passkey, invited = false }: FirstUse): boolean =>
       invited && fingerprints.has(enrolmentId(person, passkey));
-    if (![...this.#uses.values()].flat().some(isMeant)) return [];
-    const withdrawn = (use: FirstUse): FirstUse => (isMeant(use) ? { ...use, invited: false } : use);
-    const own = this.usesHere.filter(isMeant).map(withdrawn);
+    if (![...this.#uses.values()].flat().some(needsWithdrawal)) return [];
+    const withdrawn = (use: FirstUse): FirstUse => (needsWithdrawal(use) ? { ...use, invited: false } : use);
+    const own = this.usesHere.filter(needsWithdrawal).map(withdrawn);
     // Update `#uses` before writing the file, so that the withdrawal takes effect in this daemon even if the
     // write fails.
     this.#uses = new Map(Array.from(this.#uses, ([party, uses]) => [party, uses.map(withdrawn)]));

@@ -2,16 +2,16 @@
 
 import { z } from 'zod';
 import { rule } from '../config/json-file.js';
-import { DIGITS } from '../content/amount.js';
+import { MAX_DECIMALS } from '../content/amount.js';
 import { isMessageTypeName } from '../content/message-type-names.js';
 import { isPurpose, PURPOSE_NAMES } from '../content/x509/purposes.js';
 import { isDisplayText } from '../core/display-name.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { isKeyName } from '../storage/keystore/attributes.js';
 
-/** Returns the schema of a string for which `isFit` must return true. */
-export const textField = (isFit: (text: string) => boolean, error: string, hint: string) =>
-  z.string().refine(isFit, rule(error, hint));
+/** Returns the schema of a string for which `isValid` must return true. */
+export const textField = (isValid: (text: string) => boolean, error: string, hint: string) =>
+  z.string().refine(isValid, rule(error, hint));
 
 export const approverName = textField(
   (text) => /^[a-z][a-z0-9-]{0,39}$/.test(text),
@@ -55,7 +55,8 @@ const time = textField(
   'write for example "08:00"',
 );
 export const amount = textField(
-  (text) => /^(0|[1-9]\d*)(\.\d+)?$/.test(text) && text.split('.').every(({ length }) => length <= DIGITS),
+  (text) =>
+    /^(0|[1-9]\d*)(\.\d+)?$/.test(text) && text.split('.').every(({ length }) => length <= MAX_DECIMALS),
   'is not an amount',
   'write a decimal number in quotes, such as "250000" or "0.05"',
 );

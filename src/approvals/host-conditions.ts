@@ -14,7 +14,7 @@ import {
   type ValueComparison,
 } from './comparisons.js';
 import { type ConditionContext, ofEach, oneText } from './condition.js';
-import { some } from './wording.js';
+import { joinedAbridged } from './wording.js';
 
 /** Compares like `asHost`, but treats `*` as an ordinary character. */
 const literally: ValueComparison = { allowed: asHost.allowed, forms: asHost.forms };
@@ -58,7 +58,7 @@ function serverCondition<K extends 'host' | 'claimedHost'>(fact: K, title: strin
         const allowed = allowedText(wanted, lists);
         yield servers.length === 1
           ? `the ${title} ${isHashed(other) ? shown(host) : nameOf(other)} is not ${allowed}`
-          : `the ${title}s ${some(servers.map(nameOf), 4)} share the host key, and ${nameOf(other)} is not ${allowed}`;
+          : `the ${title}s ${joinedAbridged(servers.map(nameOf), 4)} share the host key, and ${nameOf(other)} is not ${allowed}`;
       }),
     narrowsUse: true as const,
   };

@@ -62,7 +62,7 @@ const indentAt = (text: string, at: number): string =>
   /^[ \t]*/.exec(text.slice(text.lastIndexOf('\n', at) + 1, at))![0];
 
 /** Returns one level of the text's indentation, or an empty string if the text is on one line. */
-const stepOf = (text: string): string => /\n([ \t]+)\S/.exec(text)?.[1] ?? '';
+const indentUnitOf = (text: string): string => /\n([ \t]+)\S/.exec(text)?.[1] ?? '';
 
 const STRING = String.raw`"(?:[^"\\]|\\.)*"`;
 /**
@@ -96,9 +96,9 @@ export function textOf(value: unknown, step = '', indent = ''): string {
  * Appends a member or item to an object or array, in the same layout as the previous one. `label` is the text
  * before the value: `"key": ` for a member, and empty for an array item.
  */
-function withLast(text: string, { start, end }: JsonSpan, label: string, value: unknown): string {
+function appendChild(text: string, { start, end }: JsonSpan, label: string, value: unknown): string {
   const last = childrenOf(text, start).at(-1);
-  const step = stepOf(text);
+  const step = indentUnitOf(text);
   if (last === undefined) {
     const outer = indentAt(text, start);
     const item = label + textOf(value, step, outer + step);
@@ -117,13 +117,13 @@ export function setAt(text: string, path: JsonEditPath, value: unknown): string 
   const [above, name] = [path.slice(0, -1), String(path.at(-1))];
   const parent = spanOf(text, above);
   if (parent === undefined) return setAt(text, above, { [name]: value });
-  return withLast(text, parent, `${textOf(name)}: `, value);
+  return appendChild(text, parent, `${textOf(name)}: `, value);
 }
 
 /** Appends `value` to the array at `path`. The array is created if it is missing. */
 export function appendAt(text: string, path: JsonEditPath, value: unknown): string {
   const place = spanOf(text, path);
-  return place === undefined ? setAt(text, path, [value]) : withLast(text, place, '', value);
+  return place === undefined ? setAt(text, path, [value]) : appendChild(text, place, '', value);
 }
 
 /** Removes the member or item at `path`, which must exist. */

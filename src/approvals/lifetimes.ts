@@ -32,9 +32,9 @@ export const days = {
       .describe(
         'maximum [lifetime](#lifetimes) in days of a certificate, JWT, CRL or OCSP response; it must also expire within this many days from now',
       ),
-    refusals: (most, judged) =>
+    refusals: (limit, judged) =>
       ofEach(judged, function* ({ kind, facts }) {
-        if (most === undefined) return;
+        if (limit === undefined) return;
         const left = secondsLeft(facts.expires, judged.now);
         // The sample requests in a policy's `tests` have only `days`, and no expiry time. So `days` is enough
         // if `expires` is missing.
@@ -43,8 +43,8 @@ export const days = {
           return;
         }
         const longest = Math.max(facts.days ?? 0, Math.ceil(withoutTolerance(left ?? 0) / DAY));
-        if (longest > most)
-          yield `the ${subjectOf(kind)} is valid for ${longest} days${longest === (facts.days ?? longest) ? '' : ' from now'}, and ${most} are allowed`;
+        if (longest > limit)
+          yield `the ${subjectOf(kind)} is valid for ${longest} days${longest === (facts.days ?? longest) ? '' : ' from now'}, and ${limit} are allowed`;
       }),
     covers: coversLimit,
     narrowsUse: true,
@@ -59,13 +59,13 @@ export const minutes = condition({
     .describe(
       'a certificate, JWT, CRL or OCSP response must [expire](#lifetimes) within this many minutes from now',
     ),
-  refusals: (most, judged) =>
+  refusals: (limit, judged) =>
     ofEach(judged, function* ({ kind, facts: { expires } }) {
-      if (most === undefined) return;
+      if (limit === undefined) return;
       const left = secondsLeft(expires, judged.now);
       if (left === undefined) yield 'the end is not known';
-      else if (withoutTolerance(left) > most * MINUTE)
-        yield `the ${subjectOf(kind)} ends in ${Math.ceil(left / MINUTE)} minutes, and ${most} are allowed`;
+      else if (withoutTolerance(left) > limit * MINUTE)
+        yield `the ${subjectOf(kind)} ends in ${Math.ceil(left / MINUTE)} minutes, and ${limit} are allowed`;
     }),
   covers: coversLimit,
   narrowsUse: true,

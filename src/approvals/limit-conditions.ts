@@ -2,7 +2,7 @@
  * The conditions of an approval rule that set limits per request or per day. They limit amounts, fees and the
  * *attached coin*, which is the native coin (such as ETH) that is sent along with a contract call.
  */
-import { DIGITS, decimal, unitsOf } from '../content/amount.js';
+import { decimal, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { type ConditionContext, condition, ofEach, type TotalName } from './condition.js';
 import { amount } from './fields.js';
 import { hasCoin, isForCoin, type SummedField } from './parts.js';
@@ -18,13 +18,13 @@ const coversAmount = (wide: string | undefined, narrow: string | undefined): boo
 
 function* mustNotExceed(
   fact: SummedField,
-  most: string | undefined,
+  limit: string | undefined,
   judged: ConditionContext,
 ): Generator<string> {
-  if (most === undefined) return;
+  if (limit === undefined) return;
   const sum = judged.totals()[fact];
   if (sum === undefined) yield `the ${TITLES[fact]} is not known`;
-  else if (sum > unitsOf(most)) yield `the ${TITLES[fact]} ${decimal(sum, DIGITS)} is above ${most}`;
+  else if (sum > unitsOf(limit)) yield `the ${TITLES[fact]} ${decimal(sum, MAX_DECIMALS)} is above ${limit}`;
 }
 
 /** Defines a condition that limits the total amount or fee of one request. */
@@ -33,7 +33,7 @@ export const limitedSum = <K extends TotalName>(fact: K, description: string) =>
   example: amount.optional(),
   ...condition({
     schema: amount.optional().describe(description),
-    refusals: (most, judged) => mustNotExceed(fact, most, judged),
+    refusals: (limit, judged) => mustNotExceed(fact, limit, judged),
     covers: coversAmount,
   }),
 });
@@ -42,16 +42,16 @@ export const limitedSum = <K extends TotalName>(fact: K, description: string) =>
 export const dailySum = (fact: TotalName, description: string) =>
   condition({
     schema: amount.optional().describe(description),
-    *refusals(most, { rule, totals, spent }) {
-      if (most === undefined) return;
+    *refusals(limit, { rule, totals, spent }) {
+      if (limit === undefined) return;
       const { [fact]: sum, counted } = totals();
       if (sum === undefined) yield `the ${fact} is not known`;
       else {
         // If the request replaces earlier transactions, `counted` is the portion of `sum` that `spent`
         // already includes.
         const total = sum - counted[fact] + unitsOf(spent(rule.name, fact));
-        if (total > unitsOf(most))
-          yield `the ${fact} ${decimal(sum, DIGITS)} would make ${decimal(total, DIGITS)} in 24 hours, above ${most}`;
+        if (total > unitsOf(limit))
+          yield `the ${fact} ${decimal(sum, MAX_DECIMALS)} would make ${decimal(total, MAX_DECIMALS)} in 24 hours, above ${limit}`;
       }
     },
     // A rule with a daily limit never makes another rule redundant. Each rule counts its own spending, so the
@@ -72,10 +72,10 @@ export const attachedCoin = {
       .describe(
         'maximum amount of native coin that one request may attach to its calls. Default in a rule for a token: none',
       ),
-    *refusals(most, judged) {
+    *refusals(limit, judged) {
       const { rule } = judged;
-      yield* mustNotExceed('value', most, judged);
-      if (most === undefined && rule.asset !== undefined && !isForCoin(rule, judged))
+      yield* mustNotExceed('value', limit, judged);
+      if (limit === undefined && rule.asset !== undefined && !isForCoin(rule, judged))
         yield* ofEach(judged, ({ facts }) =>
           facts.asset === rule.asset && hasCoin(facts)
             ? [`the call has coin attached beside ${rule.asset}, and the rule has no value`]

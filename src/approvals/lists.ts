@@ -11,7 +11,7 @@ import { z } from 'zod';
 import { spellingProblems } from '../config/catalog.js';
 import { type ConfigProblem, rule, show } from '../config/json-file.js';
 import { normalizedAddress } from '../content/addresses.js';
-import { isDisplayName, keepsBrackets, skeleton } from '../core/display-name.js';
+import { hasPairedBrackets, isDisplayName, skeleton } from '../core/display-name.js';
 import { text, textField } from './fields.js';
 
 const MAX_NAME = 60;
@@ -34,7 +34,7 @@ const itemName = textField(
     (name) => !RESERVED_LABELS.test(skeleton(name)),
     rule('contains words that are reserved for address labels', 'choose other words'),
   )
-  .refine(keepsBrackets, rule('has a bracket without its partner', 'use brackets in pairs, or none'));
+  .refine(hasPairedBrackets, rule('has a bracket without its partner', 'use brackets in pairs, or none'));
 
 export const namedItemSchema = z.strictObject({
   address: textField(

@@ -9,7 +9,7 @@ import type { ConsoleAddress, Settings } from '../config/settings.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { consoleIdentity } from '../network/console-identity.js';
 import { displayPath } from '../storage/files/files.js';
-import { consoleOrigin, unusableConsole } from './console-addresses.js';
+import { consoleOrigin, unusableConsoleError } from './console-addresses.js';
 import type { ApprovalPolicy, PasskeySite } from './policy.js';
 
 type Consoles = Pick<Settings, 'console' | 'formerConsole'>;
@@ -34,7 +34,7 @@ export function checkConsole(self: PartyName, address: ConsoleAddress): void {
   if (address.tls === undefined) return;
   const certificate = new X509Certificate(consoleIdentity(address)!.cert);
   const refused = (why: string): MpcError =>
-    unusableConsole(
+    unusableConsoleError(
       `the console certificate ${displayPath(address.tls!.cert)} ${why}`,
       `use an https address, and a valid certificate with ${hostname} as a subject alternative name`,
     );
@@ -56,7 +56,7 @@ export function consoleMismatch(
 ): MpcError | undefined {
   const named = policy?.consoles.get(self);
   if (named === undefined || consoleAt(settings, self, policy)) return undefined;
-  return unusableConsole(
+  return unusableConsoleError(
     `${self} serves ${settings.console?.origin ?? 'no console'}, but the approval policy expects ${named} (passkey domain ${policy!.rpId})`,
     `run \`ecdsa-mpc console setup ${named}\` and restart the daemon; to change the address, use \`ecdsa-mpc approvals move-consoles\``,
   );

@@ -9,7 +9,7 @@ import {
   invalidFileError,
   parseFields,
   parseJson,
-  within,
+  withFileName,
 } from '../config/json-file.js';
 import { catalogOf } from '../content/catalog.js';
 import { parseStrictObject } from '../content/json.js';
@@ -114,7 +114,7 @@ function readJson(content: string, shown: string): unknown {
     parseStrictObject(content, 'it');
   } catch (error) {
     if (!(error instanceof MpcError)) throw error;
-    throw within(shown, error);
+    throw withFileName(shown, error);
   }
   return json;
 }

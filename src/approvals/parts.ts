@@ -56,7 +56,7 @@ export interface RuleViewFields {
   readonly contract?: readonly string[] | undefined;
 }
 
-function partsIn(message: RuleMessage, at: number, isWhole: boolean): readonly RequestPart[] {
+function partsIn(message: RuleMessage, at: number, seesInnerCalls: boolean): readonly RequestPart[] {
   const {
     kind,
     facts,
@@ -82,7 +82,7 @@ function partsIn(message: RuleMessage, at: number, isWhole: boolean): readonly R
     call,
     purse: `${at} ${purse}`,
   });
-  if (!isWhole) return [part({ facts: basicFacts, riskFlags })];
+  if (!seesInnerCalls) return [part({ facts: basicFacts, riskFlags })];
   if (calls === undefined || calls.length === 0) return [part({ facts, riskFlags })];
   return calls.map((call, index) => part(call, index, call.purse?.toString()));
 }
@@ -185,7 +185,7 @@ export class PartTally {
     const [before = { amount: 0n, value: 0n }, purse] = [this.#purses.get(part.purse), this.#purseWith(part)];
     const [earlier, group] = [this.#messages.get(part.message), this.setting.replaced?.[part.message]];
     const more = {
-      amount: this.#moved(purse) - this.#moved(before),
+      amount: this.#spentAmount(purse) - this.#spentAmount(before),
       fee: earlier ? 0n : unitsIn(facts, 'fee'),
       value: purse.value - before.value,
     };
@@ -219,7 +219,7 @@ export class PartTally {
    * Returns the amount that counts as spent. In a rule for the native coin, this is at least the `value` that
    * is sent with the call, even if the call's arguments name a smaller amount.
    */
-  #moved({ amount, value }: SharedCoin): bigint {
+  #spentAmount({ amount, value }: SharedCoin): bigint {
     return isForCoin(this.rule, this.setting) ? larger(amount, value) : amount;
   }
 }

@@ -78,11 +78,11 @@ export class RecordedApprovals {
    */
   readonly #liftings = new Map<string, Map<PartyName, string>>();
   /**
-   * `#last` is the hash of the previous record. `#isWhole` is true if the log has been read without gaps from
+   * `#previousHash` is the hash of the previous record. `#isLogComplete` is true if the log has been read without gaps from
    * its first record.
    */
-  #last: string | undefined;
-  #isWhole = false;
+  #previousHash: string | undefined;
+  #isLogComplete = false;
   #format = 1;
   #version: string | undefined;
 
@@ -93,7 +93,7 @@ export class RecordedApprovals {
       this.#format = record.format ?? 1;
       if (record.event === 'opened') this.#version = record.version;
     }
-    this.#last = record.hash;
+    this.#previousHash = record.hash;
     const open = 'id' in record ? this.#open.get(record.id) : undefined;
     const ofId = this.#ids.problemOf(record, open?.request);
     try {
@@ -105,10 +105,10 @@ export class RecordedApprovals {
   }
 
   #begin({ event, n, previous }: AuditRecord): void {
-    if (event === 'opened' || previous !== this.#last) this.#liftings.clear();
-    if (previous === this.#last) return;
+    if (event === 'opened' || previous !== this.#previousHash) this.#liftings.clear();
+    if (previous === this.#previousHash) return;
     this.#version = undefined;
-    this.#isWhole = event === 'opened' && n === 1;
+    this.#isLogComplete = event === 'opened' && n === 1;
     this.#open.clear();
     this.#policy = undefined;
     this.#settings = {};
@@ -223,7 +223,7 @@ export class RecordedApprovals {
     // be in an earlier log file that was not provided. In that case it is not the policy in force, so the
     // approval cannot count and is ignored.
     if (policy === undefined)
-      return this.#isWhole
+      return this.#isLogComplete
         ? `has a decision of ${person} that no approval policy of the log proves`
         : undefined;
     const console = checkPasskeyApproval(policy, id, approval);
@@ -250,8 +250,9 @@ export class RecordedApprovals {
     if (!batchOperation?.isApproved || batchOperation.rejectedBy !== undefined)
       return `approves ${id} by the batch ${batchOperationId}, which is not approved, or has ended`;
     const { request } = batchOperation;
-    const isOfKind = isBatchOperation(request.operation) && ruleOperationOf(request.operation) === operation;
-    return isOfKind &&
+    const isMatchingBatch =
+      isBatchOperation(request.operation) && ruleOperationOf(request.operation) === operation;
+    return isMatchingBatch &&
       request.from === from &&
       hasNonce(batchOperation) &&
       isInBatchOperation(id, membershipProof, request.items?.[0])

@@ -114,13 +114,13 @@ function unmetByContent(
   if (rules.length === 1) return refusals(rules[0]!, parts);
   if (rules.some(({ allow }) => allow === undefined))
     return ['a rule without allow shares no request with others'];
-  const takers = parts.map((part) => rules.filter((rule) => refusals(rule, [part]).length === 0));
-  const left = parts.find((_, at) => takers[at]!.length === 0);
+  const matchingRules = parts.map((part) => rules.filter((rule) => refusals(rule, [part]).length === 0));
+  const left = parts.find((_, at) => matchingRules[at]!.length === 0);
   if (left !== undefined) return rules.flatMap((rule) => refusals(rule, [left]));
   return rules.flatMap((rule) =>
     refusals(
       rule,
-      parts.filter((_, at) => takers[at]!.every((taker) => taker === rule)),
+      parts.filter((_, at) => matchingRules[at]!.every((taker) => taker === rule)),
     ),
   );
 }

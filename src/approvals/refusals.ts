@@ -85,23 +85,23 @@ const LIMIT_FIELDS: ReadonlySet<ConditionFailure['field']> = new Set([
  * Returns how much a failed field adds to a rule's distance from the request. A field in
  * {@link SUBJECT_FIELDS} adds `MAX_REASONS`, and most other fields add 1.
  *
- * `isAimed` is true if the rule names the contract that the request calls. Such a rule was probably written
+ * `namesCalledContract` is true if the rule names the contract that the request calls. Such a rule was probably written
  * for this request, so a failure of `asset` or `allow` adds only 1.
  */
-function weightOf(field: ConditionFailure['field'], isAimed: boolean): number {
+function weightOf(field: ConditionFailure['field'], namesCalledContract: boolean): number {
   // A rule with an infinite distance is left out of the explanation. Clients see the explanation, and must
   // learn nothing about the rules for other keys.
   if (field === 'operation' || field === 'key') return Number.POSITIVE_INFINITY;
   if (field === 'kind') return 2 * MAX_REASONS;
-  if (field === 'allow') return isAimed ? 1 : 5;
-  return SUBJECT_FIELDS.has(field) && !(isAimed && field === 'asset') ? MAX_REASONS : 1;
+  if (field === 'allow') return namesCalledContract ? 1 : 5;
+  return SUBJECT_FIELDS.has(field) && !(namesCalledContract && field === 'asset') ? MAX_REASONS : 1;
 }
 
 /**
  * Converts a rule's distance into the number of {@link SUBJECT_FIELDS} that have failed. A failure of `kind`
  * counts twice.
  */
-export const remoteness = (distance: number): number => Math.floor(distance / MAX_REASONS);
+export const subjectMismatches = (distance: number): number => Math.floor(distance / MAX_REASONS);
 
 export interface RuleExplanation {
   /** The first failures of the rule, without duplicate reasons. */
@@ -118,9 +118,9 @@ export function explain({ contract }: Rule, refusals: Iterable<ConditionFailure>
     fields.add(field);
     if (!failures.has(reason) && failures.set(reason, failure).size === MAX_REASONS) break;
   }
-  const isAimed = contract !== undefined && !fields.has('contract');
+  const namesCalledContract = contract !== undefined && !fields.has('contract');
   return {
     failures: [...failures.values()],
-    distance: [...fields].reduce((sum, field) => sum + weightOf(field, isAimed), 0),
+    distance: [...fields].reduce((sum, field) => sum + weightOf(field, namesCalledContract), 0),
   };
 }

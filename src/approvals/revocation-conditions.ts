@@ -27,7 +27,7 @@ const isForOtherMessageTypes = (
 const mayAllow = (rule: RelatedRuleFields, wanted: readonly string[] | undefined): boolean =>
   rule.kind?.some((kind) => REVOCATION_KINDS.has(kind)) ?? !isForOtherMessageTypes(rule, wanted);
 
-const isAhead = (seconds: number | undefined, now: Date | undefined): boolean =>
+const isInFuture = (seconds: number | undefined, now: Date | undefined): boolean =>
   seconds !== undefined && (now === undefined || seconds * 1000 > now.getTime());
 
 const status = z.enum(STATUSES);
@@ -51,7 +51,7 @@ export const statuses = {
         else if (other !== undefined) yield `the status ${other} is not ${shownAll(wanted)}`;
         // A revocation that is dated in the future acts like the status `good` until then. Compare its date
         // with this party's clock, because the requester chooses all dates in the message.
-        else if (!wanted.includes('good') && isAhead(facts.revokedFrom, judged.now))
+        else if (!wanted.includes('good') && isInFuture(facts.revokedFrom, judged.now))
           yield 'a revocation is dated in the future, and some clients treat the certificate as valid until then';
       }),
     covers: (wide, narrow, rules) =>

@@ -8,7 +8,7 @@
  * in the last 24 hours.
  */
 
-import { DIGITS, decimal } from '../content/amount.js';
+import { decimal, MAX_DECIMALS } from '../content/amount.js';
 import { riskFlagsOf } from '../content/risk-flags.js';
 import type { PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
@@ -29,8 +29,8 @@ import {
   explain,
   isEmpty,
   type RuleExplanation,
-  remoteness,
   requestRefusals,
+  subjectMismatches,
 } from './refusals.js';
 
 /**
@@ -132,13 +132,13 @@ export function evaluatePolicy(
   { now, spent, suspended, replaced }: EvaluationInputs,
 ): PolicyEvaluation {
   // Cache the spend totals, because each rule looks them up once for every call in the request.
-  const once = memoized((_: RuleRequest, rule: string, sum: TotalName) => spent(rule, sum));
+  const cachedSpent = memoized((_: RuleRequest, rule: string, sum: TotalName) => spent(rule, sum));
   const asked: EvaluationCase = {
     policy,
     request,
     given,
     now,
-    spent: (...key) => once(request, ...key),
+    spent: (...key) => cachedSpent(request, ...key),
     suspended,
     replaced,
   };
@@ -210,7 +210,7 @@ function countsOf(
   return [...tallies].flatMap(([message, { totals }]) => {
     const count = (sum: TotalName, perDay: string | undefined): SpendCount[] => {
       if (perDay === undefined) return [];
-      const own = { rule: rule.name, sum, amount: decimal(totals[sum]!, DIGITS), perDay };
+      const own = { rule: rule.name, sum, amount: decimal(totals[sum]!, MAX_DECIMALS), perDay };
       return [
         message === undefined
           ? own
@@ -251,11 +251,11 @@ function notApproved(judged: readonly EvaluatedRule[]): PolicyEvaluation {
   const sorted = judged
     .filter(({ distance = 0 }) => Number.isFinite(distance))
     .toSorted((a, b) => (a.distance ?? 0) - (b.distance ?? 0));
-  // `remoteness` counts the essential fields, such as `function`, in which a rule differs from the request.
+  // `subjectMismatches` counts the essential fields, such as `function`, in which a rule differs from the request.
   // Always list the rules that differ in only one such field, because the requester may have had such a rule
   // in mind.
-  const most = Math.max(1, remoteness(sorted[0]?.distance ?? 0));
-  const nearest = sorted.filter(({ distance = 0 }) => remoteness(distance) <= most);
+  const maxMismatches = Math.max(1, subjectMismatches(sorted[0]?.distance ?? 0));
+  const nearest = sorted.filter(({ distance = 0 }) => subjectMismatches(distance) <= maxMismatches);
   return {
     decision,
     rules: [],
@@ -281,13 +281,13 @@ function evaluateCalls(asked: EvaluationCase, whole: readonly EvaluatedRule[]): 
       )
       .map((rule) => [rule, evaluateApprovals(rule, asked)]),
   );
-  const divider = new CallAssigner([...people.keys()], setting);
+  const assigner = new CallAssigner([...people.keys()], setting);
   // First try only the rules that already have enough approvals. If a call is left over, also try the rules
   // that still wait for approvals. A call that is still `left` after that makes these rules refuse the
   // request.
-  const now = divider.assignTo((rule) => people.get(rule)!.state === 'allows');
+  const now = assigner.assignTo((rule) => people.get(rule)!.state === 'allows');
   const { left } =
-    now.left === undefined ? now : divider.assignTo((rule) => people.get(rule)!.state !== 'refuses');
+    now.left === undefined ? now : assigner.assignTo((rule) => people.get(rule)!.state !== 'refuses');
   const judged = whole.map((verdict): EvaluatedRule => {
     const { rule } = verdict;
     const own = people.get(rule);
@@ -300,7 +300,7 @@ function evaluateCalls(asked: EvaluationCase, whole: readonly EvaluatedRule[]): 
       }));
       return { rule, ...refusing({ failures: placed, distance }) };
     }
-    const parts = now.left === undefined ? (now.shares.get(rule) ?? []) : divider.partsFor(rule);
+    const parts = now.left === undefined ? (now.shares.get(rule) ?? []) : assigner.partsFor(rule);
     return parts.length === 0
       ? verdict
       : { rule, ...own, reasons: [`only for ${positionsText(parts, asked)}`, ...own.reasons] };

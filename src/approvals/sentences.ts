@@ -16,7 +16,7 @@ import type { ConditionName } from './conditions.js';
 import type { Hours } from './fields.js';
 import { isPattern } from './name-patterns.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
-import { capital, counted, joined, separated, some, word } from './wording.js';
+import { capital, counted, joined, joinedAbridged, withThousandsSeparators, word } from './wording.js';
 
 /** A rule together with the policy that contains it. */
 interface RuleInPolicy {
@@ -110,7 +110,7 @@ const is =
     `${subject} is ${listed(texts, context)}`;
 
 /** Like {@link is}, but for a name, whose allowed values may be patterns. */
-const isCalled =
+const matchesName =
   (subject: string) =>
   (texts: readonly string[], context: RuleInPolicy): string =>
     is(subject)(texts, context) +
@@ -121,7 +121,7 @@ export const unitOf = (rule: Rule, policy: ApprovalPolicy, sum: 'amount' | 'fee'
   sum === 'fee' && rule.chain !== undefined ? coinName(rule.chain, policy) : word(rule.asset ?? 'coins');
 
 const money = (amount: string, { rule, policy }: RuleInPolicy, sum: 'amount' | 'fee'): string =>
-  `${separated(amount)} ${unitOf(rule, policy, sum)}`;
+  `${withThousandsSeparators(amount)} ${unitOf(rule, policy, sum)}`;
 
 type ConditionWording<K extends ConditionName> = (
   value: NonNullable<Rule[K]>,
@@ -134,8 +134,8 @@ const LEADING = {
   chain: (chain, { policy }) => `on ${chainText(chain, policy)}`,
   key: (keys) => `with the key ${either(keys)}`,
   to: (texts, context) => `to ${listed(texts, context, 'an address', payerOf(context))}`,
-  amount: (most, context) => `up to ${money(most, context, 'amount')} at a time`,
-  perDay: (most, context) => `up to ${money(most, context, 'amount')} in 24 hours`,
+  amount: (limit, context) => `up to ${money(limit, context, 'amount')} at a time`,
+  perDay: (limit, context) => `up to ${money(limit, context, 'amount')} in 24 hours`,
 } satisfies { readonly [K in ConditionName]?: ConditionWording<K> };
 
 /**
@@ -168,28 +168,31 @@ const CLAUSES = {
         if (Array.isArray(wanted))
           return `the argument ${name} is ${listed(wanted, context, 'one', payerOf(context))}`;
         const { min, max } = wanted;
-        const ends = [min && `at least ${separated(min)}`, max && `at most ${separated(max)}`];
+        const ends = [
+          min && `at least ${withThousandsSeparators(min)}`,
+          max && `at most ${withThousandsSeparators(max)}`,
+        ];
         return `the argument ${name} is ${ends.filter(Boolean).join(' and ')}`;
       }),
     ) || 'the call has any arguments',
-  value: (most, context) => `at most ${money(most, context, 'fee')} is attached to the calls`,
-  fee: (most, context) => `the fee is at most ${money(most, context, 'fee')}`,
-  feesPerDay: (most, context) => `the fees of 24 hours are at most ${money(most, context, 'fee')}`,
+  value: (limit, context) => `at most ${money(limit, context, 'fee')} is attached to the calls`,
+  fee: (limit, context) => `the fee is at most ${money(limit, context, 'fee')}`,
+  feesPerDay: (limit, context) => `the fees of 24 hours are at most ${money(limit, context, 'fee')}`,
   codeHash: (hashes) =>
     `the message makes a new contract whose code has ${joined(
       hashes.map((hash) => (hash === '*' ? 'any hash' : `the hash ${hash}`)),
       'or',
     )}`,
-  domain: isCalled('the site of the login'),
+  domain: matchesName('the site of the login'),
   type: is('the type'),
-  names: isCalled('each name'),
+  names: matchesName('each name'),
   purposes: (purposes) => `each purpose of the certificate is ${either(purposes)}`,
-  days: (most) => `what is signed is valid for at most ${counted(most, 'day')}${TOLERANCE}`,
-  minutes: (most) => `what is signed ends within ${counted(most, 'minute')}${TOLERANCE}`,
+  days: (limit) => `what is signed is valid for at most ${counted(limit, 'day')}${TOLERANCE}`,
+  minutes: (limit) => `what is signed ends within ${counted(limit, 'minute')}${TOLERANCE}`,
   statuses: (statuses) => `each certificate is said to be ${either(statuses)}`,
   user: is('the user of the login'),
-  host: isCalled('each server with the host key of the login'),
-  claimedHost: isCalled('each server with the claimed host key of the login'),
+  host: matchesName('each server with the host key of the login'),
+  claimedHost: matchesName('each server with the claimed host key of the login'),
   criticalOptions: (options) => `the certificate has the critical option ${joined(options.map(word))}`,
   forceCommand: is('the forced command'),
   sourceAddress: (networks, context) => `each source address lies within ${listed(networks, context)}`,
@@ -220,7 +223,7 @@ function peopleOf({ rule, policy }: RuleInPolicy, hasMembers: boolean): string {
   if (approvals === 0) return 'no human approval';
   const who = of?.map((name) => (name.startsWith('@') ? `the group ${word(name.slice(1))}` : word(name)));
   const isNamed = of !== undefined && !of.some((name) => name.startsWith('@'));
-  const members = hasMembers && !isNamed ? ` (${some(approversOf(rule, policy)) || 'nobody'})` : '';
+  const members = hasMembers && !isNamed ? ` (${joinedAbridged(approversOf(rule, policy)) || 'nobody'})` : '';
   const consoles = consolesOf(rule);
   const consolesText = consoles === 1 ? 'at any console' : `at ${consoles} different consoles`;
   const many =

@@ -36,10 +36,10 @@ export function withSolanaChain<T extends ChainFields>(
     ...[SOLANA_COIN, ...BITCOINS, ...catalog.tokens],
     ...catalog.chains.map(({ chain, coin }) => ({ chain, symbol: coin })),
   ].filter(({ symbol }) => symbol === asset);
-  const isOnly = (names: readonly unknown[]): boolean =>
+  const isOnlySolana = (names: readonly unknown[]): boolean =>
     names.length > 0 && names.every((name) => name === SOLANA);
-  const isMeant = isOnly(kinds.length > 0 ? kinds : assets.map((each) => each.chain));
-  return isMeant ? { ...fields, chain: SOLANA } : fields;
+  const meansSolana = isOnlySolana(kinds.length > 0 ? kinds : assets.map((each) => each.chain));
+  return meansSolana ? { ...fields, chain: SOLANA } : fields;
 }
 
 const SOLANA_COIN = { chain: SOLANA, symbol: 'SOL' };

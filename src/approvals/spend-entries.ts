@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import { DIGITS, decimal, unitsOf } from '../content/amount.js';
+import { decimal, MAX_DECIMALS, unitsOf } from '../content/amount.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import { invariant } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
@@ -51,7 +51,7 @@ interface SpendAccount {
 
 const FEES = ' (fees)';
 
-const sumIn = ({ asset }: SpendEntry): TotalName => (asset?.endsWith(FEES) ? 'fee' : 'amount');
+const totalNameOf = ({ asset }: SpendEntry): TotalName => (asset?.endsWith(FEES) ? 'fee' : 'amount');
 
 /**
  * Returns a {@link SpendAccount} for each rule that can have a total of the type `sum` (amount or fee). The
@@ -89,16 +89,16 @@ export function accountOf(policy: ApprovalPolicy, rule: string, sum: TotalName):
  * Whether the rule that created `entry` is still in the policy, with the same name and with a daily limit.
  */
 function hasRule(entry: SpendEntry, policy: ApprovalPolicy): boolean {
-  const accounts = accountsOf(policy, sumIn(entry));
-  const titled = accounts.get(entry.rule);
-  if (!titled?.hasLimit) return false;
+  const accounts = accountsOf(policy, totalNameOf(entry));
+  const sameNameAccount = accounts.get(entry.rule);
+  if (!sameNameAccount?.hasLimit) return false;
   if (entry.asset === undefined) return true;
-  if (titled.asset !== entry.asset) return false;
+  if (sameNameAccount.asset !== entry.asset) return false;
   const isSame = ({ conditions }: SpendAccount): boolean => conditions === entry.conditions;
   // If the conditions have changed, the rule was normally just edited, and it keeps its entries. But if
   // another rule has the old conditions, the original rule was renamed, and a different rule has taken its
   // name.
-  return isSame(titled) || ![...accounts.values()].some(isSame);
+  return isSame(sameNameAccount) || ![...accounts.values()].some(isSame);
 }
 
 const unitsIn = memoized(({ amount }: SpendEntry): bigint => unitsOf(amount));
@@ -116,12 +116,12 @@ export function spentIn(
 ): string {
   const { asset } = accountOf(policy, rule, sum);
   const counts = (entry: SpendEntry): boolean =>
-    sumIn(entry) === sum &&
+    totalNameOf(entry) === sum &&
     (entry.asset ?? asset) === asset &&
     (entry.rule === rule || !hasRule(entry, policy));
   return decimal(
     entries.reduce((total, entry) => (counts(entry) ? total + unitsIn(entry) : total), 0n),
-    DIGITS,
+    MAX_DECIMALS,
   );
 }
 
@@ -139,7 +139,7 @@ function withChange(entries: readonly SpendEntry[], change: SpendEntry, sign: bi
   const units = unitsOf(before?.amount ?? '0') + sign * unitsOf(change.amount);
   const others = entries.filter((each) => each !== before);
   return units > 0n
-    ? [...others, { rule, asset, conditions, until, amount: decimal(units, DIGITS) }]
+    ? [...others, { rule, asset, conditions, until, amount: decimal(units, MAX_DECIMALS) }]
     : others;
 }
 

@@ -11,7 +11,7 @@
  * disk.
  */
 import { z } from 'zod';
-import { DIGITS, decimal, sumOf, unitsOf } from '../content/amount.js';
+import { decimal, MAX_DECIMALS, sumOf, unitsOf } from '../content/amount.js';
 import { MpcError } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import { checkedJson } from '../storage/files/checked-json.js';
@@ -176,7 +176,7 @@ export class Spending {
     this.#folder = folder;
     this.#replacements = new Replacements(groups);
     const bytes = folder.read(SPENDING_FILE, MAX_BYTES, HINT);
-    const file = bytes && fileIn(new TextDecoder().decode(bytes), folder.path);
+    const file = bytes && parseSpendingFile(new TextDecoder().decode(bytes), folder.path);
     this.#entries = file?.entries ?? [];
     if (file?.version === VERSION) this.#replacements.store(file.groups);
     if (file !== undefined && 'unrecorded' in file)
@@ -245,17 +245,17 @@ export class Spending {
   /**
    * Returns this party's own entries, for a peer that has lost its state folder. Only entries that still
    * count at the time `agreed` are included. `agreed` can be earlier than `now` while the peers have not
-   * confirmed this party's clock. If there are more than `most` entries, the entries of each rule are merged
+   * confirmed this party's clock. If there are more than `maxEntries` entries, the entries of each rule are merged
    * into one.
    */
-  recent(now: Date, most: number, agreed = now.getTime()): readonly SpendEntry[] {
+  recent(now: Date, maxEntries: number, agreed = now.getTime()): readonly SpendEntry[] {
     const time = now.getTime();
     const entries = this.#entries
       .filter((each) => countsAt(each, agreed))
       .map(({ noticed: _, ...entry }) => entry);
-    return entries.length <= most
+    return entries.length <= maxEntries
       ? entries
-      : merged(entries.map((each) => ({ ...each, until: time }))).slice(0, most);
+      : merged(entries.map((each) => ({ ...each, until: time }))).slice(0, maxEntries);
   }
 
   /**
@@ -313,14 +313,14 @@ export class Spending {
    * entries with `noticed` that count neither at `time` nor at `settled` (see {@link count}).
    */
   followClock(time: number, settled = 0): void {
-    const isNew = ({ until, noticed }: OwnSpendEntry): boolean =>
+    const isNewlyInFuture = ({ until, noticed }: OwnSpendEntry): boolean =>
       noticed === undefined && until > time + AHEAD_MILLIS;
-    const isOver = (entry: OwnSpendEntry): boolean =>
+    const isExpired = (entry: OwnSpendEntry): boolean =>
       entry.noticed !== undefined && !countsAt(entry, time) && !countsAt(entry, settled);
-    if (!this.#entries.some((each) => isNew(each) || isOver(each))) return;
-    const kept = this.#entries.filter((each) => !isOver(each));
+    if (!this.#entries.some((each) => isNewlyInFuture(each) || isExpired(each))) return;
+    const kept = this.#entries.filter((each) => !isExpired(each));
     this.#tryToWrite(
-      kept.map((each) => (isNew(each) ? { ...each, noticed: time } : each)),
+      kept.map((each) => (isNewlyInFuture(each) ? { ...each, noticed: time } : each)),
       [],
     );
   }
@@ -382,7 +382,7 @@ export class Spending {
     return Array.from(new Set(accounts), (account) => {
       const { rule, asset, conditions } = account;
       const units = unitsFor(added, account) - unitsFor(removed, account);
-      return { rule, asset, conditions, until: 0, amount: decimal(units, DIGITS) };
+      return { rule, asset, conditions, until: 0, amount: decimal(units, MAX_DECIMALS) };
     });
   }
 
@@ -437,7 +437,7 @@ const HINT = 'restore the file; without it the spend totals for daily limits res
 
 const anyVersion = z.union([spendingSchema, thirdSchema, secondSchema, firstSchema]);
 
-function fileIn(text: string, folder: string): z.output<typeof anyVersion> {
+function parseSpendingFile(text: string, folder: string): z.output<typeof anyVersion> {
   const path = `${folder}/${SPENDING_FILE}`;
   const json = jsonIn(text, path);
   const file = anyVersion.safeParse(json);

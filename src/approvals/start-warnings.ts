@@ -8,11 +8,11 @@ import { FACTORY } from '../content/ethereum/deployment.js';
 import { signatureOf } from '../content/ethereum/function-entry.js';
 import { WRAPPERS } from '../content/ethereum/wrappers.js';
 import { BASIC_FUNCTIONS } from './call-conditions.js';
-import { entriesOf, type ListedContractFunction, openAddresses } from './call-warnings.js';
+import { entriesOf, type ListedContractFunction, unrestrictedAddressWarnings } from './call-warnings.js';
 import { itemsOf } from './comparisons.js';
 import { isForCoin } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
-import { some, titled } from './wording.js';
+import { joinedAbridged, titled } from './wording.js';
 
 export const startWarningsOf = (policy: ApprovalPolicy): string[] =>
   policy.rules.flatMap((rule) =>
@@ -29,7 +29,7 @@ function* ofRule(rule: Rule, policy: ApprovalPolicy): Generator<string> {
   if (isForCoin(rule, policy) && contract !== undefined) {
     const names = entries.filter((each) => !hasAsset(each, policy)).map(({ name }) => name);
     if (names.length > 0)
-      yield `does not allow ${some([...new Set(names)])}, since attached coin does not make a call a payment of ${asset}: add asset to the entry in contracts`;
+      yield `does not allow ${joinedAbridged([...new Set(names)])}, since attached coin does not make a call a payment of ${asset}: add asset to the entry in contracts`;
     if (itemsOf(contract, policy.lists).some((address) => address.toLowerCase() === FACTORY.toLowerCase()))
       yield `allows no new contract, which is not a payment of ${asset}: use value in place of asset`;
   }
@@ -39,7 +39,7 @@ function* ofRule(rule: Rule, policy: ApprovalPolicy): Generator<string> {
       listed.asset === coinOf(contract.chain, policy) &&
       listed.asset === (asset ?? listed.asset),
   );
-  yield* openAddresses(rule, ofCoin);
+  yield* unrestrictedAddressWarnings(rule, ofCoin);
 }
 
 /**

@@ -21,14 +21,18 @@ export const joined = (texts: readonly string[], last: 'and' | 'or' = 'and'): st
  * Like {@link joined}, but shortens a long list, as in `ann, bea and 7 others`. Use this only where the full
  * list is also shown elsewhere.
  */
-export const some = (texts: readonly string[], most = 8): string =>
-  joined(texts.length > most ? [...texts.slice(0, most - 1), `${texts.length - most + 1} others`] : texts);
+export const joinedAbridged = (texts: readonly string[], maxItems = 8): string =>
+  joined(
+    texts.length > maxItems
+      ? [...texts.slice(0, maxItems - 1), `${texts.length - maxItems + 1} others`]
+      : texts,
+  );
 
 export const counted = (number: number, one: string, many = `${one}s`): string =>
   `${number} ${number === 1 ? one : many}`;
 
 /** Adds thousands separators to a decimal number. */
-export const separated = (amount: string): string =>
+export const withThousandsSeparators = (amount: string): string =>
   amount.replace(/\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ','));
 
 export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);

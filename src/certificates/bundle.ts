@@ -34,11 +34,11 @@ export const bundleSchema = z.strictObject({
   certificate: z.string().nullable(),
 });
 
-const AGAIN = 'have `certs sign` create the bundle again';
+const RECREATE_HINT = 'have `certs sign` create the bundle again';
 
-const words = {
+const errorTexts = {
   fieldsAt: () => Object.keys(bundleSchema.shape),
-  size: (field: string) => ({ what: `${field} has another length`, hint: AGAIN }),
+  size: (field: string) => ({ what: `${field} has another length`, hint: RECREATE_HINT }),
   documentation: 'docs/deploy/production.md',
 };
 
@@ -106,7 +106,9 @@ export const isBundle = (file: string): boolean => readText(file).trimStart().st
 /** Throws `CERTIFICATE` unless the cluster file in the bundle has this SHA-256. */
 export function checkBundle(file: string, clusterHash: string): void {
   const shown = displayPath(resolve(file));
-  const found = sha256(parseFields(bundleSchema, parseJson(readText(file), shown), shown, words).cluster);
+  const found = sha256(
+    parseFields(bundleSchema, parseJson(readText(file), shown), shown, errorTexts).cluster,
+  );
   if (found === clusterHash.toLowerCase()) return;
   throw new MpcError('CERTIFICATE', `the "Cluster" fingerprint of ${shown} is ${found}, not the one given`, {
     hint: 'nothing was installed; give all 64 digits that `certs sign` has shown, or get the bundle again',
@@ -136,8 +138,8 @@ export function installBundle(
   now = new Date(),
 ): InstalledBundle {
   const shown = displayPath(resolve(file));
-  const bundle = parseFields(bundleSchema, parseJson(readText(file), shown), shown, words);
-  const present = loadCluster(clusterPath);
+  const bundle = parseFields(bundleSchema, parseJson(readText(file), shown), shown, errorTexts);
+  const installedCluster = loadCluster(clusterPath);
   // Check the JSON syntax first, because an error from `parseCluster` would name the installed cluster file
   // and not the bundle.
   parseJson(bundle.cluster, `the cluster file in ${shown}`);
@@ -147,7 +149,7 @@ export function installBundle(
   // The bundle's cluster file must name the same TLS file paths as the installed cluster file. Otherwise a
   // bundle could overwrite any file. It could also install its own CA, by naming a path that has no CA
   // certificate yet.
-  if (!isDeepStrictEqual(pathsIn(cluster, bundle.party), pathsIn(present, bundle.party)))
+  if (!isDeepStrictEqual(pathsIn(cluster, bundle.party), pathsIn(installedCluster, bundle.party)))
     throw new MpcError(
       'CONFIG',
       `${shown} has other paths of certificates than ${displayPath(cluster.path)}`,
@@ -157,20 +159,20 @@ export function installBundle(
     );
   const unpinned = cluster.parties.find(({ fingerprint }) => fingerprint === undefined);
   if (unpinned !== undefined)
-    throw new MpcError('CONFIG', `${shown} has no fingerprint of ${unpinned.name}`, { hint: AGAIN });
-  const authority = certificateIn(bundle.ca, `the CA's certificate in ${shown}`, AGAIN);
+    throw new MpcError('CONFIG', `${shown} has no fingerprint of ${unpinned.name}`, { hint: RECREATE_HINT });
+  const authority = certificateIn(bundle.ca, `the CA's certificate in ${shown}`, RECREATE_HINT);
   const { certPath } = clusterParty(cluster, bundle.party);
   const issued =
     bundle.certificate === null
       ? { path: certPath, certificate: readCertificate(cluster, certPath) }
       : {
           path: resolve(file),
-          certificate: certificateIn(bundle.certificate, `the certificate in ${shown}`, AGAIN),
+          certificate: certificateIn(bundle.certificate, `the certificate in ${shown}`, RECREATE_HINT),
         };
   const { kept, ...installed } = install(cluster, bundle.party, { ...issued, authority }, now);
   const old = readText(cluster.path);
-  const isMore = withoutPins(old) !== withoutPins(bundle.cluster);
-  const aside = isMore ? asidePath(cluster.path, now) : undefined;
+  const differsBeyondPins = withoutPins(old) !== withoutPins(bundle.cluster);
+  const aside = differsBeyondPins ? asidePath(cluster.path, now) : undefined;
   if (old !== bundle.cluster) putInPlace(cluster.path, bundle.cluster, PUBLIC, aside);
   return {
     ...installed,

@@ -96,12 +96,12 @@ export async function createCsr(
 }
 
 function readOwnKey(cluster: ClusterConfig, party: ClusterParty, path: string): KeyObject {
-  const again =
+  const retryHint =
     path === party.keyPath
       ? `create a new key with ${invocation(cluster, `certs request --self ${party.name} --new-key`)}`
       : `delete ${displayPath(path)} and run the command again`;
-  const key = readPrivateKey(cluster, path, again);
-  if (!isP256(key)) throw certificateError(`${displayPath(path)} is not a P-256 key`, again);
+  const key = readPrivateKey(cluster, path, retryHint);
+  if (!isP256(key)) throw certificateError(`${displayPath(path)} is not a P-256 key`, retryHint);
   return key;
 }
 
@@ -151,7 +151,7 @@ export interface SignedCertificate extends CertificateDetails {
  * An existing certificate is replaced if it has at most this many days left. Users renew a certificate in its
  * last 30 days. Without this margin they would just get the old certificate back.
  */
-const RENEWED_DAYS = 60;
+const RENEWAL_MARGIN_DAYS = 60;
 
 /**
  * Signs the CSRs in `files` with the cluster's CA. Only the party's name and the public key are taken from a
@@ -196,11 +196,11 @@ async function sign(
 ): Promise<SignedCertificate> {
   const publicKey = keyFingerprint(key);
   const path = resolve(options.out ?? party.certPath);
-  const present =
+  const existing =
     options.out === undefined && options.days === undefined && certificateFor(party, key, signer, now);
-  if (present)
+  if (existing)
     return {
-      ...certificateDetails(party.name, path, present, signer.certificate),
+      ...certificateDetails(party.name, path, existing, signer.certificate),
       outcome: 'kept',
       publicKey,
     };
@@ -228,13 +228,13 @@ function certificateFor(
   now: Date,
 ): X509Certificate | undefined {
   if (!hasPemFile(certPath, 'CERTIFICATE')) return undefined;
-  const present = new X509Certificate(readPem(certPath));
+  const existing = new X509Certificate(readPem(certPath));
   const isFor =
-    keyFingerprint(present.publicKey) === keyFingerprint(key) &&
-    (isIpAddress(host) ? present.checkIP(host) : present.checkHost(host)) !== undefined &&
-    present.verify(certificate.publicKey);
-  return isFor && Date.parse(present.validTo) - now.getTime() > RENEWED_DAYS * DAY_MILLIS
-    ? present
+    keyFingerprint(existing.publicKey) === keyFingerprint(key) &&
+    (isIpAddress(host) ? existing.checkIP(host) : existing.checkHost(host)) !== undefined &&
+    existing.verify(certificate.publicKey);
+  return isFor && Date.parse(existing.validTo) - now.getTime() > RENEWAL_MARGIN_DAYS * DAY_MILLIS
+    ? existing
     : undefined;
 }
 
@@ -315,9 +315,9 @@ async function readCsr(cluster: ClusterConfig, file: string): Promise<PartyCsr> 
   const path = resolve(file);
   const shown = displayPath(path);
   const pem = readPem(path);
-  const again = `have the party create a new CSR with ${invocation(cluster, 'certs request')}`;
+  const retryHint = `have the party create a new CSR with ${invocation(cluster, 'certs request')}`;
   const count = pem.split(BEGIN['CERTIFICATE REQUEST']).length - 1;
-  if (count !== 1) throw certificateError(`${shown} holds ${count} CSRs, not one`, again);
+  if (count !== 1) throw certificateError(`${shown} holds ${count} CSRs, not one`, retryHint);
   const x509 = await loadX509();
   let request: Pkcs10CertificateRequest;
   let key: KeyObject;
@@ -327,22 +327,22 @@ async function readCsr(cluster: ClusterConfig, file: string): Promise<PartyCsr> 
     key = createPublicKey({ key: Buffer.from(request.publicKey.rawData), type: 'spki', format: 'der' });
     requested = requestedNamesOf(request, cluster, x509);
   } catch (error) {
-    throw certificateError(`${shown} is not a valid CSR`, again, error);
+    throw certificateError(`${shown} is not a valid CSR`, retryHint, error);
   }
   if (!isPlainP256(new Uint8Array(request.publicKey.rawData)))
     throw certificateError(
       `the key of ${shown} is not a P-256 key in the format that ecdsa-mpc generates`,
-      again,
+      retryHint,
     );
   if (!isSignedCsr(new Uint8Array(request.rawData), key))
     throw certificateError(
       `${shown} is not signed by ECDSA with the key that it asks a certificate for`,
-      again,
+      retryHint,
     );
   if (requested.party === undefined)
     throw certificateError(
       `${shown} asks for ${requested.names}, not for one party of ${displayPath(cluster.path)} and nothing else`,
-      `${again}; it must have the party's name as its only alternative name, and no other as common name`,
+      `${retryHint}; it must have the party's name as its only alternative name, and no other as common name`,
     );
   return { party: requested.party, key };
 }

@@ -119,7 +119,7 @@ function checkDates(path: string, certificate: X509Certificate, now: Date, expir
     );
 }
 
-const weakKey = (path: string, hint: string): MpcError =>
+const weakKeyError = (path: string, hint: string): MpcError =>
   certificateError(`${displayPath(path)} has an RSA key of less than 2048 bits`, hint);
 
 /** Throws `CERTIFICATE` unless `authority` is a root CA certificate that is valid at `now`. */
@@ -132,7 +132,7 @@ export function checkAuthority(cluster: ClusterConfig, authority: X509Certificat
       "name the certificate of the CA that issued the parties' certificates as ca_cert",
     );
   checkDates(path, authority, now, hint);
-  if (isWeak(authority.publicKey)) throw weakKey(path, hint);
+  if (isWeak(authority.publicKey)) throw weakKeyError(path, hint);
 }
 
 /**
@@ -161,7 +161,7 @@ export function checkPartyCertificate(
     case 'purpose':
       throw certificateError(`${shown} does not allow both roles of TLS, server and client`, hint);
     case 'weak-key':
-      throw weakKey(path, hint);
+      throw weakKeyError(path, hint);
     case 'several-names':
       throw certificateError(`${shown} names ${names.join(' and ')}, not ${party.name} alone`, hint);
   }

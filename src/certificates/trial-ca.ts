@@ -84,7 +84,7 @@ export async function makeAuthorityAlone(
 ): Promise<readonly CertificateFile[]> {
   const found = inspectAuthority(cluster, now, (action) => action());
   const issued = cluster.parties.find(({ certPath }) => exists(certPath));
-  if (found.certificate === undefined && issued !== undefined) throw orphan(cluster, issued);
+  if (found.certificate === undefined && issued !== undefined) throw missingCaError(cluster, issued);
   return describe(found, await complete(found, (key) => issueAuthority(key, now)));
 }
 
@@ -146,7 +146,7 @@ function inspect(
       cluster,
       party,
       (certificate) => {
-        if (authority.certificate === undefined) throw orphan(cluster, party);
+        if (authority.certificate === undefined) throw missingCaError(cluster, party);
         checkPartyCertificate(cluster, party, certificate, authority.certificate, now);
       },
       attempt,
@@ -192,7 +192,7 @@ function inspectPair(
   return { certPath, keyPath, certificate, key };
 }
 
-const orphan = (cluster: ClusterConfig, party: ClusterParty): MpcError =>
+const missingCaError = (cluster: ClusterConfig, party: ClusterParty): MpcError =>
   certificateError(
     `${displayPath(party.certPath)} exists, but ${displayPath(cluster.caCertPath)}, whose CA issued it, does not`,
     `put the CA's certificate back, or delete the parties' certificates too and run ${invocation(cluster, 'certs')}`,

@@ -7,14 +7,14 @@ import { createInterface } from 'node:readline';
 import { Transform } from 'node:stream';
 import { whenAborted } from '../core/abort-signal.js';
 import { MpcError } from '../core/errors.js';
-import { savedPieces } from '../core/saved-text.js';
+import { createChunkDecoder } from '../core/saved-text.js';
 
 const MAX_BYTES = 1024 * 1024;
 
 export class Answers implements Disposable {
   readonly #signal: AbortSignal;
   #bytes = 0;
-  readonly #clean = savedPieces();
+  readonly #clean = createChunkDecoder();
   readonly #text = new Transform({
     transform: (piece: Buffer, _encoding, done) => {
       this.#bytes += piece.length;

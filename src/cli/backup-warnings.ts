@@ -8,7 +8,7 @@ import { withSelf } from './with-self.js';
 type BackupStatusReport = Status['backups'];
 
 /** The operations that give a party new shares. */
-export const CREATE_SHARES: ReadonlySet<string> = new Set<OperationName>([
+export const SHARE_CREATING_OPERATIONS: ReadonlySet<string> = new Set<OperationName>([
   'keygen',
   'import',
   'refresh',
@@ -19,22 +19,22 @@ export const CREATE_SHARES: ReadonlySet<string> = new Set<OperationName>([
 
 export const warn = (text: string): void => void process.stderr.write(`warning: ${terminalSafe(text)}\n`);
 
-function missingText({ keys, complete, missing }: BackupStatusReport, most = missing.length): string {
+function missingText({ keys, complete, missing }: BackupStatusReport, maxNamedKeys = missing.length): string {
   const named = missing
-    .slice(0, most)
+    .slice(0, maxNamedKeys)
     .map(({ key, name = key, parties }) => `${name} (${parties.join(', ')})`);
   const more = keys - complete - named.length;
   return `${named.join(', ')}${more > 0 ? `, and ${more} more` : ''}`;
 }
 
 /**
- * Returns the lines that `status` prints about backups. At most `most` keys are named as lacking a backup.
+ * Returns the lines that `status` prints about backups. At most `maxNamedKeys` keys are named as lacking a backup.
  */
-export function backupStatusLines(backups: BackupStatusReport, most?: number): string[] {
+export function backupStatusLines(backups: BackupStatusReport, maxNamedKeys?: number): string[] {
   const { keys, missing, problems = [], hints = [] } = backups;
   const coverage =
     missing.length > 0
-      ? `MISSING for ${missingText(backups, most)}`
+      ? `MISSING for ${missingText(backups, maxNamedKeys)}`
       : `all shares of ${keys} of ${keys} ${keys === 1 ? 'key' : 'keys'} have a verified backup`;
   return [...(keys === 0 ? [] : [coverage]), ...problems, ...hints];
 }
@@ -48,7 +48,7 @@ export async function warnOfMissingBackups(
   result: { readonly party: string; readonly keyId?: string | undefined },
   ask: (params: CommandParams<'backup-status'>) => Promise<CommandResult<'backup-status'>>,
 ): Promise<void> {
-  if (!CREATE_SHARES.has(operation)) return;
+  if (!SHARE_CREATING_OPERATIONS.has(operation)) return;
   try {
     const { backups } = await ask({ key: result.keyId });
     const { missing, problems = [], hints = [] } = backups;

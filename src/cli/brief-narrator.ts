@@ -10,9 +10,9 @@ import {
   type CommandEvent,
   type DoneEvent,
   Narrator,
+  OPERATIONS_WITHOUT_SHARES,
   requesterOf,
   supersededBackupsLine,
-  WITHOUT_SHARES,
 } from './narrator.js';
 
 /** Returns the name that this party has stored for the key with the given id. */
@@ -76,7 +76,7 @@ export class BriefNarrator extends Narrator {
 
   #formatCommand(event: CommandEvent): string[] {
     const summary = briefSummary(event.summary, event.keyId, event.keyName);
-    const hasPolicy = [...WITHOUT_SHARES, 'keygen', 'import', 'reshare'].includes(event.command);
+    const hasPolicy = [...OPERATIONS_WITHOUT_SHARES, 'keygen', 'import', 'reshare'].includes(event.command);
     return super.format({
       ...event,
       summary: hasPolicy ? summary : `${summary} (${policyWords(event.policy)})`,

@@ -14,12 +14,12 @@ export interface KeyFileForm {
   readonly note: string | undefined;
 }
 
-const SCALAR =
+const SCALAR_NOTE =
   'The file has the scalar of the key in hex, little-endian. It is not a seed: a tool that treats it as ' +
   'one derives a different key. Import it with --curve Ed25519 --scalar';
-const TAPROOT =
+const TAPROOT_NOTE =
   'The file has the internal key of Taproot, as a key on secp256k1. Import it with --curve BIP-340';
-const NO_CHAIN_CODE =
+const NO_CHAIN_CODE_NOTE =
   'The file does not cover derived keys, such as the addresses of a wallet: use --xprv for that';
 
 /**
@@ -31,10 +31,10 @@ export async function formOf(
   isExtended: boolean,
 ): Promise<KeyFileForm> {
   const isForWallets = curve.name === 'secp256k1' || curve.name === 'BIP-340';
-  const notes = curve.name === 'BIP-340' ? [TAPROOT] : [];
+  const notes = curve.name === 'BIP-340' ? [TAPROOT_NOTE] : [];
   if (!isExtended) {
-    if (curve.name === 'Ed25519') return { write: (x) => scalarFile(x, publicKey), note: SCALAR };
-    if (isForWallets && history !== undefined) notes.push(NO_CHAIN_CODE);
+    if (curve.name === 'Ed25519') return { write: (x) => scalarFile(x, publicKey), note: SCALAR_NOTE };
+    if (isForWallets && history !== undefined) notes.push(NO_CHAIN_CODE_NOTE);
     return { write: (x) => privateKeyPem(curve, x), note: notes.join('. ') || undefined };
   }
   const hint = 'leave out --xprv';

@@ -10,7 +10,7 @@ import { MAX_IDS } from '../service/waiting-schemas.js';
 import type { StoredHistoryEntry } from '../storage/history/entry.js';
 import { search } from '../storage/history/search.js';
 import { askDaemon } from './daemon.js';
-import { wholeLines } from './history-text.js';
+import { detailLines } from './history-text.js';
 import type { CommandContext, SharedOptions } from './options.js';
 import { requireSelf } from './party-command.js';
 import { partyFolder } from './party-files.js';
@@ -74,5 +74,5 @@ export async function endedRequests(
 /** Prints a finished request in the same way as `history ID`. */
 export function printEnded(entry: StoredHistoryEntry, { json }: SharedOptions): void {
   if (json) printJson({ event: 'history-entry', ...entry });
-  else wholeLines(entry).forEach(printLine);
+  else detailLines(entry).forEach(printLine);
 }

@@ -31,7 +31,7 @@ export function findSelf(
   evidence: Evidence,
 ): PartyName | MpcError | undefined {
   try {
-    if (named) return checked(named, options);
+    if (named) return validatedPartyName(named, options);
     return evidence === 'none' ? undefined : byFiles(options, evidence);
   } catch (error) {
     if (error instanceof MpcError) return error;
@@ -43,7 +43,7 @@ export function findSelf(
  * Returns the party that the environment names. Throws `USAGE` if the state folder or the cluster file
  * contradicts that name.
  */
-function checked(named: string, options: SharedOptions): PartyName {
+function validatedPartyName(named: string, options: SharedOptions): PartyName {
   const { state, config } = options;
   const owner = state === undefined ? undefined : ownerOf(state);
   if (owner !== undefined && owner !== named)
@@ -71,9 +71,9 @@ function byFiles(options: SharedOptions, evidence: Evidence): PartyName | undefi
   // In a cluster for trying things out, the TLS keys of all parties are on one machine, so the keys identify
   // nobody. Therefore ignore the keys if some party has both a key and a state folder here. This does not
   // apply with --state, because the command then does not use the default state folders.
-  const stateTells =
+  const ignoresTlsKeys =
     evidence === 'all' && state === undefined && withState.some((name) => withKey.includes(name));
-  const here = [...withState, ...(stateTells ? [] : withKey)];
+  const here = [...withState, ...(ignoresTlsKeys ? [] : withKey)];
   if (here.length === 0) return undefined;
   const found = [...new Set([...here, ...namedByPaths(options, parties)])];
   if (found.length === 1) return found[0];

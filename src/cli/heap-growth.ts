@@ -14,20 +14,23 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8';
  * flag saves 8 to 10 % of the CPU time of a signature. With one request at a time, there is no clear gain. A
  * daemon under load uses 30 to 50 MB more memory.
  */
-const MOST_PERCENT = 200;
+const MAX_GROWTH_PERCENT = 200;
 
 /**
  * Above this size, the heap may grow by only a tenth. Thousands of waiting requests can make it this large.
  */
 const LARGE_BYTES = 192 * 1024 * 1024;
-const LEAST_PERCENT = 10;
+const MIN_GROWTH_PERCENT = 10;
 
 /**
  * Returns the allowed growth, in percent, for a heap with `bytes` in use. The heap may grow up to
- * `LARGE_BYTES`, but the result is always between `LEAST_PERCENT` and `MOST_PERCENT`.
+ * `LARGE_BYTES`, but the result is always between `MIN_GROWTH_PERCENT` and `MAX_GROWTH_PERCENT`.
  */
 const growthOf = (bytes: number): number =>
-  Math.min(MOST_PERCENT, Math.max(LEAST_PERCENT, Math.round((100 * (LARGE_BYTES - bytes)) / bytes)));
+  Math.min(
+    MAX_GROWTH_PERCENT,
+    Math.max(MIN_GROWTH_PERCENT, Math.round((100 * (LARGE_BYTES - bytes)) / bytes)),
+  );
 
 /** Sets the heap growth for the whole process, and adjusts it after each full collection. */
 export function steerHeapGrowth(): void {
@@ -36,7 +39,7 @@ export function steerHeapGrowth(): void {
     if (next !== percent) setFlagsFromString(`--heap-growing-percent=${next}`);
     percent = next;
   };
-  set(MOST_PERCENT);
+  set(MAX_GROWTH_PERCENT);
   new PerformanceObserver((entries) => {
     const kinds = entries
       .getEntries()

@@ -65,14 +65,14 @@ function messageTexts(message: RecordedMessage, payee: string | undefined): stri
 const factLines = (facts: RecordedDecodedFields, indent: string): string[] =>
   namedValues(facts).flatMap(([name, value]) => indented(printable(`${name}: ${value}`, WHOLE), indent));
 
-function decisionsText({ people = [], rule, rules, lot: batchOperation }: StoredHistoryEntry): string {
+function decisionsText({ people = [], rule, rules, lot: batchId }: StoredHistoryEntry): string {
   const names = (wanted: string): string =>
     people.flatMap(({ person, decision }) => (decision === wanted ? [person] : [])).join(', ');
   const [approved, rejected] = [names('approved'), names('rejected')];
   return [
     approved && `approved by ${approved}`,
     rejected && `rejected by ${rejected}`,
-    batchOperation && `in the batch ${batchOperation.slice(0, 16)}`,
+    batchId && `in the batch ${batchId.slice(0, 16)}`,
     rules ? `rules ${rules.join(' and ')}` : rule && `rule ${rule}`,
   ]
     .filter(Boolean)
@@ -129,7 +129,7 @@ const DECIDERS: Readonly<Record<string, string>> = {
 };
 
 /** Formats everything that the history has recorded about a request. */
-export function wholeLines(entry: StoredHistoryEntry): string[] {
+export function detailLines(entry: StoredHistoryEntry): string[] {
   const { key, keyName, code, reason, people = [], note, messages = [], signatures = [] } = entry;
   const fields: readonly (readonly [name: string, value: string | undefined])[] = [
     ['State', entry.unneeded ? `${entry.state}, without this party` : entry.state],

@@ -67,8 +67,8 @@ export async function messagesOf(
       // There are two size limits: one for signing through a daemon, and the higher `MAX_MESSAGE_BYTES`.
       // `tooLong` reports the daemon's limit. Use it only if the file could be signed without a daemon. A
       // file above both limits keeps its original error.
-      const isForCommand = (): boolean => isStandardInput(file) || sizeOf(file) <= MAX_MESSAGE_BYTES;
-      throw code === 'EFBIG' && maxBytes === remainingBytes && isForCommand() ? tooLong() : error;
+      const fitsWithoutDaemon = (): boolean => isStandardInput(file) || sizeOf(file) <= MAX_MESSAGE_BYTES;
+      throw code === 'EFBIG' && maxBytes === remainingBytes && fitsWithoutDaemon() ? tooLong() : error;
     }
     remainingBytes -= messages.at(-1)!.length;
   }

@@ -47,10 +47,10 @@ export class Narrator {
 
   /** Returns the lines to print for `event`. Some events have none. */
   lines(event: PartyEvent | DoneEvent): string[] {
-    return this.format(event).map((line) => this.#begin + terminalSafe(line));
+    return this.format(event).map((line) => this.#linePrefix + terminalSafe(line));
   }
 
-  get #begin(): string {
+  get #linePrefix(): string {
     return `[${this.#party}] `;
   }
 
@@ -58,11 +58,14 @@ export class Narrator {
    * Wraps a line that contains text from peers. If the terminal wrapped it instead, a peer could choose where
    * the break falls, and so forge lines of output.
    */
-  #folded = (line: string): string[] => folded(line, '', '  > ', WIDTH - this.#begin.length);
+  #folded = (line: string): string[] => folded(line, '', '  > ', WIDTH - this.#linePrefix.length);
 
   protected commandDetails({ command, parties: all, curve, epoch, policy }: CommandEvent): string[] {
     const key = `  Key: ${curve}${epoch === undefined ? '' : `, epoch ${epoch}`}, ${policy}`;
-    return [`  Participants: ${all.join(' + ')}`, ...(WITHOUT_SHARES.includes(command) ? [] : [key])];
+    return [
+      `  Participants: ${all.join(' + ')}`,
+      ...(OPERATIONS_WITHOUT_SHARES.includes(command) ? [] : [key]),
+    ];
   }
 
   protected format(event: PartyEvent | DoneEvent): string[] {
@@ -328,7 +331,7 @@ const parties = (count: number): string => `${count} ${count === 1 ? 'party' : '
  * The operations that need no share of a key: changing the approval policy, and lifting a freeze. Their
  * events do have a curve and a signing policy, but those values are only placeholders.
  */
-export const WITHOUT_SHARES = ['approvals', 'unfreeze'];
+export const OPERATIONS_WITHOUT_SHARES = ['approvals', 'unfreeze'];
 
 const commandLines = (
   { summary, contents = [], warnings = [] }: CommandEvent,

@@ -86,11 +86,11 @@ export async function opensshKey(pem: string, unlock: Unlock): Promise<{ key: Se
     const decrypt = decryptorOf(cipher, kdf, new SshFieldReader(options), sealed, fields);
     const key = await unlock((passphrase) => {
       using plain = decrypt(passphrase);
-      return plain && keyIn(plain.bytes, publicKey);
+      return plain && extractPrivateKey(plain.bytes, publicKey);
     });
     return { key, curve };
   }
-  const key = keyIn(sealed, publicKey);
+  const key = extractPrivateKey(sealed, publicKey);
   if (key === undefined) throw damaged();
   return { key, curve };
 }
@@ -156,10 +156,10 @@ function decryptorOf(
  * Extracts the private key from the decrypted private section of the file. Returns undefined unless that key
  * matches the public key `point`.
  */
-function keyIn(plain: Uint8Array, { curve, point }: SshPublicKey): Secret | undefined {
+function extractPrivateKey(plain: Uint8Array, { curve, point }: SshPublicKey): Secret | undefined {
   let key: Secret | undefined;
   try {
-    key = scalarIn(new SshFieldReader(plain), curve);
+    key = readScalar(new SshFieldReader(plain), curve);
     const group = curveByName(curve);
     const x = key.toBigint();
     if (x > 0n && x < group.q && equalBytes(group.multiplyBase(x).toUncompressed(), point)) return key;
@@ -170,7 +170,7 @@ function keyIn(plain: Uint8Array, { curve, point }: SshPublicKey): Secret | unde
   return undefined;
 }
 
-function scalarIn(fields: SshFieldReader, curve: CurveName): Secret {
+function readScalar(fields: SshFieldReader, curve: CurveName): Secret {
   // The section begins with two check numbers, which are meant to reveal a wrong passphrase. Skip them,
   // because the caller makes a stronger check: it compares the private key with the public key. Then skip the
   // key type, the curve name (only for P-256) and the public key.

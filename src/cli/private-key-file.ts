@@ -47,7 +47,7 @@ export interface PrivateKeyFile extends Disposable {
   readonly warning?: string | undefined;
 }
 
-const FORMS =
+const SUPPORTED_FORMATS_HINT =
   'give a private key in PEM or DER, a key of OpenSSH, 64 hex digits, an Ethereum keystore of version 3, a WIF key, or an xprv';
 
 /**
@@ -80,10 +80,12 @@ export async function readPrivateKey(path: string, prompt: Prompt | undefined): 
     if (isBase58Pair(word)) return solanaKey(bytesOf(word));
     if (/^[xztv]prv/.test(word)) return await extendedKey(word);
     if (looksLikeWif(word)) return bitcoinKey(word);
-    if (word.startsWith('{')) return await ethereumKey(keystoreIn(text, path), ask);
+    if (word.startsWith('{')) return await ethereumKey(parseKeystoreJson(text, path), ask);
     if (text.includes('-----BEGIN OPENSSH PRIVATE KEY-----')) {
-      const { key, curve } = await opensshKey(text, (attempt) => unlocked(ask, 'the OpenSSH key', attempt));
-      return found(key, { curve, warning: curve === 'Ed25519' ? SEED : undefined });
+      const { key, curve } = await opensshKey(text, (attempt) =>
+        decryptWithPassphrase(ask, 'the OpenSSH key', attempt),
+      );
+      return found(key, { curve, warning: curve === 'Ed25519' ? SEED_WARNING : undefined });
     }
     if (!text.includes('-----BEGIN ')) return await opensslKey(bytes, false, ask, hintFor(word));
     using pem = Secret.own(new TextEncoder().encode(text));
@@ -103,7 +105,7 @@ function hintFor(word: string): string {
   if (/^[yuYZUV]prv/.test(word))
     return 'an extended private key must be an xprv, zprv, tprv or vprv: export the key in that form';
   if (/^6P\w{56}$/.test(word)) return 'the key is encrypted by BIP-38: have its wallet export it as WIF';
-  return FORMS;
+  return SUPPORTED_FORMATS_HINT;
 }
 
 /**
@@ -111,7 +113,7 @@ function hintFor(word: string): string {
  * encrypted thing in the question. If `attempt` returns undefined, other forms of the passphrase are tried,
  * such as without spaces that were pasted around it.
  */
-async function unlocked<T>(
+async function decryptWithPassphrase<T>(
   ask: Prompt,
   what: string,
   attempt: (passphrase: Secret) => T | undefined | Promise<T | undefined>,
@@ -134,7 +136,8 @@ const found = (
 });
 
 // These errors deliberately have no `cause`, because a library's error message could quote the key.
-const unreadable = (what: string, hint = FORMS): MpcError => new MpcError('FILE', what, { hint });
+const unreadable = (what: string, hint = SUPPORTED_FORMATS_HINT): MpcError =>
+  new MpcError('FILE', what, { hint });
 
 /** Returns a Buffer that shares memory with `bytes`, so that no copy of the secret is made. */
 const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -150,7 +153,7 @@ async function opensslKey(
 ): Promise<PrivateKeyFile> {
   let key = openKey(bytes, isPem);
   if (key === 'encrypted')
-    key = await unlocked(ask, 'the private key', (passphrase) => {
+    key = await decryptWithPassphrase(ask, 'the private key', (passphrase) => {
       const opened = openKey(bytes, isPem, passphrase);
       return opened === 'encrypted' ? undefined : opened;
     });
@@ -158,7 +161,7 @@ async function opensslKey(
   const { asymmetricKeyType: type = 'unknown', asymmetricKeyDetails } = key;
   if (type === 'ed25519') {
     using seed = Secret.own(Buffer.from(key.export({ format: 'jwk' }).d ?? '', 'base64url'));
-    return found(scalarOfSeed(seed.bytes), { curve: 'Ed25519', warning: SEED });
+    return found(scalarOfSeed(seed.bytes), { curve: 'Ed25519', warning: SEED_WARNING });
   }
   if (type !== 'ec') throw unreadable(`the key is for ${type.toUpperCase()}, not for ECDSA or Ed25519`);
   const { namedCurve = 'a curve without a name' } = asymmetricKeyDetails ?? {};
@@ -199,16 +202,16 @@ function openKey(
   return isEncrypted ? 'encrypted' : undefined;
 }
 
-export const SEED =
+export const SEED_WARNING =
   'only the one key of this seed is imported. Keys that a wallet derives from the seed do not come along, and an export gives no seed back';
 
-const WHOLE_PAIR = 'copy the whole key as solana-keygen or the wallet has written it';
+const COPY_PAIR_HINT = 'copy the whole key as solana-keygen or the wallet has written it';
 
 /** Parses the format of solana-keygen: the seed and the public key, as a JSON list of 64 bytes. */
 function listedPair(word: string): Uint8Array {
   const numbers = /^\[\d{1,3}(?:,\d{1,3}){63}\]$/.test(word) ? word.slice(1, -1).split(',').map(Number) : [];
   if (numbers.length === 0 || numbers.some((byte) => byte > 255))
-    throw unreadable('the file is not a key pair of Solana, which is a list of 64 bytes', WHOLE_PAIR);
+    throw unreadable('the file is not a key pair of Solana, which is a list of 64 bytes', COPY_PAIR_HINT);
   const pair = Uint8Array.from(numbers);
   numbers.fill(0);
   return pair;
@@ -230,12 +233,12 @@ function solanaKey(bytes: Uint8Array): PrivateKeyFile {
   const x = scalarOfSeed(pair.bytes.subarray(0, 32));
   const publicKey = curveByName('Ed25519').multiplyBase(x.toBigint()).toUncompressed();
   if (equalBytes(publicKey, pair.bytes.subarray(32)))
-    return found(x, { curve: 'Ed25519', kinds: ['solana'], warning: SEED });
+    return found(x, { curve: 'Ed25519', kinds: ['solana'], warning: SEED_WARNING });
   x.dispose();
-  throw unreadable('the key pair is damaged: its public key is not that of its seed', WHOLE_PAIR);
+  throw unreadable('the key pair is damaged: its public key is not that of its seed', COPY_PAIR_HINT);
 }
 
-const MASTER_KEY =
+const MASTER_KEY_WARNING =
   "this is a master key. Most wallets keep their coins below hardened steps, such as m/84'/0'/0', and " +
   'ecdsa-mpc cannot sign for those. If yours does, import the extended private key of the account, or move ' +
   'the coins before you destroy the key';
@@ -247,7 +250,7 @@ async function extendedKey(text: string): Promise<PrivateKeyFile> {
     const key = HDKey.fromExtendedKey(text, NETWORKS[network][/^[xt]/.test(text) ? 'xpub' : 'zpub']);
     const privateKey = Secret.own(Uint8Array.from(key.privateKey!));
     key.wipePrivateData();
-    const warning = key.depth === 0 ? MASTER_KEY : undefined;
+    const warning = key.depth === 0 ? MASTER_KEY_WARNING : undefined;
     return found(privateKey, { curve: 'secp256k1', chainCode: toHex(key.chainCode!), network, warning });
   } catch {
     throw unreadable(
@@ -257,14 +260,18 @@ async function extendedKey(text: string): Promise<PrivateKeyFile> {
   }
 }
 
-const UNCOMPRESSED =
+const UNCOMPRESSED_WARNING =
   'this WIF key is uncompressed: its old wallet has a different Bitcoin address than ecdsa-mpc, which uses ' +
   'the compressed public key. To spend from the old address, have a wallet watch it and write the PSBT; ' +
   'that payment needs other-scripts';
 
 function bitcoinKey(word: string): PrivateKeyFile {
   const { privateKey, isCompressed, network } = wifKey(word);
-  return found(privateKey, { curve: 'secp256k1', network, warning: isCompressed ? undefined : UNCOMPRESSED });
+  return found(privateKey, {
+    curve: 'secp256k1',
+    network,
+    warning: isCompressed ? undefined : UNCOMPRESSED_WARNING,
+  });
 }
 
 /**
@@ -272,7 +279,7 @@ function bitcoinKey(word: string): PrivateKeyFile {
  * white space is removed first, to join lines that were wrapped in copying. That is safe, because no field
  * that decryption needs contains white space.
  */
-function keystoreIn(text: string, path: string): unknown {
+function parseKeystoreJson(text: string, path: string): unknown {
   const joined = unwrapped(text).replace(
     /"(?:0x)?([0-9a-f]{32,})"/gi,
     (_, hex: string) => `"${hex.toLowerCase()}"`,
@@ -289,7 +296,7 @@ async function ethereumKey(json: unknown, ask: Prompt): Promise<PrivateKeyFile> 
   const store = json as { readonly version?: unknown };
   if (store.version !== 3) throw unreadable('the file is not an Ethereum keystore of version 3');
   const { privFromLegacyKeystore } = await import('micro-eth-signer/keystore.js');
-  const privateKey = await unlocked(ask, 'the Ethereum keystore', async ({ bytes }) => {
+  const privateKey = await decryptWithPassphrase(ask, 'the Ethereum keystore', async ({ bytes }) => {
     try {
       // The last argument turns on lenient parsing, because old wallets capitalise some field names.
       return await privFromLegacyKeystore(store as never, new TextDecoder().decode(bytes), true);

@@ -76,8 +76,8 @@ export async function signedWriter(
   messages: readonly Uint8Array[],
   publicKey: string,
 ): Promise<SignatureWriter> {
-  const { finisherOf, isSignedInBinary } = await import('../content/signed.js');
-  const finish = finisherOf(kind, messages);
+  const { assemblerOf, isSignedInBinary } = await import('../content/signed.js');
+  const finish = assemblerOf(kind, messages);
   const isBinary = isSignedInBinary(kind);
   return async (signatures) => {
     const { signatureOf } = await import('../crypto/signatures/described.js');

@@ -23,7 +23,10 @@ export function briefStatus(status: Status, lines: readonly StatusLine[]): Statu
     ['Link', status.links.map((link) => field('Link', linkText(link, status.version)))],
     ['Key', keyLines(status)],
     ['Keys', []],
-    ['Backups', backupStatusLines(status.backups, FEW_MISSING).map((text) => field('Backups', text))],
+    [
+      'Backups',
+      backupStatusLines(status.backups, MAX_NAMED_MISSING_BACKUPS).map((text) => field('Backups', text)),
+    ],
     ['Backup folder', []],
     ['Presignatures', presignatureLines(status)],
     ['Audit log', []],
@@ -49,7 +52,7 @@ function linkText({ peer, up, version, problem }: Status['links'][number], own: 
 }
 
 /** Of the keys that lack a backup, at most this many are named. */
-const FEW_MISSING = 3;
+const MAX_NAMED_MISSING_BACKUPS = 3;
 
 /**
  * Lists the keys. If there are more than `FEW_KEYS`, shows only how many there are, and up to `FEW_KEYS` keys

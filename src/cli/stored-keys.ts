@@ -24,7 +24,7 @@ import { describeKeys, describeOutcome, describePublicKey } from '../service/des
 import { freezeByOperator } from '../service/freezes.js';
 import type { CommandParams, CommandResult } from '../service/schemas.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
-import { CREATE_SHARES } from './backup-warnings.js';
+import { SHARE_CREATING_OPERATIONS } from './backup-warnings.js';
 import { partyOptions } from './party-command.js';
 import { settingsSource } from './party-files.js';
 import type { KeyCommand, PartyAccess, PartyKeys } from './party-keys.js';
@@ -112,7 +112,7 @@ export async function withStoredKeys<T>(
         checkRecipient(store, params as BackupFields, access);
         const cluster = loadCluster(options.config, options);
         const approval = loadSetting(source, 'approval');
-        const backup = CREATE_SHARES.has(name) ? loadSetting(source, 'backup') : undefined;
+        const backup = SHARE_CREATING_OPERATIONS.has(name) ? loadSetting(source, 'backup') : undefined;
         const autoBackup = backup && new AutoBackup(backup, cluster, self);
         // Only operations with peers need the network, so its code is imported lazily below.
         const party = {

@@ -73,8 +73,10 @@ export function printResult(
   lines: readonly string[],
   { json }: { readonly json?: boolean },
 ): void {
-  const told = json ? [asciiJson(result)] : lines.map((line) => `[${result.party}] ${terminalSafe(line)}`);
-  const text = told.map((line) => `${line}\n`).join('');
+  const outputLines = json
+    ? [asciiJson(result)]
+    : lines.map((line) => `[${result.party}] ${terminalSafe(line)}`);
+  const text = outputLines.map((line) => `${line}\n`).join('');
   process.stdout.write(text, (error) => {
     if (error) process.stderr.write(text);
   });
@@ -96,13 +98,13 @@ export function humanSink(
   narrator = new Narrator(party),
 ): OutputSink {
   let stepBegan = Date.now();
-  let passing = false;
+  let hasProgressLine = false;
   return (event) => {
     if (event.event === 'step' || event.event === 'connected') stepBegan = Date.now();
-    if (passing) output.write('\r\u001b[K');
-    passing =
+    if (hasProgressLine) output.write('\r\u001b[K');
+    hasProgressLine =
       output.isTTY === true && event.event === 'progress' && Date.now() - stepBegan >= PROGRESS_DELAY_MILLIS;
-    if (passing && event.event === 'progress') output.write(`[${party}]   ${progressText(event)}`);
+    if (hasProgressLine && event.event === 'progress') output.write(`[${party}]   ${progressText(event)}`);
     for (const line of narrator.lines(event)) output.write(`${line}\n`);
   };
 }

@@ -9,13 +9,13 @@ import { pathOf, sharedOptionsOf, unknownCommand } from './command-tree.js';
 
 export function usageError(program: Command, error: CommanderError): MpcError {
   const { command, word } = lastCommand(program);
-  const isOfWords = ['commander.excessArguments', 'commander.unknownCommand'].includes(error.code);
+  const isUnexpectedWord = ['commander.excessArguments', 'commander.unknownCommand'].includes(error.code);
   if (word !== undefined && command.commands.length > 0) {
     const names = command.commands.map((each) => each.name());
     // Commander does not always report an unknown command as such. It may take the word for an argument: of
     // the default command `run`, or of a command such as `requests` that also works without a subcommand.
     const takesArgument = command.registeredArguments.length > 0;
-    if (command === program || (takesArgument ? similarNames(word, names).length > 0 : isOfWords))
+    if (command === program || (takesArgument ? similarNames(word, names).length > 0 : isUnexpectedWord))
       return unknownCommand(command, word);
   }
   // Commander's message has the form "error: <what>. <advice>" or "error: <what>\n(Did you mean

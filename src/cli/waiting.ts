@@ -64,7 +64,7 @@ function ruleLines(rules: WaitingState['rules']): string[] {
 export class WaitingReporter {
   readonly #socket: string;
   readonly #access: PartyAccess;
-  readonly #over = new AbortController();
+  readonly #stopped = new AbortController();
   #id: string | undefined;
 
   constructor(socket: string, access: PartyAccess) {
@@ -81,10 +81,10 @@ export class WaitingReporter {
 
   async #poll(): Promise<void> {
     const { self, options } = this.#access;
-    const { signal } = this.#over;
+    const { signal } = this.#stopped;
     // A batch operation (`--all`) prints its progress on standard error.
-    const usual = 'all' in options ? process.stderr : process.stdout;
-    const textStream = progressStreamOf(options as SharedOptions & SignatureOutputOptions) ?? usual;
+    const defaultStream = 'all' in options ? process.stderr : process.stdout;
+    const textStream = progressStreamOf(options as SharedOptions & SignatureOutputOptions) ?? defaultStream;
     const begin = `[${self}] `;
     let printed = '';
     while (await sleep(PAUSE_MILLIS, true, { signal }).catch(() => false)) {
@@ -103,6 +103,6 @@ export class WaitingReporter {
   }
 
   [Symbol.dispose](): void {
-    this.#over.abort();
+    this.#stopped.abort();
   }
 }

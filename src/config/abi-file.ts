@@ -91,14 +91,14 @@ function changesState(item: unknown): boolean {
 function declarationOf(item: unknown): string {
   if (typeof item === 'string') return item.trim();
   const { name, inputs = [] } = fieldsOf(item);
-  return `function ${word(name, /^[\w$]+$/)}${parametersOf(inputs, 0)}`;
+  return `function ${checkedName(name, /^[\w$]+$/)}${parametersOf(inputs, 0)}`;
 }
 
 /**
  * Validates a name or type before it is put into a Solidity declaration. The file is untrusted. Without this
  * check, a name with commas or brackets could add parameters to the declaration.
  */
-function word(value: unknown, form: RegExp): string {
+function checkedName(value: unknown, form: RegExp): string {
   if (typeof value === 'string' && form.test(value)) return value;
   throw new MpcError('CONFIG', `has ${show(value)} in the place of a name or type`);
 }
@@ -108,11 +108,11 @@ function parametersOf(inputs: unknown, depth: number): string {
     throw new MpcError('CONFIG', 'has parameters that are not a list, or are nested too deeply');
   const parameters = inputs.map((input, index) => {
     const { name, type, components } = fieldsOf(input);
-    const text = word(type, /^\w+(\[\d*\])*$/);
+    const text = checkedName(type, /^\w+(\[\d*\])*$/);
     const written = /^tuple\b/.test(text)
       ? parametersOf(components, depth + 1) + text.slice('tuple'.length)
       : text;
-    return `${written} ${word(name || `arg${index}`, /^[\w$]+$/)}`;
+    return `${written} ${checkedName(name || `arg${index}`, /^[\w$]+$/)}`;
   });
   return `(${parameters.join(', ')})`;
 }

@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import type { Catalog, ChainId } from '../content/catalog.js';
 import { coinOf } from '../content/ethereum/assets.js';
-import { isDisplayName, keepsBrackets } from '../core/display-name.js';
+import { hasPairedBrackets, isDisplayName } from '../core/display-name.js';
 import { isPrintable } from '../core/untrusted.js';
 import { type ConfigProblem, rule, show } from './json-file.js';
 import { symbolSchema } from './token-list.js';
@@ -20,7 +20,7 @@ import { symbolSchema } from './token-list.js';
 export const nameSchema = z
   .string()
   .refine(
-    (text) => isDisplayName(text, 64) && (isPrintable(text) || keepsBrackets(text)),
+    (text) => isDisplayName(text, 64) && (isPrintable(text) || hasPairedBrackets(text)),
     rule(
       'is not a name',
       'use 1 to 64 visible characters, with single spaces between words and brackets in pairs',

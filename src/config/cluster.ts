@@ -31,7 +31,7 @@ import {
   parseJson,
   rule,
   show,
-  within,
+  withFileName,
 } from './json-file.js';
 import { parseKnownHosts } from './known-hosts.js';
 import { tokenProblems } from './token-list.js';
@@ -127,14 +127,14 @@ export function parseListenAddress(text: string): HostAndPort | undefined {
 }
 
 /** The wildcard hosts, which mean all addresses of a machine. */
-const ALL: readonly string[] = ['0.0.0.0', '::'];
+const WILDCARD_HOSTS: readonly string[] = ['0.0.0.0', '::'];
 
 /**
  * Parses an address that peers can connect to. Returns undefined for an invalid address or a wildcard host.
  */
 export function parseAddress(text: string): HostAndPort | undefined {
   const address = parseListenAddress(text);
-  return address === undefined || ALL.includes(address.host) ? undefined : address;
+  return address === undefined || WILDCARD_HOSTS.includes(address.host) ? undefined : address;
 }
 
 const addressField = z.string().transform((text, context) => {
@@ -281,7 +281,7 @@ function readPolicy(json: unknown, names: readonly PartyName[], shown: string): 
     return parsePolicy(json, names);
   } catch (error) {
     if (!(error instanceof MpcError) || error.code !== 'CONFIG') throw error;
-    throw within(shown, error);
+    throw withFileName(shown, error);
   }
 }
 

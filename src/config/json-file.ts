@@ -84,12 +84,12 @@ function describeIssue(issue: z.core.$ZodIssue, words: FileErrorTexts): ConfigPr
  * field.
  */
 export function parseJson(text: string, shown: string): unknown {
-  const value = valueIn(text, shown);
+  const value = parseJsonSyntax(text, shown);
   checkFieldsOnce(text, shown, 'CONFIG');
   return value;
 }
 
-function valueIn(text: string, shown: string): unknown {
+function parseJsonSyntax(text: string, shown: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
@@ -109,7 +109,7 @@ export const invalidFileError = (shown: string, { what, hint }: ConfigProblem): 
   new MpcError('CONFIG', `${shown}: ${what}`, { hint });
 
 /** Returns a `CONFIG` error that puts the name of the file before the message of the given error. */
-export const within = (shown: string, { message, hint, cause }: MpcError): MpcError =>
+export const withFileName = (shown: string, { message, hint, cause }: MpcError): MpcError =>
   new MpcError('CONFIG', `${shown}: ${message}`, { hint, cause });
 
 /**

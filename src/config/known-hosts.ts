@@ -46,8 +46,8 @@ export function parseKnownHosts(text: string): ReadonlyMap<string, string> {
       .join('')
       .slice(marked.length);
     const key =
-      wholeKey(`${type}${written}`) ??
-      wholeKey(unwrapped(entry.slice(names.length, names.length + 4096))) ??
+      decodeLeadingKey(`${type}${written}`) ??
+      decodeLeadingKey(unwrapped(entry.slice(names.length, names.length + 4096))) ??
       (written === undefined ? undefined : Buffer.from(written, 'base64'));
     if (key === undefined) continue;
     const mapKey = marker === undefined ? fingerprintOf(key) : `${marker} ${fingerprintOf(key)}`;
@@ -61,7 +61,7 @@ export function parseKnownHosts(text: string): ReadonlyMap<string, string> {
  * Decodes the public key at the start of `text`, which consists of the key type followed by base64. The
  * length prefixes inside the key show where it ends. Returns undefined if there is no complete key.
  */
-function wholeKey(text: string): Buffer | undefined {
+function decodeLeadingKey(text: string): Buffer | undefined {
   const [, type = '', digits = ''] = /^([a-z0-9-]+)(AAAA[A-Za-z0-9+/]*)/.exec(text) ?? [];
   const fields = FIELDS.get(type);
   if (fields === undefined) return undefined;

@@ -23,7 +23,7 @@ import {
   pkcs11Schema,
   sshAgentSchema,
 } from './endpoint-settings.js';
-import { type FileErrorTexts, parseFields, parseJson, rule, within } from './json-file.js';
+import { type FileErrorTexts, parseFields, parseJson, rule, withFileName } from './json-file.js';
 import { eventsField, notificationsSchema, refuseInlineUrl } from './notification-settings.js';
 import { APPROVE_ALSO_VALUES } from './operations.js';
 import {
@@ -383,7 +383,7 @@ function checkNamedProgram(program: UserProgram, shown: string): void {
     checkUserProgram(program);
   } catch (error) {
     if (!(error instanceof MpcError)) throw error;
-    throw within(shown, error);
+    throw withFileName(shown, error);
   }
 }
 

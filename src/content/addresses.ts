@@ -76,8 +76,8 @@ export async function extendedPublicKeysOf(
   if (name !== 'secp256k1' && name !== 'BIP-340') return undefined;
   const { HDKey } = await loadBip32();
   const [publicKey, chainCode] = [root.publicKey.toBytes(), root.chainCode];
-  const forms = networkOf({ network });
-  const [xpub, zpub] = [forms.xpub, forms.zpub].map((versions) =>
+  const networkParameters = networkOf({ network });
+  const [xpub, zpub] = [networkParameters.xpub, networkParameters.zpub].map((versions) =>
     path.reduce((key, index) => key.deriveChild(index), new HDKey({ versions, publicKey, chainCode })),
   );
   if (name === 'BIP-340') return { xpub: xpub!.publicExtendedKey };

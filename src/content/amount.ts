@@ -16,23 +16,23 @@ export function decimal(value: bigint, decimals: number): string {
 }
 
 /** The maximum number of decimal places of an amount. No token may be configured with more `decimals`. */
-export const DIGITS = 78;
+export const MAX_DECIMALS = 78;
 
 /** Parses a decimal number that has no sign or exponent. Returns its exact value in units of 10^-78. */
 export function unitsOf(text: string): bigint {
   const [, whole, fraction = ''] = /^(\d+)(?:\.(\d+))?$/.exec(text) ?? [];
   invariant(
-    whole !== undefined && fraction.length <= DIGITS,
+    whole !== undefined && fraction.length <= MAX_DECIMALS,
     'a text that is no decimal number was taken for an amount',
   );
-  return BigInt(whole + fraction.padEnd(DIGITS, '0'));
+  return BigInt(whole + fraction.padEnd(MAX_DECIMALS, '0'));
 }
 
 /** Returns the exact sum of decimal numbers. */
 export const sumOf = (amounts: readonly string[]): string =>
   decimal(
     amounts.reduce((sum, amount) => sum + unitsOf(amount), 0n),
-    DIGITS,
+    MAX_DECIMALS,
   );
 
 export const larger = (a: bigint, b: bigint): bigint => (a > b ? a : b);

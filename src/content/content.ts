@@ -36,7 +36,7 @@ import { ethereumAuthorization } from './ethereum/authorization.js';
 import { ethereumMessage } from './ethereum/message.js';
 import { ethereum } from './ethereum/transaction.js';
 import { ethereumTypedData } from './ethereum/typed-data.js';
-import { decoded, formatProblemOf, textIn } from './forms.js';
+import { decodeInputText, formatProblemOf, textIn } from './forms.js';
 import { jwt } from './jwt.js';
 import { withMarks } from './marks.js';
 import {
@@ -100,7 +100,10 @@ export const defaultKindsOn = (curve: CurveName): MessageTypeName[] =>
 
 export const curvesOf = ({ curves = ECDSA_CURVES }: MessageType): readonly CurveName[] => curves;
 
-const ALL = Object.entries(MESSAGE_TYPES) as readonly (readonly [MessageTypeName, MessageType])[];
+const MESSAGE_TYPE_ENTRIES = Object.entries(MESSAGE_TYPES) as readonly (readonly [
+  MessageTypeName,
+  MessageType,
+])[];
 
 /**
  * Converts a message from an input format that its type accepts, such as hex, to raw bytes. A message in any
@@ -110,7 +113,7 @@ const ALL = Object.entries(MESSAGE_TYPES) as readonly (readonly [MessageTypeName
 export function plainMessage(name: MessageTypeName, message: Uint8Array): Uint8Array {
   const { forms }: MessageType = MESSAGE_TYPES[name];
   if (forms === undefined) return message;
-  const bytes = forms.fits(message) ? message : (decoded(forms, textIn(message)) ?? message);
+  const bytes = forms.fits(message) ? message : (decodeInputText(forms, textIn(message)) ?? message);
   return forms.inner?.(bytes) ?? bytes;
 }
 
@@ -123,8 +126,8 @@ export function guessMessageType(message: Uint8Array): MessageTypeName | undefin
   // `fits` tests the shape of raw bytes. Skip that test for the type `digest`, because every 32-byte message
   // would pass it.
   const isOf = (name: MessageTypeName, forms: InputFormats) =>
-    (name !== 'digest' && forms.fits(message)) || decoded(forms, text) !== undefined;
-  return ALL.find(([name, { forms }]) => forms !== undefined && isOf(name, forms))?.[0];
+    (name !== 'digest' && forms.fits(message)) || decodeInputText(forms, text) !== undefined;
+  return MESSAGE_TYPE_ENTRIES.find(([name, { forms }]) => forms !== undefined && isOf(name, forms))?.[0];
 }
 
 /**
@@ -179,14 +182,14 @@ export async function decodeMessage(
       `the message has ${message.length} bytes, like a hash: other systems take its signature for that of a payment or a file`,
       'sign a longer or shorter message, or use a key that signs the message type bytes',
     );
-  for (const [other, { hash, resembles }] of ALL)
+  for (const [other, { hash, resembles }] of MESSAGE_TYPE_ENTRIES)
     if (other !== name && !kind.anything && !kind.alone && hash === kind.hash && resembles?.(message))
       throw refusal(`the message could be mistaken for one of type ${other}`, `sign it as type ${other}`);
   try {
     return withMarks(await kind.read(message, context));
   } catch (error) {
-    const isMisfit = error instanceof MpcError && error.code === 'CONTENT' && !kind.forms?.fits(message);
-    throw isMisfit ? withLikelyCause(error, name, message) : error;
+    const hasWrongShape = error instanceof MpcError && error.code === 'CONTENT' && !kind.forms?.fits(message);
+    throw hasWrongShape ? withLikelyCause(error, name, message) : error;
   }
 }
 
@@ -213,12 +216,12 @@ export function checkKinds(names: readonly MessageTypeName[], curve: CurveName):
         `a key that signs ${name} must sign no other message type: the signature of other bytes could be a payment`,
         `create a key for ${name} alone`,
       );
-    const rival = names.find(
+    const conflictingType = names.find(
       (other) => other !== name && (hash === 'none' || MESSAGE_TYPES[other].hash === hash),
     );
-    if (anything && rival !== undefined)
+    if (anything && conflictingType !== undefined)
       throw refuse(
-        `a key that signs ${name} must not sign ${rival}: a message of type ${name} can be one of type ${rival} in disguise`,
+        `a key that signs ${name} must not sign ${conflictingType}: a message of type ${name} can be one of type ${conflictingType} in disguise`,
         'create a separate key for each message type',
       );
   }

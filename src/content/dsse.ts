@@ -26,7 +26,7 @@ import {
 import { decodeText } from './text.js';
 
 const MAX_BYTES = 1024 * 1024;
-const MAX_TYPE = 255;
+const MAX_TYPE_LENGTH = 255;
 const START = 'DSSEv1 ';
 
 /**
@@ -35,8 +35,8 @@ const START = 'DSSEv1 ';
  */
 export const startsLikeDsse = (message: Uint8Array): boolean => latin1(message, START.length) === START;
 
-const latin1 = (bytes: Uint8Array, most: number): string =>
-  Buffer.from(bytes.subarray(0, most)).toString('latin1');
+const latin1 = (bytes: Uint8Array, maxBytes: number): string =>
+  Buffer.from(bytes.subarray(0, maxBytes)).toString('latin1');
 
 /** The input format for an unsigned DSSE envelope in JSON. */
 const ENVELOPE: TextFormat = {
@@ -92,15 +92,15 @@ function objectIn(text: string): JsonObject | undefined {
 
 function partsOf(message: Uint8Array): { readonly type: string; readonly payload: Uint8Array } {
   if (message.length > MAX_BYTES) throw refusal('the attestation has more than 1 MiB', TOO_LARGE_HINT);
-  if (!startsLikeDsse(message)) throw notEncoded(message);
-  const head = latin1(message, MAX_TYPE + 30);
+  if (!startsLikeDsse(message)) throw notPaeError(message);
+  const head = latin1(message, MAX_TYPE_LENGTH + 30);
   const [before = '', typeLength] = /^DSSEv1 ([1-9]\d{0,2}) /.exec(head) ?? [];
   const type = head.slice(before.length, before.length + Number(typeLength));
   const [after = '', length] = /^ (0|[1-9]\d{0,8}) /.exec(head.slice(before.length + type.length)) ?? [];
-  if (length === undefined || type.length > MAX_TYPE || !/^[ -~]+$/.test(type))
+  if (length === undefined || type.length > MAX_TYPE_LENGTH || !/^[ -~]+$/.test(type))
     throw refusal(
       'the message does not begin with `DSSEv1 LENGTH TYPE LENGTH `',
-      `write the lengths in bytes without leading zeros, and a type of at most ${MAX_TYPE} printable ASCII characters`,
+      `write the lengths in bytes without leading zeros, and a type of at most ${MAX_TYPE_LENGTH} printable ASCII characters`,
     );
   const payload = message.subarray(before.length + type.length + after.length);
   if (payload.length !== Number(length))
@@ -111,7 +111,7 @@ function partsOf(message: Uint8Array): { readonly type: string; readonly payload
   return { type, payload };
 }
 
-function notEncoded(message: Uint8Array): MpcError {
+function notPaeError(message: Uint8Array): MpcError {
   const { signatures, _type } = objectIn(textIn(message) ?? '') ?? {};
   const hint = 'give {"payloadType": "application/vnd.in-toto+json", "payload": BASE64}, or `DSSEv1 …`';
   if (Array.isArray(signatures) && signatures.length > 0)

@@ -43,18 +43,21 @@ export const TOKEN: TextFormat = {
  * that is written in hex and saved as UTF-16. A larger input is not converted, and the decoders reject it
  * because of its size.
  */
-const MAX_SAVED_BYTES = 64 * 1024 * 1024;
+const MAX_INPUT_BYTES = 64 * 1024 * 1024;
 
 /** Returns the content of `message` as text, or undefined if it is binary data. */
 export const textIn = (message: Uint8Array): string | undefined =>
-  message.length <= MAX_SAVED_BYTES && isSavedText(message) ? savedText(message) : undefined;
+  message.length <= MAX_INPUT_BYTES && isSavedText(message) ? savedText(message) : undefined;
 
 /**
  * Converts `text` to bytes. Tries each input format in `texts`, and returns the first result that has the
  * shape of the message type, as tested by `fits`. Returns undefined if there is no such result. Callers do
  * not convert bytes that pass `fits`, so a message is never converted twice.
  */
-export function decoded({ fits, texts }: InputFormats, text: string | undefined): Uint8Array | undefined {
+export function decodeInputText(
+  { fits, texts }: InputFormats,
+  text: string | undefined,
+): Uint8Array | undefined {
   if (text === undefined) return undefined;
   for (const { decode } of texts) {
     const bytes = decode(text);
@@ -84,7 +87,7 @@ export function formatProblemOf({ texts }: InputFormats, text: string): string |
 
 /** Whether `message` is UTF-8 that matches `pattern`. */
 export const matches = (message: Uint8Array, pattern: RegExp): boolean =>
-  message.length <= MAX_SAVED_BYTES && pattern.test(utf8(message) ?? '');
+  message.length <= MAX_INPUT_BYTES && pattern.test(utf8(message) ?? '');
 
 /**
  * Encodes `bytes` as a PEM block: base64 between a BEGIN line and an END line with the label (RFC 7468 §2).

@@ -23,13 +23,13 @@ const SPECIFICATION = 'write the statement as https://in-toto.io/Statement/v1 ha
  * Normalises a member name as lenient consumers do. They ignore case, or also accept the snake_case spelling
  * of Protocol Buffers. For example, `predicateType` and `predicate_type` get the same result.
  */
-const folded = (name: string): string => name.toUpperCase().toLowerCase().replaceAll('_', '');
+const normalizedMemberName = (name: string): string => name.toUpperCase().toLowerCase().replaceAll('_', '');
 
 /**
  * Matches the names of the objects in a predicate that hold build variables, such as `parameters` and `env`.
  * The build chooses the member names inside these objects freely.
  */
-const MAPS =
+const VARIABLE_CONTAINERS =
   /^(?:(?:external|internal)?parameters|build_?(?:config|args)|env(?:ironment)?|arg(?:ument)?s|var(?:iable)?s|annotations|labels)$/i;
 
 /**
@@ -39,7 +39,7 @@ const MAPS =
  */
 export const isVariable = ([first, ...rest]: JsonPath): boolean =>
   first === 'predicate' &&
-  (/_proxy$/i.test(String(rest.pop())) || rest.some((name) => MAPS.test(String(name))));
+  (/_proxy$/i.test(String(rest.pop())) || rest.some((name) => VARIABLE_CONTAINERS.test(String(name))));
 
 /**
  * Whether a consumer could treat the payload as an in-toto statement. The older in-toto document types,
@@ -47,7 +47,7 @@ export const isVariable = ([first, ...rest]: JsonPath): boolean =>
  */
 export function isStatement(payloadType: string, json: Json | undefined): json is JsonObject {
   if (!isObject(json)) return false;
-  const names = Object.keys(json).map(folded);
+  const names = Object.keys(json).map(normalizedMemberName);
   if (names.includes('predicatetype')) return true;
   const isOlder = (json._type === 'link' || json._type === 'layout') && !names.includes('subject');
   return /in-toto/i.test(payloadType) && !isOlder;
@@ -138,8 +138,11 @@ function digestText(label: string, algorithm: string, value: Json): string {
  */
 function otherFields(label: string, others: JsonObject, known: readonly string[]): DisplayField[] {
   const names = Object.keys(others);
-  const twin = names.find((name) => known.includes(folded(name)));
-  if (twin !== undefined)
-    throw refusal(`the name ${excerpt(twin)} in the ${label} can be mistaken for another`, SPECIFICATION);
+  const lookalike = names.find((name) => known.includes(normalizedMemberName(name)));
+  if (lookalike !== undefined)
+    throw refusal(
+      `the name ${excerpt(lookalike)} in the ${label} can be mistaken for another`,
+      SPECIFICATION,
+    );
   return names.length === 0 ? [] : [{ name: `more of ${label}`, value: jsonLines(others) }];
 }

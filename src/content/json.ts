@@ -24,14 +24,14 @@ export const isObject = (value: Json | undefined): value is JsonObject =>
 /** Whether all relevant parsers read the same value from this number token. */
 type NumberCheck = (token: string) => boolean;
 
-const isShortest: NumberCheck = (token) => token === String(Number(token));
+const isCanonicalNumber: NumberCheck = (token) => token === String(Number(token));
 
 /**
  * Accepts a number in any notation if a double can hold it without losing a digit. For example, `7.0` is
  * accepted, and `9007199254740993` is not.
  */
 export const hasExactValue: NumberCheck = (token) =>
-  isShortest(token) || (/^-?[\d.]{1,16}(?:e[-+]?\d\d?)?$/i.test(token) && !/\d{16}/.test(token));
+  isCanonicalNumber(token) || (/^-?[\d.]{1,16}(?:e[-+]?\d\d?)?$/i.test(token) && !/\d{16}/.test(token));
 
 /**
  * Whether the name at the end of `path` is a key in a free-form map, and not a field of a fixed structure.
@@ -43,16 +43,25 @@ type MapCheck = (path: JsonPath) => boolean;
  * Parses `text` as JSON. Throws `CONTENT` if it is invalid or ambiguous. `what` names the text in error
  * messages.
  */
-export function parseStrictJson(text: string, what: string, isClear = isShortest, isMapKey?: MapCheck): Json {
+export function parseStrictJson(
+  text: string,
+  what: string,
+  isUnambiguousNumber = isCanonicalNumber,
+  isMapKey?: MapCheck,
+): Json {
   const value = parse(text, what);
-  checkTokens(text, what, isClear);
+  checkTokens(text, what, isUnambiguousNumber);
   checkNames(text, what, isMapKey);
   return value;
 }
 
 /** Like {@link parseStrictJson}, for an object. */
-export function parseStrictObject(text: string, what: string, isClear = isShortest): JsonObject {
-  const value = parseStrictJson(text, what, isClear);
+export function parseStrictObject(
+  text: string,
+  what: string,
+  isUnambiguousNumber = isCanonicalNumber,
+): JsonObject {
+  const value = parseStrictJson(text, what, isUnambiguousNumber);
   if (!isObject(value)) throw refusal(`${what} is not a JSON object`, 'write an object: {"name": value}');
   return value;
 }
@@ -80,7 +89,7 @@ function parse(text: string, what: string): Json {
 }
 
 /** Checks the nesting depth, and every name, string and number. `text` must be valid JSON. */
-function checkTokens(text: string, what: string, isClear: NumberCheck): void {
+function checkTokens(text: string, what: string, isUnambiguousNumber: NumberCheck): void {
   let depth = 0;
   let last = '';
   for (const [token] of text.matchAll(TOKENS)) {
@@ -88,7 +97,7 @@ function checkTokens(text: string, what: string, isClear: NumberCheck): void {
     else if (token === '}' || token === ']') depth -= 1;
     else if (token === ':') checkName(JSON.parse(last), what);
     else if (token.startsWith('"')) checkString(JSON.parse(token), what);
-    else if (!isClear(token))
+    else if (!isUnambiguousNumber(token))
       throw refusal(
         `${what} has the number ${token.slice(0, 40)}, which parsers read differently`,
         `write the number as ${Number.isSafeInteger(Number(token)) ? Number(token) : 'a string'}`,

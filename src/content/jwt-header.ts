@@ -31,7 +31,17 @@ const HIGH_RISK_PARAMETERS = ['jku', 'x5u', 'url'];
  * The allowed header fields that have a string value. `nonce` is used by ACME and Coinbase, and `id` by
  * Apple.
  */
-const TEXTS = ['alg', 'typ', 'cty', 'kid', 'x5t', 'x5t#S256', 'nonce', 'id', ...HIGH_RISK_PARAMETERS];
+const STRING_PARAMETERS = [
+  'alg',
+  'typ',
+  'cty',
+  'kid',
+  'x5t',
+  'x5t#S256',
+  'nonce',
+  'id',
+  ...HIGH_RISK_PARAMETERS,
+];
 const THUMBPRINTS = { x5t: 'sha1', 'x5t#S256': 'sha256' };
 /**
  * The members that a JSON Web Key (JWK) may have besides the public key itself. None of them can hold a
@@ -53,7 +63,7 @@ export function decodeJwtHeader(header: JsonObject, context: DecoderContext): De
       `the JWT header does not have "alg": "${ALGORITHMS[curve][0]}"`,
       `a key on ${curve} signs with that algorithm`,
     );
-  const own = (): Jwk => jwkOf(curve, wholePoint(context));
+  const own = (): Jwk => jwkOf(curve, uncompressedPublicKey(context));
   const fields = Object.entries(header).flatMap(([name, value]) => {
     if (name === 'jwk') return keyField(value, own());
     return name === 'x5c' ? chainFields(value, header, own()) : textField(name, value);
@@ -67,7 +77,7 @@ export function decodeJwtHeader(header: JsonObject, context: DecoderContext): De
 /**
  * Returns the signing key in the encoding that {@link jwkOf} expects: uncompressed, or 32 bytes for Ed25519.
  */
-function wholePoint(context: DecoderContext): Uint8Array {
+function uncompressedPublicKey(context: DecoderContext): Uint8Array {
   const [{ curve }, point] = [context.key, publicKeyOf(context)];
   if (curve === 'Ed25519') return point.subarray(1);
   return ECDH.convertKey(
@@ -80,10 +90,10 @@ function wholePoint(context: DecoderContext): Uint8Array {
 }
 
 function textField(name: string, value: Json): DisplayField {
-  if (!TEXTS.includes(name))
+  if (!STRING_PARAMETERS.includes(name))
     throw refusal(
       `the JWT header has the field ${excerpt(name)}`,
-      `use only ${TEXTS.join(', ')}, jwk and x5c`,
+      `use only ${STRING_PARAMETERS.join(', ')}, jwk and x5c`,
     );
   if (typeof value !== 'string')
     throw refusal(`${name} in the JWT header is not a text`, 'write the value as a string');

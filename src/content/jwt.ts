@@ -46,9 +46,9 @@ export const jwt: MessageType = {
     // summary shows them, because the proof could then also be used as an ordinary JWT.
     const isBareProof =
       proof !== '' && [iss, sub, aud, exp, header.url].every((claim) => claim === undefined);
-    const terms = `${destination} of ${named(issuer)} for ${named(subject)}, valid ${until}`;
+    const claimsText = `${destination} of ${named(issuer)} for ${named(subject)}, valid ${until}`;
     return {
-      summary: `a token (JWT)${proof}${isBareProof ? '' : `${proof && ','}${terms}`}`,
+      summary: `a token (JWT)${proof}${isBareProof ? '' : `${proof && ','}${claimsText}`}`,
       fields: [
         ...field('issuer', issuer),
         ...field('subject', subject),

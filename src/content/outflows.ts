@@ -67,9 +67,9 @@ export function largestOutflows<T extends Outflow>(outflows: readonly T[]): Reci
   const keyOf = (each: Outflow): string => groupOf(each) + each.to.address;
   const groups = new Map(grouped(outflows.toSorted(bySize), keyOf).map((parts) => [keyOf(parts[0]!), parts]));
   // Returns the known outflows to the recipient of a guessed outflow. They are added to the guessed total.
-  const certain = (each: T): T[] =>
+  const knownOutflowsFor = (each: T): T[] =>
     (each.qualifier === 'probably' && groups.get(keyOf({ ...each, qualifier: undefined }))) || [];
-  const totals = Array.from(groups.values(), (parts) => [...parts, ...certain(parts[0]!)])
+  const totals = Array.from(groups.values(), (parts) => [...parts, ...knownOutflowsFor(parts[0]!)])
     .map(
       (parts): RecipientTotal<T> => ({
         ...parts[0]!,

@@ -17,7 +17,7 @@ export type AssembleSigned = (signatures: readonly Signature[], publicKey: Uint8
  * signed form, because its format has no place for a signature. Call this function before signing, so that
  * nothing is signed in that case.
  */
-export function finisherOf(name: MessageTypeName, messages: readonly Uint8Array[]): AssembleSigned {
+export function assemblerOf(name: MessageTypeName, messages: readonly Uint8Array[]): AssembleSigned {
   const { signed }: MessageType = MESSAGE_TYPES[name];
   const refuse = (what: string): MpcError =>
     new MpcError('USAGE', `${what} has no signed form: its signature is detached`, {

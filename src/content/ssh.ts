@@ -21,7 +21,7 @@ import { keyBlob, SshCursor, signatureBlob, string } from './ssh/wire.js';
 
 export { keyBlob, string };
 
-const SIGNATURE = new TextEncoder().encode('SSHSIG');
+const SSHSIG_MAGIC = new TextEncoder().encode('SSHSIG');
 const VERSION = Uint8Array.of(0, 0, 0, 1);
 /** The hash functions that SSH signatures may use, with their output lengths in bytes. */
 const HASHES: Readonly<Record<string, number>> = { sha256: 32, sha512: 64 };
@@ -35,26 +35,26 @@ export const ssh: MessageType = {
   forms: undefined,
   signed: {
     lackedBy: (message) =>
-      isForFile(message) ? undefined : 'an SSH message that does not begin with SSHSIG, such as a login,',
+      isSshSig(message) ? undefined : 'an SSH message that does not begin with SSHSIG, such as a login,',
     write: signatureFile,
   },
-  read: (message, context) => (isForFile(message) ? decodeSshSignature : decodeSshLogin)(message, context),
+  read: (message, context) => (isSshSig(message) ? decodeSshSignature : decodeSshLogin)(message, context),
 };
 
-const isForFile = (message: Uint8Array): boolean =>
-  equalBytes(message.subarray(0, SIGNATURE.length), SIGNATURE);
+const isSshSig = (message: Uint8Array): boolean =>
+  equalBytes(message.subarray(0, SSHSIG_MAGIC.length), SSHSIG_MAGIC);
 
 /** Builds the armored signature file that `ssh-keygen -Y verify` and git read. */
 function signatureFile(message: Uint8Array, { next, publicKey }: SignatureSource): string {
-  const fields = new SshCursor(message.subarray(SIGNATURE.length));
+  const fields = new SshCursor(message.subarray(SSHSIG_MAGIC.length));
   const [namespace, reserved, algorithm] = [fields.string(), fields.string(), fields.string()];
   const signature = signatureBlob(publicKey, next().compact);
   const parts = [keyBlob(publicKey), namespace, reserved, algorithm, signature].map(string);
-  return armored('SSH SIGNATURE', concatBytes(SIGNATURE, VERSION, ...parts), 70);
+  return armored('SSH SIGNATURE', concatBytes(SSHSIG_MAGIC, VERSION, ...parts), 70);
 }
 
 function decodeSshSignature(message: Uint8Array, context: DecoderContext): DecodedMessage {
-  const fields = new SshCursor(message.subarray(SIGNATURE.length));
+  const fields = new SshCursor(message.subarray(SSHSIG_MAGIC.length));
   const namespace = fields.text();
   const reserved = fields.string();
   const algorithm = fields.text();

@@ -88,11 +88,11 @@ export class Semaphore {
     signal.throwIfAborted();
     if (this.#free > 0) this.#free -= 1;
     else await this.#wait(signal);
-    let isIn = true;
+    let holdsSlot = true;
     return {
       [Symbol.dispose]: () => {
-        if (isIn) this.#leave();
-        isIn = false;
+        if (holdsSlot) this.#leave();
+        holdsSlot = false;
       },
     };
   }

@@ -26,7 +26,7 @@ const HIDDEN = new RegExp(
 );
 
 /** Escapes the characters that no name may contain. The result is the same on every machine. */
-export const withoutHidden = (text: string): string =>
+export const escapeHidden = (text: string): string =>
   text.replace(HIDDEN, (hidden) => `\\u{${hidden.codePointAt(0)!.toString(16)}}`);
 
 /**
@@ -84,5 +84,5 @@ export const skeleton = (name: string): string =>
  * Whether all round brackets in the name come in matching pairs that are not nested. Characters that look
  * like round brackets count too.
  */
-export const keepsBrackets = (name: string): boolean =>
+export const hasPairedBrackets = (name: string): boolean =>
   !/[()]/.test(skeleton(name).replace(/\([^()]*\)/g, ''));

@@ -26,8 +26,8 @@ const MISTAKES: readonly (readonly [RegExp, string])[] = [
 export function describeJsonMistake(text: string): string | undefined {
   for (const { 0: token, 1: end, index } of text.matchAll(TOKEN)) {
     if (end === '"') continue;
-    const [, slip] = MISTAKES.find(([mark]) => mark.test(token))!;
-    return `line ${text.slice(0, index).split('\n').length} has ${slip}`;
+    const [, description] = MISTAKES.find(([mark]) => mark.test(token))!;
+    return `line ${text.slice(0, index).split('\n').length} has ${description}`;
   }
   return undefined;
 }

@@ -53,7 +53,7 @@ export function savedBytes(saved: Uint8Array): Uint8Array {
     else if (byte !== CR) text[length++] = byte;
     else if (text[at + 1] !== LF) text[length++] = LF;
   }
-  return length === text.length ? text : firstOf(text, length);
+  return length === text.length ? text : copyPrefixAndWipe(text, length);
 }
 
 /** Like {@link savedBytes}, but returns a string. Invalid bytes become U+FFFD. */
@@ -92,7 +92,7 @@ export function trimmedLine(line: Uint8Array): Uint8Array {
  * detected from the first chunk. Do not use it for secrets, because UTF-16 is converted through strings. A
  * byte order mark is not removed here; {@link trimmedLine} does that.
  */
-export function savedPieces(): (piece: Uint8Array) => Uint8Array {
+export function createChunkDecoder(): (piece: Uint8Array) => Uint8Array {
   let encoding: TextEncoding | undefined;
   let decoder: InstanceType<typeof TextDecoder> | undefined;
   let isAfterCr = false;
@@ -162,14 +162,14 @@ function fromUtf16(saved: Uint8Array, isLittle: boolean): Uint8Array {
     text[length++] = FIRST_BYTE[more]! | (point >> (6 * more));
     for (let left = more - 1; left >= 0; left -= 1) text[length++] = 0x80 | ((point >> (6 * left)) & 0x3f);
   }
-  return firstOf(text, length);
+  return copyPrefixAndWipe(text, length);
 }
 
 /** The high bits of a character's first byte in UTF-8, by the number of bytes that follow. */
 const FIRST_BYTE = [0x00, 0xc0, 0xe0, 0xf0];
 
 /** A copy of the first `length` bytes. Wipes `bytes`. */
-function firstOf(bytes: Uint8Array, length: number): Uint8Array {
+function copyPrefixAndWipe(bytes: Uint8Array, length: number): Uint8Array {
   const first = bytes.slice(0, length);
   bytes.fill(0);
   return first;

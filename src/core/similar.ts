@@ -29,12 +29,12 @@ function distance(a: string, b: string): number {
 export function similarNames(typed: string, names: readonly string[]): string[] {
   const word = typed.toLowerCase();
   if (word.length > MAX_LENGTH || names.includes(typed)) return [];
-  const far = names.map((name) => distance(word, name.toLowerCase()));
+  const distances = names.map((name) => distance(word, name.toLowerCase()));
   // The smallest distance, capped at the number of typos that a word of this length may have: 0, 1 or 2.
-  const least = far.reduce((a, b) => Math.min(a, b), word.length < 3 ? 0 : word.length < 6 ? 1 : 2);
-  const near = names.filter((_, at) => far[at] === least);
-  const begun = names.filter((name) => word.length > 1 && name.toLowerCase().startsWith(word));
-  return [...new Set(near.length > 0 ? near : begun)].slice(0, MAX_SUGGESTIONS);
+  const least = distances.reduce((a, b) => Math.min(a, b), word.length < 3 ? 0 : word.length < 6 ? 1 : 2);
+  const near = names.filter((_, at) => distances[at] === least);
+  const prefixMatches = names.filter((name) => word.length > 1 && name.toLowerCase().startsWith(word));
+  return [...new Set(near.length > 0 ? near : prefixMatches)].slice(0, MAX_SUGGESTIONS);
 }
 
 /**

@@ -21,7 +21,7 @@ const QUOTE_MAX = 300;
 const HIDDEN = / {2,}|^ | $|[^ -~]+/gu;
 
 /** Escapes `characters` as code points. Stops once the result is longer than `max`. */
-function spelled(characters: string, max = Number.POSITIVE_INFINITY): string {
+function escapeCodePoints(characters: string, max = Number.POSITIVE_INFINITY): string {
   let text = '';
   for (let at = 0; at < characters.length && text.length <= max; ) {
     const code = characters.codePointAt(at)!;
@@ -46,7 +46,7 @@ export function printable(text: string, max = QUOTE_MAX): string {
   // Stop as soon as `max` is reached, because the text may be very long.
   for (const { 0: hidden, index } of text.matchAll(HIDDEN)) {
     if (safe.length > max) break;
-    safe += text.slice(end, index) + spelled(hidden, max);
+    safe += text.slice(end, index) + escapeCodePoints(hidden, max);
     end = index + hidden.length;
   }
   return shortened(safe + text.slice(end), max);
@@ -54,16 +54,16 @@ export function printable(text: string, max = QUOTE_MAX): string {
 
 function shortened(safe: string, max: number): string {
   if (safe.length <= max) return safe;
-  const space = max < SENTENCE ? -1 : safe.lastIndexOf(' ', max - 3);
+  const space = max < MIN_LIMIT_FOR_WORD_CUT ? -1 : safe.lastIndexOf(' ', max - 3);
   const cut = space >= 0 && max - space <= LONGEST_WORD ? space : max - 3;
   return `${safe.slice(0, cut).replace(/\\u\{[^}]*$|\ufe0f?\u200d?\p{Cs}?$/u, '')}...`;
 }
 
 /**
- * If the length limit is at least `SENTENCE` characters, `shortened` cuts the text at a space. It cuts inside
+ * If the length limit is at least `MIN_LIMIT_FOR_WORD_CUT` characters, `shortened` cuts the text at a space. It cuts inside
  * a word only if there is no space within the last `LONGEST_WORD` characters before the limit.
  */
-const SENTENCE = 200;
+const MIN_LIMIT_FOR_WORD_CUT = 200;
 const LONGEST_WORD = 70;
 
 /**
@@ -83,7 +83,7 @@ const WORD = /[\p{L}\p{M}\p{Nd}\p{Nl}\p{Join_Control}]+/gu;
  * A lookahead that requires the next character to be visible. It also excludes Unicode's mathematical
  * variants of letters and digits, which look like the ordinary ones.
  */
-const SEEN = String.raw`(?![\p{DI}\u2800\u303f\ufffc\u{1d159}\u{1d400}-\u{1d7ff}])`;
+const IS_VISIBLE = String.raw`(?![\p{DI}\u2800\u303f\ufffc\u{1d159}\u{1d400}-\u{1d7ff}])`;
 const EMOJI = String.raw`(?=\P{Cn})\p{ExtPict}[\ufe0e\ufe0f\p{EMod}]?`;
 /**
  * Matches one of two things:
@@ -95,8 +95,8 @@ const EMOJI = String.raw`(?=\P{Cn})\p{ExtPict}[\ufe0e\ufe0f\p{EMod}]?`;
  *   escaped.
  */
 const SHOWN_OR_NOT = new RegExp(
-  String.raw`[\d#*]\ufe0f?\u20e3|${EMOJI}(?:\u200d${EMOJI}){0,3}|${SEEN}[\p{N}\p{P}\p{S} \xa0\u202f\u3000]|` +
-    String.raw`${SEEN}\p{L}\p{Mc}?(?:${SEEN}\p{M}){0,4}(?:(?<=[\u0620-\u0dff])\p{Join_Control})?|(.)\1{0,9999}`,
+  String.raw`[\d#*]\ufe0f?\u20e3|${EMOJI}(?:\u200d${EMOJI}){0,3}|${IS_VISIBLE}[\p{N}\p{P}\p{S} \xa0\u202f\u3000]|` +
+    String.raw`${IS_VISIBLE}\p{L}\p{Mc}?(?:${IS_VISIBLE}\p{M}){0,4}(?:(?<=[\u0620-\u0dff])\p{Join_Control})?|(.)\1{0,9999}`,
   'gsu',
 );
 /**
@@ -111,10 +111,10 @@ export const isPrintable = (text: string): boolean => !/[^ -~]/.test(text);
  * Escapes invisible characters, long runs of combining marks, and the non-ASCII letters of a word that mixes
  * scripts. Other letters and all spaces are left as they are.
  */
-export const withLetters = (text: string): string =>
+export const escapeKeepingLetters = (text: string): string =>
   text
     .replace(WORD, (word) => (ONE_SCRIPT.test(word) ? word : printable(word, Number.POSITIVE_INFINITY)))
-    .replace(SHOWN_OR_NOT, (all, hidden?: string) => (hidden === undefined ? all : spelled(all)));
+    .replace(SHOWN_OR_NOT, (all, hidden?: string) => (hidden === undefined ? all : escapeCodePoints(all)));
 
 /**
  * Like {@link printable}, but keeps the letters of any language. Use it for human-written text, and for lines
@@ -125,7 +125,7 @@ export const withLetters = (text: string): string =>
 export function legible(text: string, max = QUOTE_MAX): string {
   if (isPrintable(text)) return printable(text, max);
   const start = text.length > 16 * max ? `${text.slice(0, 16 * max)}...` : text;
-  return shortened(withLetters(start.replace(MISLEADING, (found) => spelled(found))), max);
+  return shortened(escapeKeepingLetters(start.replace(MISLEADING, (found) => escapeCodePoints(found))), max);
 }
 
 /** Like {@link visible}, but for human-written text in any language. */
@@ -148,8 +148,8 @@ const LIKE_QUOTE = /[ʺ˝ˮ˶᳓‟″‶❝❞〃〝〞＂🙶🙷]|\u05f4(?!\p
 export function quotedText(text: string, max = QUOTE_MAX): string {
   const inner = text
     .replaceAll('"', "'")
-    .replace(LIKE_QUOTE, (mark) => spelled(mark))
-    .replace(INNER_QUOTES, (all, lone?: string) => (lone === undefined ? all : spelled(all)));
+    .replace(LIKE_QUOTE, (mark) => escapeCodePoints(mark))
+    .replace(INNER_QUOTES, (all, lone?: string) => (lone === undefined ? all : escapeCodePoints(all)));
   return `"${legible(inner, max)}"`;
 }
 
@@ -171,7 +171,7 @@ export const isolated = (line: string): string => line.replace(RTL_PHRASE, '\u20
  * so this is a last defence in case that was forgotten. It is safe to apply this function twice.
  */
 export const terminalSafe = (line: string): string =>
-  isPrintable(line) ? line : isolated(withLetters(line.replaceAll('\u200e', '')));
+  isPrintable(line) ? line : isolated(escapeKeepingLetters(line.replaceAll('\u200e', '')));
 
 /**
  * Serialises `value` as JSON in printable ASCII, which a terminal shows unchanged and all parsers read in the
@@ -221,7 +221,7 @@ const HIDDEN_IN_LINES = /(?<=\n)\n+(?=\n)| {2,}|^ | $|[^ -~\n]+/gmu;
  * so that they cannot push the rest of the text off the screen.
  */
 export const visible = (text: string): string =>
-  text.replaceAll('\\u{', '\\u{5c}u{').replace(HIDDEN_IN_LINES, (hidden) => spelled(hidden));
+  text.replaceAll('\\u{', '\\u{5c}u{').replace(HIDDEN_IN_LINES, (hidden) => escapeCodePoints(hidden));
 
 /** The width of a typical terminal. */
 export const WIDTH = 80;

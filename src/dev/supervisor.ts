@@ -26,8 +26,8 @@ const START_MILLIS = 120_000;
 const daemons = new Set<ChildProcess>();
 let isEnding = false;
 
-const sendToParent = (report: SupervisorMessage): Promise<unknown> =>
-  new Promise((resolve) => process.send!(report, resolve));
+const sendToParent = (message: SupervisorMessage): Promise<unknown> =>
+  new Promise((resolve) => process.send!(message, resolve));
 
 /**
  * Runs the daemon of a party. When the daemon exits, throws an error that contains the last lines of its log.

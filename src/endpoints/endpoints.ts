@@ -76,7 +76,7 @@ const LISTEN: {
     ControlServer.listen({
       path,
       party: service.context.self,
-      notice: noticeTo(logger),
+      notice: problemReporterFor(logger),
       handle: (line, connection) => handleCall(service, line, connection),
       mayWait,
       isEmergency,
@@ -98,7 +98,7 @@ const LISTEN: {
           body: await metrics!.text(),
         }),
       },
-      failed: failedAt('monitor', logger),
+      failed: errorLoggerFor('monitor', logger),
     });
     return {
       renew: () => server.renew(identity()),
@@ -113,11 +113,11 @@ const LISTEN: {
   },
 
   sshAgent: (endpointSettings, { service, logger }) =>
-    SshAgent.listen(endpointSettings, service, noticeTo(logger, 'ssh-agent')),
+    SshAgent.listen(endpointSettings, service, problemReporterFor(logger, 'ssh-agent')),
 
   async pkcs11(endpointSettings, { service, logger }) {
     const { Pkcs11Server } = await import('./pkcs11/server.js');
-    return await Pkcs11Server.listen(endpointSettings, service, noticeTo(logger, 'pkcs11'));
+    return await Pkcs11Server.listen(endpointSettings, service, problemReporterFor(logger, 'pkcs11'));
   },
 
   async api(address, { service, identity, version, logger, metrics }) {
@@ -132,7 +132,7 @@ const LISTEN: {
         metrics?.answered(access.status);
         logger.debug(access, 'api');
       },
-      failed: failedAt('api', logger),
+      failed: errorLoggerFor('api', logger),
       warn: ({ message, hint }) => logger.warn({ reason: message, detail: hint }, 'api'),
     });
     return { renew: () => server.renew(identity()), close: () => server.close() };
@@ -149,7 +149,7 @@ async function listenConsole(
 ): Promise<Endpoint> {
   const { serveConsole } = await import('./console/server.js');
   let identity = consoleIdentity(address);
-  const failed = failedAt('console', logger);
+  const failed = errorLoggerFor('console', logger);
   const server = await serveConsole({ setting, address, identity, sessions, service, failed });
   return {
     reread() {
@@ -185,12 +185,12 @@ export async function* openEndpoints(settings: Settings, context: EndpointContex
 /**
  * Throws `CONFIG` if the `next` settings add, remove or change an endpoint, because that requires a restart.
  */
-export function checkSameEndpoints(present: Settings, next: Settings): void {
-  const changed = NAMES.find((name) => JSON.stringify(present[name]) !== JSON.stringify(next[name]));
+export function checkSameEndpoints(current: Settings, next: Settings): void {
+  const changed = NAMES.find((name) => JSON.stringify(current[name]) !== JSON.stringify(next[name]));
   if (changed !== undefined) throw restartNeededError(`\`${changed}\` of the settings has changed`);
 }
 
-const noticeTo =
+const problemReporterFor =
   (logger: TransportLogger, endpoint?: string): ProblemReporter =>
   (reason, cause) =>
     logger.warn(
@@ -199,7 +199,7 @@ const noticeTo =
     );
 
 /** Returns a function that logs an internal error of the given endpoint. */
-const failedAt =
+const errorLoggerFor =
   (endpoint: EndpointName, logger: TransportLogger) =>
   ({ message, stack }: Error): void =>
     logger.error({ reason: message, detail: stack }, endpoint);

@@ -21,7 +21,7 @@ const RESPONSES = 'http.client.response.finish';
  * If a server has not responded for this long, the recorded expiry time of its certificate is ignored. The
  * server may have renewed the certificate in the meantime.
  */
-const SEEN_MILLIS = 86_400_000;
+const MAX_OBSERVATION_AGE_MILLIS = 86_400_000;
 
 /** Returns the expiry times of all certificates in a PEM text. */
 export const expiryTimesIn = (pem: string): number[] =>
@@ -62,10 +62,10 @@ export class ServerCertificates implements Disposable {
   readonly #sockets = new WeakSet<TLSSocket>();
 
   constructor() {
-    subscribe(RESPONSES, this.#answered);
+    subscribe(RESPONSES, this.#onResponse);
   }
 
-  readonly #answered = (message: unknown): void => {
+  readonly #onResponse = (message: unknown): void => {
     const { request } = message as { request: ClientRequest };
     const [socket, host] = [request.socket, request.getHeader('host')];
     if (!(socket instanceof TLSSocket)) return;
@@ -88,7 +88,7 @@ export class ServerCertificates implements Disposable {
   expiries({ api }: Pick<Settings, 'api'>, clients: readonly Client[], chat?: ChatWebhook): Expiries {
     const endAt = (url: string): number => {
       const seen = this.#hosts.get(new URL(url).host);
-      return seen && performance.now() - seen.seenAt < SEEN_MILLIS ? seen.end : Infinity;
+      return seen && performance.now() - seen.seenAt < MAX_OBSERVATION_AGE_MILLIS ? seen.end : Infinity;
     };
     const expiries: Expiries = {};
     for (const { chain, url } of api?.nodes ?? []) expiries[`node:${chain}`] = endAt(url);
@@ -102,6 +102,6 @@ export class ServerCertificates implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    unsubscribe(RESPONSES, this.#answered);
+    unsubscribe(RESPONSES, this.#onResponse);
   }
 }

@@ -19,10 +19,10 @@ export class Metrics implements Disposable {
   readonly #requests: Counter<'operation' | 'asker'>;
   readonly #decisions: Counter<'decision'>;
   readonly #ended: Counter<'operation' | 'result'>;
-  readonly #void: Counter<'peer'>;
+  readonly #voidSetups: Counter<'peer'>;
   readonly #responses: Counter<'status'>;
   readonly #refused: (kind: unknown) => void;
-  readonly #took: Histogram<'operation'>;
+  readonly #operationSeconds: Histogram<'operation'>;
 
   readonly #measure: () => MetricsSnapshot | Promise<MetricsSnapshot>;
   /** The latest measurement, from which the gauges take their values. */
@@ -53,7 +53,7 @@ export class Metrics implements Disposable {
       help: 'Requests that have ended, by operation and result',
       labelNames: ['operation', 'result'],
     });
-    this.#void = new Counter({
+    this.#voidSetups = new Counter({
       registers,
       name: `${PREFIX}void_setups_total`,
       help: 'Pairwise setups invalidated by a failed oblivious transfer check, by the peer at fault',
@@ -73,7 +73,7 @@ export class Metrics implements Disposable {
     });
     this.#refused = (kind) => refusals.inc({ kind: String(kind) });
     decoderRefusals.subscribe(this.#refused);
-    this.#took = new Histogram({
+    this.#operationSeconds = new Histogram({
       registers,
       name: `${PREFIX}operation_seconds`,
       help: 'Time that operations ran, without waiting for approval',
@@ -249,7 +249,7 @@ export class Metrics implements Disposable {
       this.#decisions.inc({ decision: event.decision });
     else if (event.event === 'request-ended')
       this.#ended.inc({ operation: event.operation, result: resultOf(event) });
-    else if (event.event === 'setup-void') this.#void.inc({ peer: event.peer });
+    else if (event.event === 'setup-void') this.#voidSetups.inc({ peer: event.peer });
   }
 
   answered(status: number): void {
@@ -261,7 +261,7 @@ export class Metrics implements Disposable {
   }
 
   took(operation: string, millis: number): void {
-    this.#took.observe({ operation }, millis / 1000);
+    this.#operationSeconds.observe({ operation }, millis / 1000);
   }
 
   get contentType(): string {

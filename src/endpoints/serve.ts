@@ -141,7 +141,7 @@ class DaemonServer implements ServiceControl {
   readonly #endpoints: Endpoint[] = [];
   readonly #metrics: Metrics | undefined;
   readonly #since = systemClock.now();
-  readonly #servers = new ServerCertificates();
+  readonly #serverCertificates = new ServerCertificates();
   #webhooks: Webhooks | undefined;
   #notifications: Notifications | undefined;
   #clients: Clients | undefined;
@@ -151,9 +151,9 @@ class DaemonServer implements ServiceControl {
   constructor(
     options: ServeOptions,
     parts: Pick<HostOptions, 'audit' | 'journal' | 'party' | 'end' | 'clock'>,
-    Meter: typeof Metrics | undefined,
+    MetricsClass: typeof Metrics | undefined,
   ) {
-    this.#metrics = Meter && new Meter(() => this.#measure());
+    this.#metrics = MetricsClass && new MetricsClass(() => this.#measure());
     this.#options = options;
     this.#party = parts.party;
     this.#host = new Host({
@@ -212,7 +212,7 @@ class DaemonServer implements ServiceControl {
     void checkKeys(context, ({ message, hint }) =>
       logger.warn({ reason: `${message}: ${hint}` }, 'a key cannot be used'),
     );
-    await either(signal, context.signal);
+    await untilAborted(signal, context.signal);
     context.emit({ event: 'stopping', party: self, operations: context.running.list().length });
     this.#schedule[Symbol.dispose]();
     daemon.stop();
@@ -255,7 +255,7 @@ class DaemonServer implements ServiceControl {
     await this.#host.history.close();
     this.#clients?.[Symbol.dispose]();
     this.#notifications?.[Symbol.dispose]();
-    this.#servers[Symbol.dispose]();
+    this.#serverCertificates[Symbol.dispose]();
     this.#metrics?.[Symbol.dispose]();
     this.#host[Symbol.dispose]();
   }
@@ -329,7 +329,11 @@ class DaemonServer implements ServiceControl {
     return Object.assign(
       { 'cluster:ca': this.#party.caExpires.getTime() },
       offeredExpiries(this.#host.settings),
-      this.#servers.expiries(this.#host.settings, this.#clients!.all, this.#notifications?.receiver),
+      this.#serverCertificates.expiries(
+        this.#host.settings,
+        this.#clients!.all,
+        this.#notifications?.receiver,
+      ),
       ...this.#endpoints.map((endpoint) => endpoint.expiries?.()),
     );
   }
@@ -356,7 +360,7 @@ class DaemonServer implements ServiceControl {
 }
 
 /** Resolves when `wanted` is aborted. If `forced` is aborted first, rejects with its abort reason. */
-const either = (wanted: AbortSignal, forced: AbortSignal): Promise<void> =>
+const untilAborted = (wanted: AbortSignal, forced: AbortSignal): Promise<void> =>
   new Promise((resolve, reject) => {
     whenAborted(forced, reject);
     whenAborted(wanted, () => resolve());

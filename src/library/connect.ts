@@ -165,7 +165,7 @@ export class Service {
    */
   async request(id: string): Promise<LastingRequest> {
     checkId(id);
-    return durableOf(await this.#endpoint.request(id));
+    return pickRequestFields(await this.#endpoint.request(id));
   }
 
   /** Lists the durable requests, oldest first. Over HTTPS, lists only the requests of this client. */
@@ -178,7 +178,7 @@ export class Service {
         ...filter,
         after: all.at(-1)?.id ?? filter.after,
       });
-      all.push(...requests.map(durableOf));
+      all.push(...requests.map(pickRequestFields));
       if (!more) return all;
     }
   }
@@ -406,7 +406,7 @@ function signaturesOf({ signatures }: SdkSignResult): Signature[] {
 }
 
 /** Copies only the fields of a durable request, and drops the other fields of the daemon's response. */
-function durableOf(request: LastingRequest): LastingRequest {
+function pickRequestFields(request: LastingRequest): LastingRequest {
   const { id, state, operation, summary, key, client, note, idempotencyKey, since, ended, until } = request;
   const durable = { id, state, operation, summary, key, client, note, idempotencyKey, since, ended, until };
   return request.transaction === undefined ? durable : { ...durable, transaction: request.transaction };

@@ -56,17 +56,17 @@ export async function signDelegation(
   message: Uint8Array,
 ): Promise<Signature> {
   const { blind, note, idempotencyKey } = options;
-  if (blind === true) throw noDelegation('approvers of a blind signer cannot see which');
+  if (blind === true) throw delegationRefusedError('approvers of a blind signer cannot see which');
   try {
     return await key.sign({ kind: AUTHORIZATION, message }, { note, idempotencyKey });
   } catch (error) {
     const lacksKind =
       error instanceof MpcError && error.code === 'USAGE' && (await lacksMessageType(key, AUTHORIZATION));
-    throw lacksKind ? noDelegation(error.message) : error;
+    throw lacksKind ? delegationRefusedError(error.message) : error;
   }
 }
 
-const noDelegation = (why: string): MpcError =>
+const delegationRefusedError = (why: string): MpcError =>
   new MpcError('CONTENT', `a delegation (EIP-7702) lets a contract spend without any approval, and ${why}`, {
     hint: `use a key that signs ${AUTHORIZATION}, and list the contract with "delegate": true`,
   });

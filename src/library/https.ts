@@ -118,16 +118,16 @@ interface HttpReply {
  * The errors that do not come from a daemon: either the daemon's response was lost, or another server
  * responded.
  */
-const lostAnswers = new WeakSet<MpcError>();
+const lostResponseErrors = new WeakSet<MpcError>();
 /**
  * The errors with which a daemon says that it is temporarily unable to answer. Such an error does not mean
  * that a durable request has ended.
  */
-const busyAnswers = new WeakSet<MpcError>();
+const busyErrors = new WeakSet<MpcError>();
 
-function lostAnswer(message: string, hint: string, cause?: unknown): MpcError {
+function lostResponseError(message: string, hint: string, cause?: unknown): MpcError {
   const error = new MpcError('UNREACHABLE', message, { hint, cause });
-  lostAnswers.add(error);
+  lostResponseErrors.add(error);
   return error;
 }
 
@@ -224,7 +224,7 @@ export class HttpsEndpoint implements Endpoint {
       hint: isDurable
         ? WAIT_AGAIN
         : 'repeat the call: within ten minutes of its end, the daemon answers with that request',
-      isLost: (error) => lostAnswers.has(error) || (isDurable && busyAnswers.has(error)),
+      isLost: (error) => lostResponseErrors.has(error) || (isDurable && busyErrors.has(error)),
       away: () => {
         seconds = WAIT_SECONDS.short;
       },
@@ -239,7 +239,7 @@ export class HttpsEndpoint implements Endpoint {
     const options = { method, headers, ca: this.#ca || undefined, signal, timeout: IDLE_TIMEOUT_MILLIS };
     const reply = await exchange(this.#base + path, options, body && JSON.stringify(body)).catch((cause) => {
       signal?.throwIfAborted();
-      throw lostAnswer(
+      throw lostResponseError(
         `no answer from ${this.#base} (${printable(cause.message || String(cause.code), 100)})`,
         'see that a daemon serves applications there, and that its authority is trusted',
         cause,
@@ -255,7 +255,7 @@ export class HttpsEndpoint implements Endpoint {
       culprits: error.culprits,
       request: error.code === 'UNDECIDED' ? error.request : undefined,
     });
-    if (reply.status === 503 && error.state === undefined) busyAnswers.add(thrown);
+    if (reply.status === 503 && error.state === undefined) busyErrors.add(thrown);
     throw thrown;
   }
 }
@@ -326,11 +326,11 @@ async function replyOf(response: IncomingMessage): Promise<HttpReply> {
 function unexpectedReplyError(base: string, { status, headers }: HttpReply): MpcError {
   const { location, 'content-type': type = 'no content type' } = headers;
   if (status >= 300 && status < 400 && location !== undefined)
-    return lostAnswer(
+    return lostResponseError(
       `${base} redirects to ${printable(location, 200)} (status ${status})`,
       'give the url at which the daemon itself answers',
     );
-  return lostAnswer(
+  return lostResponseError(
     `the answer from ${base} is not that of a daemon (status ${status}, ${printable(type, 60)})`,
     status === 413
       ? 'let the proxy take bodies of 1.5 MB'

@@ -10,10 +10,10 @@ import { type Endpoint, WAIT_AGAIN } from './endpoint.js';
 export const socketEndpoint = (socket: string): Endpoint => ({
   publicKey: (key, path) => runCommand({ socket }, 'public-key', { key, path }),
   keys: (after) => runCommand({ socket }, 'keys', { after }),
-  sign: ({ key, items, ...asking }, signal) =>
-    requestOperation({ socket, signal }, 'sign', { key, items } as never, asking),
-  detach: ({ key, items, ...asking }, signal) =>
-    detachOperation({ socket, signal }, 'sign', { key, items } as never, asking),
+  sign: ({ key, items, ...requestOptions }, signal) =>
+    requestOperation({ socket, signal }, 'sign', { key, items } as never, requestOptions),
+  detach: ({ key, items, ...requestOptions }, signal) =>
+    detachOperation({ socket, signal }, 'sign', { key, items } as never, requestOptions),
   wait: async (id, signal) =>
     resultOfEnded<'sign'>(await waitForEnd({ socket, signal, hint: WAIT_AGAIN }, id)),
   request: (id, signal) => runCommand({ socket, signal }, 'request-state', { id }),

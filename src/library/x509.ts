@@ -70,8 +70,8 @@ const KINDS = {
 } as const satisfies Record<X509ContentType, string>;
 
 function kindOf(der: Uint8Array): string {
-  const subject = contentTypeOf(der);
-  if (subject !== undefined) return KINDS[subject];
+  const contentType = contentTypeOf(der);
+  if (contentType !== undefined) return KINDS[contentType];
   throw new MpcError('CONTENT', 'the message is not a certificate, CSR, revocation list or OCSP response', {
     hint: 'sign other messages with key.sign, and specify their message type',
   });

@@ -58,11 +58,11 @@ export function evaluateCertificate(
 ): CertificateVerdict {
   const named = parties.filter(({ name }) => isNamed(certificate, name));
   const names = named.map(({ name }) => name);
-  const problem = problemOfIssue(certificate, authorities, now) ?? problemOfNames(certificate, named);
+  const problem = validityProblem(certificate, authorities, now) ?? problemOfNames(certificate, named);
   return { names, fault: problem };
 }
 
-function problemOfIssue(
+function validityProblem(
   certificate: X509Certificate,
   authorities: readonly X509Certificate[],
   now: Date,

@@ -21,7 +21,7 @@ export class Connection {
   readonly closed: Promise<string>;
   readonly #socket: Duplex;
   readonly #decoder = new FrameDecoder();
-  #user: ConnectionHandler | undefined;
+  #handler: ConnectionHandler | undefined;
   #reason: string | undefined;
   #ended = false;
   #linger: NodeJS.Timeout | undefined;
@@ -31,18 +31,18 @@ export class Connection {
     this.closed = new Promise((resolve) => {
       socket.once('close', () => {
         clearTimeout(this.#linger);
-        this.#user = undefined;
+        this.#handler = undefined;
         resolve(this.#reason ?? 'closed by the other side');
       });
     });
     socket.on('error', (error: NodeJS.ErrnoException) => {
       this.#reason ??= error.code ?? error.message;
     });
-    socket.on('drain', () => this.#user?.drained());
+    socket.on('drain', () => this.#handler?.drained());
     socket.on('data', (chunk: Buffer) => {
       if (this.#ended) return;
       this.#decoder.push(chunk);
-      this.#user?.heard();
+      this.#handler?.heard();
       this.#decode();
     });
     socket.pause();
@@ -56,7 +56,7 @@ export class Connection {
     const frame = new Promise<Frame>((resolve) => {
       this.use({
         frame: (received) => {
-          this.#user = undefined;
+          this.#handler = undefined;
           this.#socket.pause();
           resolve(received);
         },
@@ -70,9 +70,9 @@ export class Connection {
     return await Promise.race([frame, ended]);
   }
 
-  /** Passes all frames to `user` from now on. */
-  use(user: ConnectionHandler): void {
-    this.#user = user;
+  /** Passes all frames to `handler` from now on. */
+  use(handler: ConnectionHandler): void {
+    this.#handler = handler;
     if (this.#ended) return;
     this.#socket.resume();
     this.#decode();
@@ -123,10 +123,10 @@ export class Connection {
 
   #decode(): void {
     try {
-      while (this.#user !== undefined && !this.#ended) {
+      while (this.#handler !== undefined && !this.#ended) {
         const frame = this.#decoder.next();
         if (frame === undefined) return;
-        this.#user.frame(frame);
+        this.#handler.frame(frame);
       }
     } catch (error) {
       if (!(error instanceof FrameError)) throw error;

@@ -23,7 +23,7 @@ export class Dialler {
   readonly #link: Link;
   readonly #route: () => DialTarget;
   readonly #limits: TransportLimits;
-  readonly #greet: (socket: TLSSocket) => Promise<Connection>;
+  readonly #handshake: (socket: TLSSocket) => Promise<Connection>;
   readonly #stopped = new AbortController();
   /**
    * The open sockets that are not attached to the link. Such a socket is still in its handshake, or is being
@@ -32,19 +32,19 @@ export class Dialler {
   readonly #sockets = new Set<TLSSocket>();
 
   /**
-   * `route` returns the peer's current address, and is called before each connection attempt. `greet` runs
+   * `route` returns the peer's current address, and is called before each connection attempt. `handshake` runs
    * the handshake on a connected socket, and attaches the resulting connection to `link`.
    */
   constructor(
     link: Link,
     route: () => DialTarget,
     limits: TransportLimits,
-    greet: (socket: TLSSocket) => Promise<Connection>,
+    handshake: (socket: TLSSocket) => Promise<Connection>,
   ) {
     this.#link = link;
     this.#route = route;
     this.#limits = limits;
-    this.#greet = greet;
+    this.#handshake = handshake;
   }
 
   /** Keeps dialling until {@link stop} is called. */
@@ -85,7 +85,7 @@ export class Dialler {
     socket.setNoDelay(true);
     try {
       await once(socket, 'secureConnect');
-      const connection = await this.#greet(socket);
+      const connection = await this.#handshake(socket);
       clearTimeout(timer);
       this.#sockets.delete(socket);
       await connection.closed;

@@ -36,7 +36,7 @@ import {
  * How many earlier incarnations of the peer are remembered. A hello with one of them is refused, so that an
  * old process of the peer cannot take the link back from the process that replaced it.
  */
-const RETIRED = 16;
+const MAX_RETIRED_INCARNATIONS = 16;
 
 /**
  * How long an acknowledgement is delayed, so that it can be sent together with an outgoing message. Most
@@ -65,12 +65,12 @@ export class Link {
   readonly #outbox = new Outbox();
   #incarnation = randomBytes(INCARNATION_BYTES);
   /** The peer's incarnation. Set from the peer's first hello until the peer is lost. */
-  #known: Uint8Array | undefined;
+  #peerIncarnation: Uint8Array | undefined;
   #retired: string[] = [];
-  /** The number of the last message that was received from the incarnation in `#known`. */
+  /** The number of the last message that was received from the incarnation in `#peerIncarnation`. */
   #received = 0;
   #connection: Connection | undefined;
-  #present: ConnectionDetails | undefined;
+  #connectionDetails: ConnectionDetails | undefined;
   /** Set from the loss of the peer until its next connection. `send` rejects with this error. */
   #lost: MpcError | undefined;
   #problem: string | undefined;
@@ -115,7 +115,7 @@ export class Link {
   }
 
   get present(): ConnectionDetails | undefined {
-    return this.#present;
+    return this.#connectionDetails;
   }
 
   /** Set while no connection is possible because the peer runs another version. */
@@ -163,7 +163,7 @@ export class Link {
 
   /** Returns the fields of this side's hello that describe the state of the link. */
   introduction(): Pick<Hello, 'incarnation' | 'resume'> {
-    const resume = this.#known && { incarnation: this.#known, received: this.#received };
+    const resume = this.#peerIncarnation && { incarnation: this.#peerIncarnation, received: this.#received };
     return { incarnation: this.#incarnation, resume: resume ?? null };
   }
 
@@ -174,14 +174,14 @@ export class Link {
    */
   acceptHello(hello: Hello): ConnectionRefusal | undefined {
     if (this.#retired.includes(toHex(hello.incarnation))) return 'superseded';
-    if (this.#known !== undefined && !equalBytes(this.#known, hello.incarnation)) {
-      this.#retire(this.#known);
+    if (this.#peerIncarnation !== undefined && !equalBytes(this.#peerIncarnation, hello.incarnation)) {
+      this.#retire(this.#peerIncarnation);
       this.#lose(
         `${this.peer} was restarted, or lost sight of this party for too long`,
         'start the operation again on all parties',
       );
     }
-    this.#known = hello.incarnation;
+    this.#peerIncarnation = hello.incarnation;
     const resume = hello.resume;
     const received = resume && equalBytes(resume.incarnation, this.#incarnation) ? resume.received : 0;
     return this.#outbox.resume(received) ? undefined : 'inconsistent';
@@ -194,7 +194,7 @@ export class Link {
   attach(connection: Connection, certificate: PresentedCertificate): void {
     const previous = this.#connection;
     this.#connection = connection;
-    this.#present = { since: new Date(), certificate };
+    this.#connectionDetails = { since: new Date(), certificate };
     this.#roundTripMillis = undefined;
     this.#shortestMillis = undefined;
     this.#lost = undefined;
@@ -242,8 +242,8 @@ export class Link {
    * is then not the peer's fault, and the timeouts start again from now.
    */
   tick(heldUp: boolean): void {
-    if (this.#connection === undefined || this.#present === undefined) return;
-    if (Date.now() >= this.#present.certificate.expires.getTime()) {
+    if (this.#connection === undefined || this.#connectionDetails === undefined) return;
+    if (Date.now() >= this.#connectionDetails.certificate.expires.getTime()) {
       this.#refuse(this.#connection, 'expired');
       return;
     }
@@ -269,7 +269,7 @@ export class Link {
    * lost.
    */
   settled(): Promise<void> {
-    if (this.#outbox.empty || this.#known === undefined) return Promise.resolve();
+    if (this.#outbox.empty || this.#peerIncarnation === undefined) return Promise.resolve();
     return new Promise((resolve) => this.#settling.push(resolve));
   }
 
@@ -308,7 +308,7 @@ export class Link {
         this.#refused(connection, decodeRefusal(frame.body));
         break;
       case 'bye':
-        this.#left(connection);
+        this.#handleBye(connection);
         break;
       case 'hello': // This cannot happen, because the decoder accepts a hello only as the first frame.
         break;
@@ -355,8 +355,8 @@ export class Link {
   }
 
   /** Handles the peer's `bye`. The same process may not connect again, but a new process of the peer may. */
-  #left(connection: Connection): void {
-    if (this.#known !== undefined) this.#retire(this.#known);
+  #handleBye(connection: Connection): void {
+    if (this.#peerIncarnation !== undefined) this.#retire(this.#peerIncarnation);
     connection.destroy('the peer has left');
     this.#logger.info({ peer: this.peer }, 'peer left');
     this.#lose(`${this.peer} has ended`, `read what ${this.peer} printed last`);
@@ -367,7 +367,7 @@ export class Link {
   #release(): Connection | undefined {
     const connection = this.#connection;
     this.#connection = undefined;
-    this.#present = undefined;
+    this.#connectionDetails = undefined;
     this.#roundTripMillis = undefined;
     return connection;
   }
@@ -413,7 +413,7 @@ export class Link {
   }
 
   #retire(incarnation: Uint8Array): void {
-    this.#retired = [...this.#retired, toHex(incarnation)].slice(-RETIRED);
+    this.#retired = [...this.#retired, toHex(incarnation)].slice(-MAX_RETIRED_INCARNATIONS);
   }
 
   /** Forgets the peer's incarnation, drops all unacknowledged messages, and reports the loss. */
@@ -422,7 +422,7 @@ export class Link {
     const wasUp = this.up;
     this.#release()?.destroy(message);
     clearTimeout(this.#goneTimer);
-    this.#known = undefined;
+    this.#peerIncarnation = undefined;
     this.#received = 0;
     this.#lost = error;
     this.#outbox.clear();

@@ -25,7 +25,7 @@ export class Throttle<T> {
   readonly #write: (item: T, count: number) => void;
   readonly #limits: ThrottleLimits;
   /** The categories that have an open time window, by name. */
-  readonly #kinds = new Map<string, ThrottleWindow<T>>();
+  readonly #windows = new Map<string, ThrottleWindow<T>>();
 
   /** `write` is called with an item and the number of items that it represents, including itself. */
   constructor(write: (item: T, count: number) => void, limits = DEFAULT_LIMITS) {
@@ -35,30 +35,30 @@ export class Throttle<T> {
 
   /**
    * Writes `item` now, or holds it back. `name` is the item's category. The caller must limit the number of
-   * different categories, because each one uses memory. `full` is called when the category first exceeds its
+   * different categories, because each one uses memory. `onLimitReached` is called when the category first exceeds its
    * limit in a time window.
    */
-  push(name: string, item: T, full?: () => void): void {
-    const kind = this.#kinds.get(name) ?? this.#begin(name);
-    if (kind.written < this.#limits.atOnce) {
-      kind.written += 1;
+  push(name: string, item: T, onLimitReached?: () => void): void {
+    const timeWindow = this.#windows.get(name) ?? this.#begin(name);
+    if (timeWindow.written < this.#limits.atOnce) {
+      timeWindow.written += 1;
       this.#write(item, 1);
     } else {
-      kind.latest = item;
-      kind.held += 1;
-      if (kind.held === 1) full?.();
+      timeWindow.latest = item;
+      timeWindow.held += 1;
+      if (timeWindow.held === 1) onLimitReached?.();
     }
   }
 
   #begin(name: string): ThrottleWindow<T> {
-    const kind: ThrottleWindow<T> = { written: 0, held: 0 };
-    this.#kinds.set(name, kind);
-    setTimeout(() => this.#end(name, kind), this.#limits.millis).unref();
-    return kind;
+    const timeWindow: ThrottleWindow<T> = { written: 0, held: 0 };
+    this.#windows.set(name, timeWindow);
+    setTimeout(() => this.#end(name, timeWindow), this.#limits.millis).unref();
+    return timeWindow;
   }
 
   #end(name: string, { latest, held }: ThrottleWindow<T>): void {
-    this.#kinds.delete(name);
+    this.#windows.delete(name);
     if (latest === undefined) return;
     this.#begin(name).written = 1;
     this.#write(latest, held);

@@ -111,7 +111,7 @@ export class TlsTransport implements Network {
     }));
     this.#tls = tls;
     this.#listener = listener;
-    this.#list(parties);
+    this.#setParties(parties);
   }
 
   /**
@@ -192,7 +192,7 @@ export class TlsTransport implements Network {
     const links = parties
       .filter(({ name, fingerprint }) => this.#links.has(name) && pins.get(name) !== fingerprint)
       .map(({ name }) => this.#link(name));
-    this.#list(parties);
+    this.#setParties(parties);
     this.#restartHandshakes('this party has read another list of parties');
     await Promise.all(links.map((link) => link.reconnect('replaced after its fingerprint was changed')));
   }
@@ -276,7 +276,7 @@ export class TlsTransport implements Network {
   }
 
   /** Replaces the list of parties, and starts to connect to the new ones. */
-  #list(parties: readonly TransportParty[]): void {
+  #setParties(parties: readonly TransportParty[]): void {
     const isKept = [...this.#links.keys()].every((peer) => parties.some(({ name }) => name === peer));
     invariant(isKept, 'a party was removed while this one runs');
     this.#parties = parties;

@@ -10,7 +10,7 @@ import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import { approvalRequest } from '../daemon/validate-request.js';
 import { clampedDate } from '../storage/audit/fields.js';
-import { findRequest, notOpen } from './open-requests.js';
+import { findRequest, notOpenError } from './open-requests.js';
 import type { CommandParams, CommandResult } from './schemas.js';
 
 interface ApprovalCommandParts {
@@ -82,7 +82,7 @@ const consolesOf = ({ exchange }: Daemon, parties: readonly PartyName[]): [Party
  */
 function openRequest(daemon: Daemon, self: PartyName, id: string): ApprovalRequest {
   const valid = findRequest(daemon, self, id)?.valid;
-  if (valid === undefined) throw notOpen();
+  if (valid === undefined) throw notOpenError();
   return approvalRequest(valid);
 }
 

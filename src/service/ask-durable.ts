@@ -43,7 +43,7 @@ export async function askDurable<N extends OperationName>(
   const { context, daemon } = parts;
   const { owner, signal } = requester;
   const { asking, fields } = splitParams(sent);
-  if (!mayBeDurable(name)) throw neverDurableError();
+  if (!mayBeDurable(name)) throw durableImportError();
   if (isBatchOperation(name)) throw durableBatchOperationError();
   const key = asking.idempotencyKey;
   const repetition = key === undefined ? requester.repetition : { idempotencyKey: key };
@@ -107,7 +107,7 @@ async function outcomeOf(
   });
 }
 
-const neverDurableError = (): MpcError =>
+const durableImportError = (): MpcError =>
   new MpcError(
     'USAGE',
     'an import cannot be detached or have an idempotency key: its private key is never stored',

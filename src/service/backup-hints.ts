@@ -39,7 +39,7 @@ const MAX_NAMED = 10;
  * have stored their shares, so a recovery may ignore it.
  */
 export function refreshHints(store: PublicStore, keys: readonly ListedKey[]): string[] {
-  const names = keys.filter((key) => lacksHistory(store, key)).map(nameOf);
+  const names = keys.filter((key) => hasVersion010Shares(store, key)).map(nameOf);
   if (names.length === 0) return [];
   const more = names.length > MAX_NAMED ? `, and ${names.length - MAX_NAMED} more` : '';
   return [
@@ -47,7 +47,7 @@ export function refreshHints(store: PublicStore, keys: readonly ListedKey[]): st
   ];
 }
 
-function lacksHistory(store: PublicStore, key: ListedKey): boolean {
+function hasVersion010Shares(store: PublicStore, key: ListedKey): boolean {
   const { madeAt, origin } = inForce(key);
   // Reading a whole key is slow, so first exclude keys by the data in the list. Version 0.1.0 stored no date
   // with a share. A share with a date is therefore from a later version, unless it was restored from a

@@ -34,7 +34,13 @@ import type { ListedKey, ListedSharing, PublicStore, StoredKey } from '../storag
 import { backupHints, refreshHints } from './backup-hints.js';
 import { describeFrozen } from './describe-frozen.js';
 import { transactionsOf } from './ethereum/transaction-store.js';
-import { awaitsApprovers, findRequest, type ListedRequest, listRequests, notOpen } from './open-requests.js';
+import {
+  awaitsApprovers,
+  findRequest,
+  type ListedRequest,
+  listRequests,
+  notOpenError,
+} from './open-requests.js';
 import {
   type CommandResult,
   type KeyDescription,
@@ -295,7 +301,7 @@ export function describeWholeRequest(
 ): CommandResult<'request'> {
   const { self } = context;
   const listed = findRequest(daemon, self, id);
-  if (listed === undefined) throw notOpen();
+  if (listed === undefined) throw notOpenError();
   const messages =
     listed.valid?.messages.map((read) => ({ ...describeMessage(read), marks: read.marks })) ?? [];
   return { event: 'request-details', party: self, request: describeForApprovers(context, listed), messages };
@@ -372,11 +378,11 @@ export function describeStatus({
       store,
       listed.filter(({ terms: attributes }) => attributes.state !== 'archived'),
     ),
-    differentAttributes: different.length > 0 ? different.slice(0, MAX_STALE) : undefined,
-    staleShares: stale.length > 0 ? stale.slice(0, MAX_STALE) : undefined,
-    moreStaleShares: stale.length > MAX_STALE ? stale.length - MAX_STALE : undefined,
+    differentAttributes: different.length > 0 ? different.slice(0, MAX_LISTED_PROBLEMS) : undefined,
+    staleShares: stale.length > 0 ? stale.slice(0, MAX_LISTED_PROBLEMS) : undefined,
+    moreStaleShares: stale.length > MAX_LISTED_PROBLEMS ? stale.length - MAX_LISTED_PROBLEMS : undefined,
     recovery: recovery.length > 0 ? recovery : undefined,
-    outboxProblems: stuck.length > 0 ? stuck.slice(0, MAX_STALE) : undefined,
+    outboxProblems: stuck.length > 0 ? stuck.slice(0, MAX_LISTED_PROBLEMS) : undefined,
     refresh: schedule?.status(),
     backups: describeBackupStatus({ context, daemon }, listed),
     presignatures: pool
@@ -387,14 +393,14 @@ export function describeStatus({
 }
 
 /** The maximum number of entries in each list of problems in the status, such as the list of stale shares. */
-const MAX_STALE = 100;
+const MAX_LISTED_PROBLEMS = 100;
 
 /** Lists the stale (missing or outdated) shares of the parties. `isWanted` selects the keys by id. */
 export function describeStale(
   { epochs }: Daemon,
   isWanted?: (key: string) => boolean,
 ): Status['staleShares'] {
-  const stale = epochs.stale(MAX_STALE, isWanted);
+  const stale = epochs.stale(MAX_LISTED_PROBLEMS, isWanted);
   return stale.length > 0 ? stale : undefined;
 }
 

@@ -20,7 +20,7 @@ import { type DurableDescription, MAX_LISTED } from './durable-schemas.js';
 import { transactionsOf } from './ethereum/transaction-store.js';
 import type { PublicParts, User } from './parts.js';
 import type { CommandParams, CommandResult, OperationResult } from './schemas.js';
-import { withoutOtherKeys } from './stored-texts.js';
+import { withoutRulesForOtherKeys } from './stored-texts.js';
 import { cancelWithSuccessors } from './successors.js';
 
 type DurableRequestParts = Pick<PublicParts, 'context' | 'daemon'>;
@@ -101,29 +101,29 @@ function resultForCaller(
 }
 
 /**
- * Returns the error that ended a request, in the form that the caller may see. `hasOwnKeys` is true if the
+ * Returns the error that ended a request, in the form that the caller may see. `choosesIdempotencyKeys` is true if the
  * caller chooses its own idempotency keys, so that the advice to use a new one makes sense. It is false for
  * Ethereum JSON-RPC clients.
  */
 function errorForCaller(
   { end, facts, state }: DurableRequest,
   isForClient: boolean,
-  hasOwnKeys = true,
+  choosesIdempotencyKeys = true,
 ): MpcError | undefined {
   const error = end && errorOf(end);
   if (error === undefined) return undefined;
   if (isForClient && error.code === 'BUG') return new MpcError('BUG', INTERNAL_ERROR_MESSAGE);
-  const told = isForClient ? withoutOtherKeys(error, end?.isByRules) : error;
+  const told = isForClient ? withoutRulesForOtherKeys(error, end?.isByRules) : error;
   // Do not suggest a new idempotency key if the outcome is unknown. The request may have been signed, so a
   // second request could sign again.
-  return !hasOwnKeys || facts.idempotencyKey === undefined || state === 'undecided'
+  return !choosesIdempotencyKeys || facts.idempotencyKey === undefined || state === 'undecided'
     ? told
-    : withNewKeyHint(told);
+    : withNewIdempotencyKeyHint(told);
 }
 
 const NEW_KEY_ADVICE = 'to try again, use a new idempotency key: the same key returns this outcome';
 
-function withNewKeyHint({ code, message, hint, culprits }: MpcError): MpcError {
+function withNewIdempotencyKeyHint({ code, message, hint, culprits }: MpcError): MpcError {
   const advice = hint === undefined ? NEW_KEY_ADVICE : `${hint}; ${NEW_KEY_ADVICE}`;
   return new MpcError(code, message, { culprits, hint: advice });
 }
@@ -141,7 +141,7 @@ export async function resultOfDurable(
   {
     client,
     signal,
-    hasOwnKeys,
+    hasOwnKeys: choosesIdempotencyKeys,
   }: Partial<Pick<User, 'client' | 'signal'>> & { readonly hasOwnKeys?: boolean },
   millis?: number,
 ): Promise<OperationResult | undefined> {
@@ -150,7 +150,7 @@ export async function resultOfDurable(
     .finally(context.synced)
     .catch(rethrowAsUndecided(id));
   if (request === undefined) throw noDurableRequestError();
-  const error = errorForCaller(request, client !== undefined, hasOwnKeys);
+  const error = errorForCaller(request, client !== undefined, choosesIdempotencyKeys);
   if (error !== undefined) throw error;
   return resultForCaller(context.self, request, client !== undefined);
 }

@@ -24,7 +24,7 @@ import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
 
 /**
- * Runs the batch operation `name`. Calls `asked` with the id of the batch's request once that request is
+ * Runs the batch operation `name`. Calls `onSubmitted` with the id of the batch's request once that request is
  * submitted, or with an empty id if no key needs the operation. Throws if any key remains unprocessed.
  */
 export async function handleBatchOperation(
@@ -32,7 +32,7 @@ export async function handleBatchOperation(
   name: BatchOperationName,
   sent: object,
   requester: Requester,
-  asked: (id: string) => void,
+  onSubmitted: (id: string) => void,
 ): Promise<OperationResult<BatchOperationName>> {
   const { context, daemon } = parts;
   const { emit } = requester;
@@ -65,10 +65,10 @@ export async function handleBatchOperation(
       const own = daemon.open(request, {
         emit,
         signal,
-        runBatchOperation: (batchOperation: OwnRequest) => runBatchOperation(batchOperation, run),
+        runBatchOperation: (batchRequest: OwnRequest) => runBatchOperation(batchRequest, run),
       });
       const endLimits = limits.watch(own);
-      asked(request.id);
+      onSubmitted(request.id);
       await daemon.run(own).finally(endLimits);
     } catch (cause) {
       const error = withLostHint(
@@ -86,7 +86,7 @@ export async function handleBatchOperation(
   }
   const outcome = tally.outcome();
   unfinished?.finish();
-  if (planned.length === 0) asked('');
+  if (planned.length === 0) onSubmitted('');
   return describeOutcome(context.self, name, outcome);
 }
 

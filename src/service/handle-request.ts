@@ -17,7 +17,7 @@ import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
 
 /**
- * Runs an operation on keys, and returns its result. Calls `asked` with the request id as soon as the request
+ * Runs an operation on keys, and returns its result. Calls `onSubmitted` with the request id as soon as the request
  * is submitted to the other parties.
  *
  * If the request is durable from the start, this function returns undefined and the request continues in the
@@ -29,7 +29,7 @@ export async function handleRequest<N extends OperationName>(
   name: N,
   sent: object,
   requester: Requester,
-  asked: (id: string, open: OpenCall) => void,
+  onSubmitted: (id: string, open: OpenCall) => void,
 ): Promise<OperationResult<N> | undefined> {
   const { context, daemon } = parts;
   const { emit, client, maker } = requester;
@@ -67,7 +67,7 @@ export async function handleRequest<N extends OperationName>(
     ? daemon.durable.open(request, caller, durableOptions)
     : daemon.open(request, caller);
   const endLimits = limits.watch(own);
-  asked(request.id, openCall(daemon, own, durableOptions));
+  onSubmitted(request.id, openCall(daemon, own, durableOptions));
 
   // 5. Run. Once all parties have approved, sign or perform the operation. If a party fails, another quorum
   //    is asked.

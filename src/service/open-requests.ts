@@ -85,7 +85,7 @@ export const awaitsApprovers = (
   policyApprovals.waitsForPeople(request) ||
   (approvalsWantedBy.length > 0 && policyApprovals.decides(request.operation.name));
 
-export const notOpen = (): MpcError =>
+export const notOpenError = (): MpcError =>
   new MpcError('USAGE', 'there is no open request of that id', {
     hint: 'list the open requests: ecdsa-mpc requests',
   });

@@ -14,7 +14,7 @@ export function parse<T>(schema: z.ZodType<T>, params: unknown): T {
   // An unknown field may mean that the caller has another version than the daemon. The other errors do not
   // suggest that, so only this error gets the hint about versions.
   const what = `${field && `${field} `}has no field ${quoted(issue.keys[0] ?? '', 80)}`;
-  throw notUnderstood(field ? what : `it ${what}`);
+  throw notUnderstoodError(field ? what : `it ${what}`);
 }
 
 const UNITS: Readonly<Record<string, string>> = { string: ' characters', array: ' entries' };
@@ -63,7 +63,7 @@ const invalidField = (field: string, what: string): MpcError =>
   });
 
 /** The error for a command or a field that this daemon does not have. */
-export const notUnderstood = (what: string): MpcError =>
+export const notUnderstoodError = (what: string): MpcError =>
   new MpcError('USAGE', `the daemon does not understand this command: ${what}`, {
     hint: 'see docs/develop/control-socket.md; an ecdsa-mpc must be of the same version as its daemon',
   });

@@ -63,7 +63,7 @@ export class Service implements PublicParts {
    */
   run<N extends CommandName>(name: N, params: object, user: User): Promise<CommandResult<N>> {
     const result = this.#afterRecordsSynced(
-      runCommand(this.#parts, name, params, { ...user, emit: this.#afterSync(user.emit) }),
+      runCommand(this.#parts, name, params, { ...user, emit: this.#emitAfterSync(user.emit) }),
     );
     // If one of these two commands returned a plain storage error, the caller would think that the request
     // itself has failed. The request may still take effect, so the error becomes `UNDECIDED` (outcome
@@ -131,7 +131,7 @@ export class Service implements PublicParts {
   #ask<N extends OperationName>(name: N, params: object, requester: Requester): Promise<SubmittedRequest<N>> {
     return new Promise((resolve, reject) => {
       let idIfMayTakeEffect = (): string | undefined => undefined;
-      const asked = (id: string, open?: OpenCall): void => {
+      const onSubmitted = (id: string, open?: OpenCall): void => {
         // Decide whether the request may take effect even if the disk fails. It may if this party has
         // committed to it, if it is done or its outcome is unknown, or if it is durable. A batch operation,
         // for which `open` is undefined, always may: it can already have changed some keys.
@@ -147,11 +147,11 @@ export class Service implements PublicParts {
           (cause) => reject(afterStorageFailure(cause, idIfMayTakeEffect())),
         );
       };
-      const emit = this.#afterSync(requester.emit);
+      const emit = this.#emitAfterSync(requester.emit);
       const outcome = this.#afterRecordsSynced<unknown>(
         isBatchOperation(name)
-          ? handleBatchOperation(this.#parts, name, params, { ...requester, emit }, asked)
-          : handleRequest(this.#parts, name, params, { ...requester, emit }, asked),
+          ? handleBatchOperation(this.#parts, name, params, { ...requester, emit }, onSubmitted)
+          : handleRequest(this.#parts, name, params, { ...requester, emit }, onSubmitted),
         () => idIfMayTakeEffect(),
       );
       outcome.catch(reject);
@@ -177,7 +177,7 @@ export class Service implements PublicParts {
     }
   }
 
-  #afterSync(emit: EventSink): EventSink {
+  #emitAfterSync(emit: EventSink): EventSink {
     return (event) =>
       void this.context.synced().then(
         () => emit(event),

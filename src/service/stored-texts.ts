@@ -18,7 +18,7 @@ const OLD_RULES =
  * Prepares the stored error of a request for a client, by removing any mention of approval rules for other
  * keys. If an operator, an approval hook or an approver rejected the request, the reason is left unchanged.
  */
-export function withoutOtherKeys(error: MpcError, isByRules: boolean | undefined): MpcError {
+export function withoutRulesForOtherKeys(error: MpcError, isByRules: boolean | undefined): MpcError {
   const { code, message, hint, culprits } = error;
   if (code === 'REJECTED' && isByRules === false) return error;
   return new MpcError(code, message.replace(OLD_RULES, 'no rule allows the request'), { hint, culprits });

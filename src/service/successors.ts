@@ -10,12 +10,14 @@ import type { PublicParts } from './parts.js';
 type SuccessorParts = Pick<PublicParts, 'context' | 'daemon'>;
 
 /** The idempotency key of the request that replaces the request `id`. */
-export const successorKey = (id: string): string => `in-place-of-${id}`;
+export const successorIdempotencyKey = (id: string): string => `in-place-of-${id}`;
 
 /** Returns the id of the request that has replaced the request `id`, if there is one. */
 export function successorOf({ daemon: { durable } }: SuccessorParts, id: string): string | undefined {
   const owner = durable.entry(id)?.owner;
-  return owner === undefined ? undefined : durable.repeated(owner, { idempotencyKey: successorKey(id) })?.id;
+  return owner === undefined
+    ? undefined
+    : durable.repeated(owner, { idempotencyKey: successorIdempotencyKey(id) })?.id;
 }
 
 /**
@@ -53,16 +55,16 @@ export async function cancelWithSuccessors(
  */
 function stopSending({ context, daemon }: SuccessorParts, id: string, tooLate: MpcError): void {
   const store = transactionsOf(context);
-  const ordered = store.ofRequest(id);
-  if (tooLate.code !== 'USAGE' || !ordered?.head.sends) throw tooLate;
-  if (isOpen(ordered) || isPending(ordered)) store.stop(ordered);
-  const { state, hash, nonce, offered } = ordered.head;
+  const transaction = store.ofRequest(id);
+  if (tooLate.code !== 'USAGE' || !transaction?.head.sends) throw tooLate;
+  if (isOpen(transaction) || isPending(transaction)) store.stop(transaction);
+  const { state, hash, nonce, offered } = transaction.head;
   if (state === 'withdrawn' || (!offered && daemon.durable.entry(id)?.state === 'done')) return;
-  if (state === undefined && isOpen(ordered))
+  if (state === undefined && isOpen(transaction))
     throw new MpcError('USAGE', `${tooLate.message}; the daemon will not send the transaction`, tooLate);
-  if (!isPending(ordered)) throw tooLate;
+  if (!isPending(transaction)) throw tooLate;
   const isShared = store
-    .withNonce(accountOf(ordered.head), BigInt(nonce))
+    .withNonce(accountOf(transaction.head), BigInt(nonce))
     .some((each) => holdsNonce(each) && !each.head.stopped);
   throw new MpcError(
     'USAGE',

@@ -14,7 +14,7 @@ type TimeLimitContext = Pick<DaemonContext, 'self' | 'clock' | 'isUp'>;
 export class TimeLimits implements Disposable {
   /** Aborted when the caller's signal is aborted, or when a time limit expires. */
   readonly signal: AbortSignal;
-  #ending: CombinedSignal | undefined;
+  #combinedSignal: CombinedSignal | undefined;
   readonly #timers: Disposable[] = [];
   #own: OwnRequest | undefined;
 
@@ -24,10 +24,10 @@ export class TimeLimits implements Disposable {
     signal: AbortSignal,
     { context, daemon }: Pick<ServiceParts, 'context' | 'daemon'>,
   ) {
-    this.#ending = timeout === undefined && connectTimeout === undefined ? undefined : anyOf(signal);
-    this.signal = this.#ending?.signal ?? signal;
+    this.#combinedSignal = timeout === undefined && connectTimeout === undefined ? undefined : anyOf(signal);
+    this.signal = this.#combinedSignal?.signal ?? signal;
     for (const [millis, errorOf] of [
-      [connectTimeout, unconnected],
+      [connectTimeout, connectTimeoutError],
       [timeout, notDone],
     ] as const) {
       if (millis === undefined) continue;
@@ -37,7 +37,7 @@ export class TimeLimits implements Disposable {
         // Aborting `signal` would not end a durable request, because such a request ignores its caller's
         // signal. So tell the daemon directly to end it.
         if (this.#own?.isDurable) daemon.initiator.giveUp(this.#own.request.id, error);
-        else this.#ending?.abort(error);
+        else this.#combinedSignal?.abort(error);
       };
       this.#timers.push(context.clock.after(millis, giveUp));
     }
@@ -53,8 +53,8 @@ export class TimeLimits implements Disposable {
     if (own.isDurable) {
       // Stop listening to the caller's signal. A durable request can outlive its caller by days. The link to
       // the signal would keep the caller's closed connection in memory for all that time.
-      this.#ending?.[Symbol.dispose]();
-      this.#ending = undefined;
+      this.#combinedSignal?.[Symbol.dispose]();
+      this.#combinedSignal = undefined;
     }
     return this.#timers.length === 0 ? undefined : () => this.#end();
   }
@@ -65,11 +65,11 @@ export class TimeLimits implements Disposable {
 
   #end(): void {
     for (const timer of this.#timers) timer[Symbol.dispose]();
-    this.#ending?.[Symbol.dispose]();
+    this.#combinedSignal?.[Symbol.dispose]();
   }
 }
 
-function unconnected(
+function connectTimeoutError(
   time: string,
   own: OwnRequest | undefined,
   { isUp }: TimeLimitContext,

@@ -4,7 +4,7 @@
 import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import { approvalRequest } from '../daemon/validate-request.js';
-import { findRequest, notOpen } from './open-requests.js';
+import { findRequest, notOpenError } from './open-requests.js';
 import type { CommandParams, CommandResult } from './schemas.js';
 
 /** Throws `USAGE` if no open request has this id. */
@@ -14,10 +14,10 @@ export function waitsFor(
 ): CommandResult<'waits-for'> {
   const { self, policyApprovals, isUp } = context;
   const listed = findRequest(daemon, self, id);
-  if (listed === undefined) throw notOpen();
+  if (listed === undefined) throw notOpenError();
   const { valid, waitingFor, keyTakenBy } = listed;
-  const isForApprovers = valid !== undefined && policyApprovals.waitsForPeople(valid);
-  const verdicts = isForApprovers ? policyApprovals.judge(approvalRequest(valid)).verdicts : [];
+  const waitsForApprovers = valid !== undefined && policyApprovals.waitsForPeople(valid);
+  const verdicts = waitsForApprovers ? policyApprovals.judge(approvalRequest(valid)).verdicts : [];
   return {
     event: 'waits-for',
     party: self,
@@ -28,7 +28,7 @@ export function waitsFor(
     parties: waitingFor.map((name) => ({
       name,
       up: name === self || isUp(name),
-      hasPolicy: name === self ? isForApprovers : Boolean(daemon.exchange.greetingOf(name)?.policy),
+      hasPolicy: name === self ? waitsForApprovers : Boolean(daemon.exchange.greetingOf(name)?.policy),
     })),
     keyTakenBy,
   };

@@ -18,7 +18,7 @@ import {
   refusalSchema,
 } from '#src/daemon/approvals/refusal.js';
 import type { PartyEvent } from '#src/party/events.js';
-import { withoutOtherKeys } from '#src/service/stored-texts.js';
+import { withoutRulesForOtherKeys } from '#src/service/stored-texts.js';
 import { policyFile } from '../support/approvals/approvals.js';
 
 const STRANGER = `0x${'66'.repeat(20)}`;
@@ -106,7 +106,8 @@ test('an approver’s reason stays legible, and is printed once', () => {
 
 test('a stored refusal from 0.3.0 is stripped of rules that may be for other keys', () => {
   const told = (reason: string, isByRules = true): string =>
-    withoutOtherKeys(new MpcError('REJECTED', `bob does not take part: ${reason}`), isByRules).message;
+    withoutRulesForOtherKeys(new MpcError('REJECTED', `bob does not take part: ${reason}`), isByRules)
+      .message;
   for (const reason of [
     'secret; a: the key shop is not secret',
     'secret: the key is not known',

@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { changesOf, describeChange } from '#src/approvals/changes.js';
 import { addPayee, removePayee } from '#src/approvals/edits.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { isDisplayName, normalName, withoutHidden } from '#src/core/display-name.js';
+import { escapeHidden, isDisplayName, normalName } from '#src/core/display-name.js';
 import { folded, legible, legibleLines, quotedText, terminalSafe } from '#src/core/untrusted.js';
 import { searchForm, shownJson } from '#src/endpoints/console/escapes.js';
 import { reason, rule } from '#src/storage/audit/fields.js';
@@ -53,7 +53,7 @@ const chains = (...names: string[]) => ({
 
 test('text in any language is shown as it is written', () => {
   for (const text of TEXTS) {
-    for (const show of [legible, legibleLines, textCell, withoutHidden]) assert.equal(show(text), text);
+    for (const show of [legible, legibleLines, textCell, escapeHidden]) assert.equal(show(text), text);
     assert.equal(terminalSafe(quotedText(text)).replaceAll('\u200e', ''), `"${text}"`);
   }
   assert.equal(legibleLines('ü\n\n\n\n\\u{fc} '), 'ü\n\\u{a*2}\n\\u{5c}u{fc}\\u{20}');
@@ -62,7 +62,7 @@ test('text in any language is shown as it is written', () => {
 test('hidden characters are escaped in texts, and refused in names', () => {
   for (const hidden of HIDDEN) {
     const text = `ä${hidden}b`;
-    for (const show of [legible, textCell, withoutHidden])
+    for (const show of [legible, textCell, escapeHidden])
       assert.equal(show(text), `ä\\u{${hidden.codePointAt(0)!.toString(16)}}b`);
     for (const part of [payees, rules, chains])
       assert.throws(() => read(part(text)), /is not a (name|title)|half/);
@@ -98,7 +98,7 @@ test('any text is shown within the length limit, is escaped only once, and can b
       assert.equal(legible(shown, max), shown);
       assert.equal(terminalSafe(terminalSafe(shown)), terminalSafe(shown));
       reason.parse(shown);
-      reason.parse(withoutHidden(text));
+      reason.parse(escapeHidden(text));
     }),
     { numRuns: either(500, 50_000) },
   );

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { dirname } from 'node:path';
 import { before, test } from 'node:test';
-import { listedLines, wholeLines } from '#src/cli/history-text.js';
+import { detailLines, listedLines } from '#src/cli/history-text.js';
 import { csvRows, numberCell, textCell } from '#src/storage/history/csv.js';
 import { HistoryLineBuilder } from '#src/storage/history/line-builder.js';
 import { command, startCommand } from '../support/processes/command.js';
@@ -214,7 +214,7 @@ test('shows an unlimited token allowance as "all"', () => {
       from: 'alice',
       messages,
     };
-    return [listedLines, wholeLines].flatMap((lines) => lines(entry as never)).join('\n');
+    return [listedLines, detailLines].flatMap((lines) => lines(entry as never)).join('\n');
   };
   const inUsdc = (units: bigint): string => String(units).replace(/\d{6}$/, '.$&');
   for (const bits of [256n, 160n])

@@ -6,7 +6,7 @@ import { HDKey } from '@scure/bip32';
 import { WIF } from '@scure/btc-signer';
 import { crypto, networks, payments } from 'bitcoinjs-lib';
 import { checkKinds, decodeMessage } from '#src/content/content.js';
-import { finisherOf } from '#src/content/signed.js';
+import { assemblerOf } from '#src/content/signed.js';
 import { signingKeyOf } from '#src/content/signing-key.js';
 import { bytesToBigint, concatBytes } from '#src/core/bytes.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
@@ -36,7 +36,7 @@ test('produces the same signature as bitcoinjs-message, and shows the signing ad
     bytesToBigint(made.subarray(33)),
     made[0]!,
   );
-  assert.deepEqual(await finisherOf('bitcoin-message', [message])([signature], key.publicKey([])!), [
+  assert.deepEqual(await assemblerOf('bitcoin-message', [message])([signature], key.publicKey([])!), [
     'J9L5yLFjti0QTHhPyFrZCT1V/MMnBtXKmoiKDZ78NDBjERki6ZTQZdSMCtkgoNmp17By9ItJr8o7ChX0XxY91nk=',
   ]);
 });

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
 import { checkKinds, decodeMessage, describe, plainMessage } from '#src/content/content.js';
-import { finisherOf } from '#src/content/signed.js';
+import { assemblerOf } from '#src/content/signed.js';
 import { Signature } from '#src/crypto/curve/ecdsa.js';
 import { IN_TOTO, PROVENANCE, pae, SHA256, statement } from '../support/input/attestations.js';
 import { keyOn, refused, utf8 } from '../support/input/content.js';
@@ -130,7 +130,7 @@ test('the signed form is the envelope', async () => {
   const { secretKey, publicKey } = p256.keygen();
   const message = pae(statement());
   const { r, s } = p256.Signature.fromBytes(p256.sign(message, secretKey));
-  const [text] = await finisherOf('dsse', [message])([new Signature(r, s, 0)], publicKey);
+  const [text] = await assemblerOf('dsse', [message])([new Signature(r, s, 0)], publicKey);
   const { signatures, ...rest } = JSON.parse(text!);
   assert.deepEqual(rest, envelope);
   assert.ok(p256.verify(Buffer.from(signatures[0].sig, 'base64'), message, publicKey, { format: 'der' }));

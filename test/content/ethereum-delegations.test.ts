@@ -18,7 +18,7 @@ import {
 import { privateKeyToAccount } from 'viem/accounts';
 import { hashAuthorization, recoverAuthorizationAddress } from 'viem/utils';
 import { decodeMessage, guessMessageType, plainMessage } from '#src/content/content.js';
-import { finisherOf } from '#src/content/signed.js';
+import { assemblerOf } from '#src/content/signed.js';
 import { refused, utf8 } from '../support/input/content.js';
 import {
   BOB,
@@ -50,7 +50,7 @@ async function signedForm(kind: 'ethereum' | typeof KIND, bytes: Uint8Array): Pr
   const [r, s, v] = [signature.slice(2, 66), signature.slice(66, 130), signature.slice(130)].map((hex) =>
     BigInt(`0x${hex}`),
   );
-  const [text] = await finisherOf(kind, [bytes])(
+  const [text] = await assemblerOf(kind, [bytes])(
     [{ r, s, recovery: Number(v) - 27 } as never],
     CONTEXT.key.publicKey([])!,
   );

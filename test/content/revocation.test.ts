@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, describe as group, test } from 'node:test';
 import { type DecodedMessage, decodeMessage, describe, plainMessage } from '#src/content/content.js';
 import { armored } from '#src/content/forms.js';
-import { finisherOf } from '#src/content/signed.js';
+import { assemblerOf } from '#src/content/signed.js';
 import { bytesToBigint, toHex } from '#src/core/bytes.js';
 import { element } from '#src/core/der.js';
 import type { MpcError } from '#src/core/errors.js';
@@ -322,7 +322,7 @@ group('with OpenSSL', { skip: lacks('openssl') }, () => {
     const decoded = await decodeMessage(kind, content, own);
     const raw = sign('sha256', content, { key, dsaEncoding: 'ieee-p1363' });
     const signature = new Signature(bytesToBigint(raw.subarray(0, 32)), bytesToBigint(raw.subarray(32)), 0);
-    const [text = ''] = await finisherOf(kind, [content])([signature], own.key.publicKey([])!);
+    const [text = ''] = await assemblerOf(kind, [content])([signature], own.key.publicKey([])!);
     writeFileSync(join(folder, 'signed'), text, kind === 'crl' ? 'utf8' : 'base64');
     assert.deepEqual(decoded.riskFlags, []);
     return decoded;

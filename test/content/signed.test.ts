@@ -13,7 +13,7 @@ import { Psbt } from 'bitcoinjs-lib';
 import { getBytes, Transaction, Wallet } from 'ethers';
 import { jwtVerify } from 'jose';
 import { decodeMessage, type MessageTypeName } from '#src/content/content.js';
-import { finisherOf } from '#src/content/signed.js';
+import { assemblerOf } from '#src/content/signed.js';
 import { Secret, toHex } from '#src/core/bytes.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
 import { Signature } from '#src/crypto/curve/ecdsa.js';
@@ -54,7 +54,7 @@ async function finished(
       const { r, s, recovery } = ecdsa.Signature.fromBytes(signed, 'recovered');
       return new Signature(r, s, recovery!);
     });
-  return await finisherOf(kind, messages)(signatures, key.publicKey([]));
+  return await assemblerOf(kind, messages)(signatures, key.publicKey([]));
 }
 
 test('signed Ethereum transactions, messages and typed data equal those of ethers', async () => {
@@ -146,7 +146,8 @@ test('ssh-keygen accepts the signature of a file', { skip: lacks('ssh-keygen') }
 
 test('messages without a signed form are refused before they are signed', () => {
   const refusal = { code: 'USAGE', message: /has no signed form/ };
-  for (const kind of ['bytes', 'text', 'digest'] as const) assert.throws(() => finisherOf(kind, []), refusal);
+  for (const kind of ['bytes', 'text', 'digest'] as const)
+    assert.throws(() => assemblerOf(kind, []), refusal);
   const messages = [toBeSigned('git', 'sha256', Buffer.alloc(32)), string(Buffer.alloc(32))];
-  assert.throws(() => finisherOf('ssh', messages), refusal);
+  assert.throws(() => assemblerOf('ssh', messages), refusal);
 });

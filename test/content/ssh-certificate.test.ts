@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
 import { checkKinds, decodeMessage, describe, plainMessage } from '#src/content/content.js';
-import { finisherOf } from '#src/content/signed.js';
+import { assemblerOf } from '#src/content/signed.js';
 import type { Signature } from '#src/crypto/curve/ecdsa.js';
 import { keyOn, lacks, refused, utf8 } from '../support/input/content.js';
 import {
@@ -204,7 +204,7 @@ test("decodes ssh-keygen's certificates for every key type, and ssh-keygen accep
     const holder = fields.find((field) => field.name === "holder's key")!.value;
     assert.ok(holder.endsWith(keygen('-l', '-f', `${name}.pub`).split(' ')[1]!), holder);
     const compact = p256.sign(digests[0]!.digest, secret, { prehash: false });
-    const [line] = await finisherOf(KIND, [message])([{ compact } as Signature], point);
+    const [line] = await assemblerOf(KIND, [message])([{ compact } as Signature], point);
     writeFileSync(join(folder, 'issued'), line!);
     // ssh-keygen verifies the signature of a certificate that it loads.
     assert.ok(keygen('-L', '-f', 'issued').includes(`Signing CA: ECDSA ${fingerprint(authority)}`));

@@ -18,23 +18,23 @@ import { noteStrayWhiteSpace, readPolicyFile } from './approvals-check.js';
 import { fetchPolicyReport, inStateFolder, newDraft } from './approvals-drafts.js';
 
 export async function write(file: string, options: SharedOptions, context: CommandContext): Promise<void> {
-  const known = await fetchPolicyReport(options, context);
-  const enrolments = known?.enrolments ?? [];
-  const taken = firstApprovers(known?.people ?? [], enrolments);
-  writeNewFile(file, withPasskeys(newDraft(options, known), taken), PUBLIC);
-  const left = new Set(
+  const report = await fetchPolicyReport(options, context);
+  const enrolments = report?.enrolments ?? [];
+  const taken = firstApprovers(report?.people ?? [], enrolments);
+  writeNewFile(file, withPasskeys(newDraft(options, report), taken), PUBLIC);
+  const omittedApprovers = new Set(
     enrolments
       .filter((each) => each.confirmedAt.length > 0 && !taken.includes(each))
       .map(({ person }) => person),
   );
-  if (left.size > 0)
+  if (omittedApprovers.size > 0)
     process.stderr.write(
-      `note: the draft leaves out the new passkeys of ${[...left].join(', ')}. To add one, ask its owner for the fingerprint, ` +
+      `note: the draft leaves out the new passkeys of ${[...omittedApprovers].join(', ')}. To add one, ask its owner for the fingerprint, ` +
         `and run: ecdsa-mpc approvals add-person NAME --passkey FINGERPRINT --file ${file}\n`,
     );
   const self = options.self ?? findSelf(options, undefined, 'all');
   if (
-    known === undefined &&
+    report === undefined &&
     typeof self === 'string' &&
     exists(inStateFolder({ ...options, self }, APPROVALS_FILE))
   )

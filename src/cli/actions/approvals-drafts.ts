@@ -45,12 +45,12 @@ export async function fetchPolicyReport(
  * - The active policy has no approvers and no rules. Such a policy exists only so that the first approvers
  *   can create their passkeys.
  */
-export function newDraft(options: SharedOptions, known: ApprovalPolicyReport | undefined): string {
-  const inForce = known?.text === undefined ? undefined : parseAcceptedPolicy(known.text, 'approvals.json');
+export function newDraft(options: SharedOptions, report: ApprovalPolicyReport | undefined): string {
+  const inForce = report?.text === undefined ? undefined : parseAcceptedPolicy(report.text, 'approvals.json');
   const cluster = loadCluster(options.config);
   const parties = partiesOf(cluster);
   const consoles = new Map(
-    parties.map((party) => [party, known?.consoles[party] ?? defaultConsole(parties, party).origin]),
+    parties.map((party) => [party, report?.consoles[party] ?? defaultConsole(parties, party).origin]),
   );
   if (inForce === undefined) return firstDraft(consoles, cluster);
   const isForEnrolment = inForce.people.size + inForce.rules.length === 0;

@@ -39,16 +39,16 @@ export interface EditOptions extends SharedOptions {
 }
 
 /** Applies one edit to the text of a draft, and returns the new text. */
-type DraftEdit = (text: string, known: ApprovalPolicyReport | undefined) => string | Promise<string>;
+type DraftEdit = (text: string, report: ApprovalPolicyReport | undefined) => string | Promise<string>;
 
 async function change(options: EditOptions, context: CommandContext, apply: DraftEdit): Promise<void> {
-  const known = await fetchPolicyReport(options, context);
-  const isAdopted = known !== undefined && known.people.length > 0;
-  const file = options.file ?? (isAdopted ? undefined : defaultDraftPath(options));
-  const isThere = file !== undefined && exists(file);
+  const report = await fetchPolicyReport(options, context);
+  const hasApprovers = report !== undefined && report.people.length > 0;
+  const file = options.file ?? (hasApprovers ? undefined : defaultDraftPath(options));
+  const draftExists = file !== undefined && exists(file);
   // If a policy is installed, the command needs the daemon, because only the daemon knows which policy is
   // active. The exception is when --file names an existing draft.
-  if (known === undefined && !(isThere && options.file) && hasPolicy(options))
+  if (report === undefined && !(draftExists && options.file) && hasPolicy(options))
     throw noDaemon(requireSelf(options));
   const flag = file === undefined ? undefined : givenSubmitFlag(options);
   if (flag !== undefined && file !== undefined)
@@ -56,12 +56,12 @@ async function change(options: EditOptions, context: CommandContext, apply: Draf
       hint: `leave ${flag} out`,
     });
   const before = parseAcceptedPolicy(
-    isThere ? readText(file) : newDraft(options, known),
+    draftExists ? readText(file) : newDraft(options, report),
     file ?? APPROVALS_FILE,
   );
-  const after = parseAcceptedPolicy(await apply(before.text, known), APPROVALS_FILE);
+  const after = parseAcceptedPolicy(await apply(before.text, report), APPROVALS_FILE);
   const changes = changesOf(before, after);
-  const warnings = newWarnings(before, after, known?.unnamedSuspended);
+  const warnings = newWarnings(before, after, report?.unnamedSuspended);
   // With --json or --detach, standard output is reserved for machine-readable output.
   const output = options.json || options.detach ? process.stderr : process.stdout;
   for (const line of describe(describeChange(changes, warnings))) output.write(`${terminalSafe(line)}\n`);
@@ -71,7 +71,7 @@ async function change(options: EditOptions, context: CommandContext, apply: Draf
   if (options.json) return printJson({ event: 'approvals-draft', file: written, hash: after.hash, warnings });
   if (written === undefined) return printLine('nothing was changed');
   const shown = displayPath(written);
-  const next = isAdopted ? `propose ${shown}` : `setup NAME…${options.file ? ` --file ${shown}` : ''}`;
+  const next = hasApprovers ? `propose ${shown}` : `setup NAME…${options.file ? ` --file ${shown}` : ''}`;
   printLine(`wrote the draft ${shown}; to activate it: ecdsa-mpc approvals ${next}`);
 }
 
@@ -99,15 +99,15 @@ export interface ApproverOptions extends EditOptions {
 }
 
 export const addApprover = (name: string, options: ApproverOptions, context: CommandContext): Promise<void> =>
-  change(options, context, (text, known) => {
+  change(options, context, (text, report) => {
     const { group: groups, asks, passkey: chosen = [] } = options;
-    if (known === undefined) throw noDaemon(requireSelf(options));
+    if (report === undefined) throw noDaemon(requireSelf(options));
     const isKnown = parseAcceptedPolicy(text, APPROVALS_FILE).people.has(name);
     // Do not look for a new passkey if the operator only changes --group or --asks for an existing approver.
     const wantsPasskey = !isKnown || chosen.length > 0 || (groups ?? asks) === undefined;
-    const enrolled = wantsPasskey ? passkeysOf(name, known.enrolments, chosen) : [];
+    const enrolled = wantsPasskey ? passkeysOf(name, report.enrolments, chosen) : [];
     checkChosen(chosen, enrolled);
-    if (wantsPasskey && enrolled.length === 0) throw notEnrolled(name, known, isKnown);
+    if (wantsPasskey && enrolled.length === 0) throw notEnrolled(name, report, isKnown);
     const passkeys = enrolled.map(({ passkey }) => passkey);
     return edits.addApprover(text, { name, passkeys, groups, asks }, 'draft');
   });
@@ -147,12 +147,13 @@ export const addParty = (
   options: EditOptions,
   context: CommandContext,
 ): Promise<void> =>
-  change(options, context, async (text, known) => {
-    const told = known && (await askDaemon('offered-approvals', { peer: name }, options, context)).console;
+  change(options, context, async (text, report) => {
+    const reportedOrigin =
+      report && (await askDaemon('offered-approvals', { peer: name }, options, context)).console;
     const parties = partiesOf(loadCluster(options.config));
     const { consoles } = parseAcceptedPolicy(text, APPROVALS_FILE);
-    const usual = parties.includes(name) ? defaultConsole(parties, name).origin : undefined;
-    const origin = given ?? consoles.get(name) ?? told ?? usual;
+    const defaultOrigin = parties.includes(name) ? defaultConsole(parties, name).origin : undefined;
+    const origin = given ?? consoles.get(name) ?? reportedOrigin ?? defaultOrigin;
     if (origin !== undefined) return edits.addParty(text, { name, console: origin }, 'draft');
     throw new MpcError(
       'USAGE',
@@ -168,7 +169,7 @@ export const moveConsoles = (
   options: ApproverOptions & { readonly finish?: boolean; readonly cancel?: boolean },
   context: CommandContext,
 ): Promise<void> =>
-  change(options, context, async (text, known) => {
+  change(options, context, async (text, report) => {
     const { finish, cancel, passkey: chosen = [] } = options;
     const urls = new Map(addresses.map((each) => each.split('=', 2) as [string, string]));
     const isValid = [...urls.values()].filter(Boolean).length === addresses.length;
@@ -176,12 +177,14 @@ export const moveConsoles = (
       throw new MpcError('USAGE', 'give one PARTY=URL for each console, or --finish, or --cancel', {
         hint: 'write for example alice=https://alice.mpc.example.org:9443',
       });
-    if (!known?.people.length)
+    if (!report?.people.length)
       throw new MpcError('USAGE', 'there are no approvers yet, so no move is needed', {
         hint: 'run `ecdsa-mpc console setup URL` at each party, restart, and run `ecdsa-mpc approvals setup`',
       });
     if (!finish) return cancel ? cancelMove(text, undefined, 'draft') : startMove(text, urls, 'draft');
-    const passkeys = known.people.flatMap(({ name }) => passkeysOf(name, known.nextEnrolments ?? [], chosen));
+    const passkeys = report.people.flatMap(({ name }) =>
+      passkeysOf(name, report.nextEnrolments ?? [], chosen),
+    );
     checkChosen(chosen, passkeys);
     return finishMove(text, { passkeys, served: await reportedConsoles(options, context) }, 'draft');
   });

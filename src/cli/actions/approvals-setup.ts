@@ -19,7 +19,7 @@ import {
   type PolicyOffer,
   passkeysOf,
 } from '../../approvals/adoption.js';
-import { passkeyDomain, unusableConsole } from '../../approvals/console-addresses.js';
+import { passkeyDomain, unusableConsoleError } from '../../approvals/console-addresses.js';
 import { enrolmentDraft } from '../../approvals/draft.js';
 import { addApprover } from '../../approvals/edits.js';
 import { approverName } from '../../approvals/fields.js';
@@ -73,7 +73,7 @@ class ApprovalsSetup {
    * True once the console addresses have been checked: the active policy contains them, and passkeys can work
    * there.
    */
-  #isSettled = false;
+  #areConsolesChecked = false;
 
   constructor(
     private readonly names: readonly string[],
@@ -85,13 +85,13 @@ class ApprovalsSetup {
 
   async run(): Promise<void> {
     const { options, context } = this;
-    const known = await this.#ask('approval-policy', {});
+    const report = await this.#ask('approval-policy', {});
     const policy =
-      known.people.length > 0 ? await this.#keepInstalledPolicy(known) : await this.#adopt(known);
+      report.people.length > 0 ? await this.#keepInstalledPolicy(report) : await this.#adopt(report);
     await letPolicyDecide(options, context);
     const { hash } = policy;
     if (options.json)
-      printJson({ event: 'approvals-installed', party: this.#self, hash, previous: known.hash });
+      printJson({ event: 'approvals-installed', party: this.#self, hash, previous: report.hash });
     else this.#print(`✓ The approval policy ${hash.slice(0, 16)} decides at ${this.#self}`);
   }
 
@@ -119,33 +119,34 @@ class ApprovalsSetup {
    * Writes the first policy with approvers, or receives that policy from a peer. Installs the policy after
    * the operator has confirmed it.
    */
-  async #adopt(known: ApprovalPolicyReport): Promise<ApprovalPolicy> {
+  async #adopt(report: ApprovalPolicyReport): Promise<ApprovalPolicy> {
     const { names, options } = this;
-    const usual = defaultDraftPath(options);
-    const file = options.file ?? (exists(usual) ? usual : undefined);
+    const defaultDraft = defaultDraftPath(options);
+    const file = options.file ?? (exists(defaultDraft) ? defaultDraft : undefined);
     const draft = file === undefined ? undefined : readPolicyFile(file);
     const isAuthor = names.length > 0 || options.file !== undefined || (draft?.people.size ?? 0) > 0;
     // Pass no console addresses to `newDraft`, so that a bad address does not fail here. The addresses are
     // checked later, with clearer error messages.
     if (isAuthor)
       this.#checkNames(
-        draft ?? parseAcceptedPolicy(newDraft(options, { ...known, consoles: {} }), APPROVALS_FILE),
+        draft ?? parseAcceptedPolicy(newDraft(options, { ...report, consoles: {} }), APPROVALS_FILE),
       );
     if (file !== undefined)
       this.#print(`${isAuthor ? 'taking' : 'not taking'} the draft ${displayPath(file)}`);
-    if (known.hash === undefined || this.#self in known.consoles) await requireConsole(options, this.context);
+    if (report.hash === undefined || this.#self in report.consoles)
+      await requireConsole(options, this.context);
     const policy = isAuthor ? await this.#write(draft) : await this.#awaitOffer();
     passkeyDomain(policy.consoles);
     await requireConsole(options, this.context, policy);
     try {
       if (isAuthor) await this.#ask('offer-approvals', { text: policy.text });
-      const { hash, rules } = await this.#withoutApprovers();
+      const { hash, rules } = await this.#requireNoApprovers();
       if (rules.length > 0)
         this.#print(`warning: the following replaces the rules in force, those of ${hash}`);
       await this.#confirmWithOperator(policy);
       // Check again, because another policy may have been installed while the command waited for the
       // operator's answer.
-      await this.#withoutApprovers();
+      await this.#requireNoApprovers();
       await this.#ask('install-approvals', { text: policy.text });
     } finally {
       // Withdraw the offer to the other parties, even after Ctrl-C. Ctrl-C has aborted the command's signal,
@@ -154,7 +155,7 @@ class ApprovalsSetup {
       const context = { ...this.context, signal: AbortSignal.timeout(2_000) };
       if (isAuthor) await askDaemon('offer-approvals', {}, options, context).catch(() => {});
     }
-    if (isAuthor && file === usual) removeFile(usual);
+    if (isAuthor && file === defaultDraft) removeFile(defaultDraft);
     return policy;
   }
 
@@ -191,8 +192,8 @@ class ApprovalsSetup {
     const { options } = this;
     const { passkey: chosen = [], group: groups } = options;
     const names = this.names.filter((name) => !draft?.people.has(name));
-    const known = await this.#pollUntil(async (now) => {
-      if (!this.#isSettled) return undefined;
+    const report = await this.#pollUntil(async (now) => {
+      if (!this.#areConsolesChecked) return undefined;
       const missing = names.filter((name) => passkeysOf(name, now.enrolments, chosen).length === 0);
       for (const name of missing)
         if (!now.enrolments.some(({ person }) => person === name))
@@ -200,17 +201,17 @@ class ApprovalsSetup {
       if (missing.length === 0) return now;
       return this.#printOnce(`waiting for ${missing.join(', ')}`);
     });
-    const enrolled = names.flatMap((name) => passkeysOf(name, known.enrolments, chosen));
+    const enrolled = names.flatMap((name) => passkeysOf(name, report.enrolments, chosen));
     checkChosen(chosen, enrolled);
-    let text = setAt(draft?.text ?? newDraft(options, known), ['previous'], known.hash);
+    let text = setAt(draft?.text ?? newDraft(options, report), ['previous'], report.hash);
     // Keep the passkey domain (`rpId`) and the console addresses of the enrolment policy, because the
     // passkeys were created for that domain and those addresses.
-    text = setAt(text, ['rpId'], known.rpId);
-    for (const [party, origin] of Object.entries(known.consoles))
+    text = setAt(text, ['rpId'], report.rpId);
+    for (const [party, origin] of Object.entries(report.consoles))
       text = setAt(text, ['consoles', party], origin);
     for (const { person, passkey } of enrolled)
       text = addApprover(text, { name: person, passkeys: [passkey], groups }, 'draft');
-    const { fit, doubts } = classifyOffers([{ peer: this.#self, text }], known.enrolments);
+    const { fit, doubts } = classifyOffers([{ peer: this.#self, text }], report.enrolments);
     if (fit[0] !== undefined) return fit[0];
     throw new MpcError('USAGE', doubts.join(), {
       hint: 'remove the approver from the draft, and name them in this command',
@@ -219,7 +220,7 @@ class ApprovalsSetup {
 
   /** Waits until a peer offers an acceptable policy, and returns that policy. */
   #awaitOffer(): Promise<ApprovalPolicy> {
-    let [last, sorted] = ['', classifyOffers([], [])];
+    let [last, classified] = ['', classifyOffers([], [])];
     return this.#pollUntil(async ({ peers, enrolments }) => {
       const offers: PolicyOffer[] = [];
       for (const { peer, hash } of peers)
@@ -227,8 +228,8 @@ class ApprovalsSetup {
       // Evaluate the offers again only if the offers or the enrolments have changed. An evaluation runs the
       // tests that each policy contains, which can take a second.
       const now = JSON.stringify([offers, enrolments]);
-      if (now !== last) [last, sorted] = [now, classifyOffers(offers, enrolments)];
-      const { fit, doubts } = sorted;
+      if (now !== last) [last, classified] = [now, classifyOffers(offers, enrolments)];
+      const { fit, doubts } = classified;
       for (const doubt of doubts) this.#printOnce(`not yet: ${doubt}`);
       const wanted = fit.find(({ hash }) => hash === this.options.hash);
       if (wanted !== undefined || fit.length === 1) return wanted ?? fit[0];
@@ -247,9 +248,9 @@ class ApprovalsSetup {
    * Returns the daemon's report on its approval policy. Throws `USAGE` if the active policy has approvers,
    * because this command must not replace such a policy.
    */
-  async #withoutApprovers(): Promise<ApprovalPolicyReport> {
-    const known = await this.#ask('approval-policy', {});
-    if (known.people.length === 0) return known;
+  async #requireNoApprovers(): Promise<ApprovalPolicyReport> {
+    const report = await this.#ask('approval-policy', {});
+    if (report.people.length === 0) return report;
     throw new MpcError('USAGE', `${this.#self} has got an approval policy meanwhile`, {
       hint: 'look at it: ecdsa-mpc approvals setup',
     });
@@ -259,23 +260,24 @@ class ApprovalsSetup {
    * Polls the daemon until `look` returns a value. While polling, this method also installs the enrolment
    * policy if necessary, and invites approvers to confirm their new passkeys at this party's console.
    */
-  async #pollUntil<T>(look: (known: ApprovalPolicyReport) => Promise<T | undefined>): Promise<T> {
+  async #pollUntil<T>(look: (report: ApprovalPolicyReport) => Promise<T | undefined>): Promise<T> {
     const { signal } = this.context;
     for (;;) {
-      const known = await this.#withoutApprovers();
-      if (!this.#isSettled && (await this.#settleAddresses(known))) continue;
-      for (const { person, offeredAt, confirmedAt } of known.enrolments)
+      const report = await this.#requireNoApprovers();
+      if (!this.#areConsolesChecked && (await this.#settleAddresses(report))) continue;
+      for (const { person, offeredAt, confirmedAt } of report.enrolments)
         if (
-          this.#isSettled &&
-          this.#self in known.consoles &&
+          this.#areConsolesChecked &&
+          this.#self in report.consoles &&
           offeredAt !== this.#self &&
           confirmedAt.length === 0
         )
           await this.#invite(person, `${person} has made a passkey at ${offeredAt}, and can confirm it here`);
-      const found = await look(known);
+      const found = await look(report);
       if (found !== undefined) return found;
-      for (const { peer, hash } of known.peers)
-        if (hash !== undefined && hash !== known.hash) this.#printOnce(`${peer} has another approval policy`);
+      for (const { peer, hash } of report.peers)
+        if (hash !== undefined && hash !== report.hash)
+          this.#printOnce(`${peer} has another approval policy`);
       if (performance.now() - this.#began > (this.options.timeout ?? Infinity))
         throw new MpcError('TIMEOUT', 'timed out before a policy with approvers was installed', {
           hint: 'run the command again: it continues where it stopped',
@@ -299,7 +301,7 @@ class ApprovalsSetup {
     peers,
   }: ApprovalPolicyReport): Promise<boolean> {
     const reported = await reportedConsoles(this.options, this.context);
-    const others = peers.flatMap((peer) =>
+    const otherHashes = peers.flatMap((peer) =>
       peer.hash === undefined || peer.hash === hash ? [] : [peer.hash],
     );
     const consoles = new Map<PartyName, string>();
@@ -307,8 +309,8 @@ class ApprovalsSetup {
     for (const party of parties) {
       const origin = reported.has(party) ? reported.get(party) : named[party];
       if (origin !== undefined) consoles.set(party, origin);
-      else if (reported.has(party) && others.length === 0)
-        throw unusableConsole(
+      else if (reported.has(party) && otherHashes.length === 0)
+        throw unusableConsoleError(
           `${party} serves no console, or its certificate is not valid for its address`,
           `run this command at ${party} for details`,
         );
@@ -324,16 +326,16 @@ class ApprovalsSetup {
         this.#print(
           'note: phones cannot reach localhost. For phones, stop here and run `ecdsa-mpc console setup URL` at each party',
         );
-      this.#isSettled = true;
+      this.#areConsolesChecked = true;
       return false;
     }
     if (rules.length > 0)
-      throw unusableConsole(
+      throw unusableConsoleError(
         `the console of ${moved} is not at ${named[moved!]}, as the installed approval policy says`,
         'correct `rpId` and `consoles` in a copy of it, and run `ecdsa-mpc approvals install FILE` at each party',
       );
     const policy = readApprovalPolicy(enrolmentDraft(consoles), 'the consoles');
-    if (others.some((other) => other !== policy.hash)) return false;
+    if (otherHashes.some((other) => other !== policy.hash)) return false;
     await this.#ask('install-approvals', { text: policy.text });
     return true;
   }

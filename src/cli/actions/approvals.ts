@@ -30,12 +30,14 @@ export async function showFile(options: SharedOptions, context: CommandContext):
   for (const warning of found.warnings ?? []) tell(`warning: ${warning}`);
   const suspended = people.filter((person) => person.suspended).map(({ name }) => name);
   if (suspended.length > 0) tell(`suspended: ${suspended.join(', ')}`);
-  for (const { name, suspended: isHere, suspendedAt = [], relayedBy = [] } of people) {
-    const free = peers.flatMap(({ peer }) =>
+  for (const { name, suspended: isSuspendedHere, suspendedAt = [], relayedBy = [] } of people) {
+    const notSuspendedAt = peers.flatMap(({ peer }) =>
       suspendedAt.includes(peer) || found.unreached?.includes(peer) ? [] : peer,
     );
-    if (isHere && free.length > 0) tell(`not suspended at ${free.join(', ')}: ${name}`);
-    if (!isHere && suspendedAt.length > 0) tell(`suspended at ${suspendedAt.join(', ')} only: ${name}`);
+    if (isSuspendedHere && notSuspendedAt.length > 0)
+      tell(`not suspended at ${notSuspendedAt.join(', ')}: ${name}`);
+    if (!isSuspendedHere && suspendedAt.length > 0)
+      tell(`suspended at ${suspendedAt.join(', ')} only: ${name}`);
     if (relayedBy.length > 0)
       tell(`passed on by ${relayedBy.join(', ')} for another party: the suspension of ${name}`);
   }

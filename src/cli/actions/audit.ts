@@ -8,7 +8,7 @@ import { problemOfGateRecords } from '../../approvals/gate-records.js';
 import { RecordedApprovals } from '../../approvals/recorded-approvals.js';
 import { MpcError } from '../../core/errors.js';
 import { severalRequests } from '../../core/several-requests.js';
-import { printable, withLetters } from '../../core/untrusted.js';
+import { escapeKeepingLetters, printable } from '../../core/untrusted.js';
 import { HashChainChecker, readLog } from '../../storage/audit/chain.js';
 import { auditFiles } from '../../storage/audit/log.js';
 import type { AuditEventOf, AuditRecord } from '../../storage/audit/record.js';
@@ -168,27 +168,27 @@ export async function show(
   { signal }: CommandContext,
 ): Promise<void> {
   const { request, json } = options;
-  const named = files.find((file) => /^[0-9a-f]{4,64}$/i.test(file) && !exists(file));
+  const idPrefix = files.find((file) => /^[0-9a-f]{4,64}$/i.test(file) && !exists(file));
   const paths = logFiles(
-    files.filter((file) => file !== named),
+    files.filter((file) => file !== idPrefix),
     options,
   );
   const print = (record: AuditRecord): void => {
     if (isOf(record, request)) json ? printJson(record) : printLine(lineOf(record));
   };
-  if (named === undefined) return await eachRecord(paths, signal, print);
-  // `named` is the prefix of a request id. Buffer the records, and print them only once it is certain that
+  if (idPrefix === undefined) return await eachRecord(paths, signal, print);
+  // `idPrefix` is the prefix of a request id. Buffer the records, and print them only once it is certain that
   // the prefix matches a single request.
   const [records, ids] = [[] as AuditRecord[], new Set<string>()];
   try {
     await eachRecord(paths, signal, (record) => {
-      if (!isOf(record, named)) return;
+      if (!isOf(record, idPrefix)) return;
       if (ids.size < MAX_CANDIDATES && ids.add(idOf(record)!).size === 1) records.push(record);
     });
   } finally {
     if (ids.size === 1) records.forEach(print);
   }
-  if (ids.size > 1) throw severalRequests(named, [...ids]);
+  if (ids.size > 1) throw severalRequests(idPrefix, [...ids]);
 }
 
 const MAX_CANDIDATES = 10;
@@ -232,7 +232,7 @@ const FREE_TEXT_FIELDS: ReadonlySet<string> = new Set(['reason', 'note', 'rules'
 
 /**
  * Returns `value` as JSON. A line break before a non-ASCII character is written as `\u{a}` instead of `\n`.
- * Otherwise the Latin `n` would join the next word, and `withLetters` would escape that word for mixing
+ * Otherwise the Latin `n` would join the next word, and `escapeKeepingLetters` would escape that word for mixing
  * scripts.
  */
 const textOf = (value: unknown): string =>
@@ -271,12 +271,12 @@ const factsText = ({ facts, readings: decodings }: AuditEventOf<'facts'>): strin
 /** Formats a record as one human-readable line. Free text is put in quotation marks. */
 function lineOf(record: AuditRecord): string {
   const { n, time, event, previous: _previous, hash: _hash, ...fields } = record;
-  const told = Object.entries(fields)
+  const fieldTexts = Object.entries(fields)
     .filter(([name]) => !JSON_ONLY_FIELDS.has(name) && name !== 'readings')
     .flatMap(([name, value]) =>
       record.event === 'facts' && name === 'facts'
         ? factsText(record)
-        : `${name}=${FREE_TEXT_FIELDS.has(name) || name === 'transaction' ? withLetters(textOf(value)) : String(value)}`,
+        : `${name}=${FREE_TEXT_FIELDS.has(name) || name === 'transaction' ? escapeKeepingLetters(textOf(value)) : String(value)}`,
     );
-  return [n, time, event, ...told].join(' ');
+  return [n, time, event, ...fieldTexts].join(' ');
 }

@@ -125,7 +125,7 @@ async function backUpAll(
       continue;
     }
     try {
-      const file = freeFile(self, key, target);
+      const file = unusedBackupPath(self, key, target);
       const result = await party.run('backup', { key: keyId, backup: { to: target.to, file } });
       if (result.epoch === key.epoch && !hasManifest(self, key, target))
         throw new MpcError('BACKUP', `${displayPath(manifestFile(self, key, target))} could not be updated`, {
@@ -181,14 +181,17 @@ async function listKeys(party: PartyKeys): Promise<{ keys: KeyDescription[]; dam
 function hasBackup(self: PartyName, key: KeyDescription, target: BackupFolderTarget): boolean {
   const { epoch, backups } = key;
   const { recipient, folder } = target;
-  const named = validManifest(manifestFile(self, key, target))?.sharing;
+  const manifestSharing = validManifest(manifestFile(self, key, target))?.sharing;
   return backups.some((each) => {
     if (each.void || each.epoch !== epoch || each.recipient !== recipient || dirname(each.file) !== folder)
       return false;
     try {
       const { subject } = readBackup(each.file);
       const isOwn = subject.label === each.label && Buffer.from(subject.keyId).toString('hex') === key.keyId;
-      return isOwn && (named === undefined || key.awaitsTerms === true || isSameSharing(named, subject));
+      return (
+        isOwn &&
+        (manifestSharing === undefined || key.awaitsTerms === true || isSameSharing(manifestSharing, subject))
+      );
     } catch (error) {
       if (error instanceof MpcError) return false;
       throw error;
@@ -212,7 +215,7 @@ function hasManifest(self: PartyName, key: KeyDescription, target: BackupFolderT
 /**
  * Returns an unused path for a backup, with a file name similar to those of the daemon's automatic backups.
  */
-const freeFile = (
+const unusedBackupPath = (
   self: PartyName,
   { keyId, epoch }: KeyDescription,
   { recipient, folder }: BackupFolderTarget,

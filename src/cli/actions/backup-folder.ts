@@ -39,7 +39,7 @@ const MAX_FILES = 100_000;
  * sharing. The newest backups are chosen. Each failed refresh can leave a backup, and a party allows 200
  * failed refreshes in a row, so this limit is above 200.
  */
-const MAX_TAKEN = 256;
+const MAX_EXTRA_BACKUPS = 256;
 
 /**
  * Matches the name that a daemon gives to a backup or manifest. Captures the party, the first digits of the
@@ -125,14 +125,14 @@ function filesIn(folder: string, party: PartyName): string[] {
 export function readBackupFolder(folder: string, party: PartyName): BackupFolder {
   // Read only regular files, because reading a named pipe could block forever.
   const files = filesIn(folder, party).filter((file) => isPlainFile(file));
-  const unread: FileProblem[] = [];
+  const unusable: FileProblem[] = [];
   const read = <T>(file: string, reader: (file: string) => T): T | undefined => {
     try {
       return reader(file);
     } catch (error) {
       if (!(error instanceof MpcError)) throw error;
       if (/^[^.].*\.(backup|hex|manifest)$/i.test(basename(file)))
-        unread.push({ file, reason: error.message });
+        unusable.push({ file, reason: error.message });
       return undefined;
     }
   };
@@ -140,7 +140,7 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
   const others = new Map<PartyName, string>();
   const isOwn = (file: string, owner: PartyName, what: string): boolean => {
     if (owner === party) return true;
-    if (ownerInName(file) === party) unread.push({ file, reason: `it is ${what} of ${owner}` });
+    if (ownerInName(file) === party) unusable.push({ file, reason: `it is ${what} of ${owner}` });
     else others.set(owner, file);
     return false;
   };
@@ -166,19 +166,19 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
    * - The manifest names a different sharing.
    * - `party` is a holder in `sharing`.
    */
-  const compare = (sharing: Sharing): void => {
+  const dropContradictedManifest = (sharing: Sharing): void => {
     const keyId = printId(sharing.keyId);
     const manifest = manifests.get(keyId);
     if (manifest && sharing.parties.includes(party) && !trustedManifest([manifest], [sharing]))
       manifests.delete(keyId);
   };
-  foreign.forEach(compare);
+  foreign.forEach(dropContradictedManifest);
   const [allBackups, uses] = [new Map<string, BackupFile[]>(), new Map<string, RecoveryKeyUse[]>()];
   for (const file of files.filter((each) => !isManifestName(each))) {
     const backup = read(file, readBackup);
     if (backup === undefined) continue;
     const { subject } = backup;
-    compare(subject);
+    dropContradictedManifest(subject);
     if (!isOwn(file, subject.party, 'a backup')) continue;
     addTo(uses, subject, recoveryKeyUseOf(backup));
     if (!isSuperseded(subject, manifests.get(printId(subject.keyId))))
@@ -195,9 +195,9 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     const [, owner = party, key = '', epoch = Infinity] = DAEMON_NAME.exec(basename(file)) ?? [];
     return owner === party && Number(epoch) >= (confirmed.get(key) ?? 0);
   };
-  const damaged = unread.filter(mayBeNeeded);
+  const damaged = unusable.filter(mayBeNeeded);
   const skipped = [
-    ...unread.filter((each) => !mayBeNeeded(each)),
+    ...unusable.filter((each) => !mayBeNeeded(each)),
     ...Array.from(others, ([other, file]) => ({
       file,
       reason: `it belongs to ${other}, whose files are not read`,
@@ -205,19 +205,22 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
   ];
   const used = keys.flatMap(allOf).length + manifests.size + damaged.length;
   for (const [keyId, all] of allManifests) {
-    const counted = manifests.get(keyId);
+    const authoritative = manifests.get(keyId);
     for (const manifest of all) {
       const { file, sharing } = manifest;
       const hasBackup = allBackups.get(keyId)?.some(({ backup }) => isSameSharing(backup.subject, sharing));
-      // If the authoritative manifest (`counted`) has no matching backup, report that. If no manifest is
+      // If the authoritative manifest (`authoritative`) has no matching backup, report that. If no manifest is
       // authoritative, check every manifest in this way, because any of them may name the current share.
-      if (!hasLeft(manifest) && !hasBackup && (counted ?? manifest) === manifest)
+      if (!hasLeft(manifest) && !hasBackup && (authoritative ?? manifest) === manifest)
         damaged.push({ file, keyId, reason: `its backup of epoch ${sharing.epoch} is missing or damaged` });
-      else if (counted === undefined || !(isConfirmed(manifest) || isSameSharing(sharing, counted.sharing)))
+      else if (
+        authoritative === undefined ||
+        !(isConfirmed(manifest) || isSameSharing(sharing, authoritative.sharing))
+      )
         skipped.push({ file, keyId, reason: isConfirmed(manifest) ? CONTRADICTED : UNCONFIRMED });
     }
-    if (counted && hasLeft(counted))
-      skipped.push({ file: counted.file, keyId, reason: `${party} no longer holds this key` });
+    if (authoritative && hasLeft(authoritative))
+      skipped.push({ file: authoritative.file, keyId, reason: `${party} no longer holds this key` });
   }
   return {
     keys,
@@ -270,7 +273,7 @@ function keyBackups(
   const rest = files
     .filter((each) => !own.includes(each))
     .toSorted((a, b) => hasHistory(b) - hasHistory(a) || epochOf(b) - epochOf(a))
-    .slice(0, MAX_TAKEN);
+    .slice(0, MAX_EXTRA_BACKUPS);
   if (manifest !== undefined) return { keyId, manifest, newest: [...own, ...rest.toReversed()], earlier: [] };
   const newest = rest.filter((each) => epochOf(each) === epochOf(rest[0]!));
   return { keyId, manifest, newest, earlier: rest.filter((each) => !newest.includes(each)) };

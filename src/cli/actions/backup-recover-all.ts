@@ -247,13 +247,13 @@ async function recoverAll(
   // by all fields of its sharing (`recordOf`). The sharing id (`shid`) is not enough, because a forged backup
   // may have the same id as a real one.
   const opened = new Set<string>();
-  const isThere = ({ backup }: BackupFile): boolean =>
+  const hasShare = ({ backup }: BackupFile): boolean =>
     opened.has(toHex(recordOf(backup.subject))) || attempt(backup, () => destination.has(backup)) === true;
-  const wanted = found.keys.filter((each) => !allOf(each).every(isThere));
+  const wanted = found.keys.filter((each) => !allOf(each).every(hasShare));
   const openable = new Map(
     wanted.flatMap((backups) =>
       allOf(backups)
-        .filter((each) => !isThere(each) && reasonCannotOpen(each.backup, key) === undefined)
+        .filter((each) => !hasShare(each) && reasonCannotOpen(each.backup, key) === undefined)
         .map((each) => [each.backup, { backups, each }] as const),
     ),
   );
@@ -272,13 +272,13 @@ async function recoverAll(
   const recovered = new Set<string>();
   const take = (backup: Backup, share: Secret): void => {
     const { backups, each } = openable.get(backup)!;
-    if (!isThere(each))
+    if (!hasShare(each))
       destination.store({ ...each, share, manifest: backups.manifest, newer: newer.get(backup) });
     opened.add(toHex(recordOf(backup.subject)));
     // A key may have backups of several epochs. Report the key as recovered only once the share that is most
     // likely the current one has been stored.
     const { epoch } = backups.manifest?.sharing ?? backups.newest[0]!.backup.subject;
-    const hasThatShare = backups.newest.some((file) => epochOf(file) === epoch && isThere(file));
+    const hasThatShare = backups.newest.some((file) => epochOf(file) === epoch && hasShare(file));
     if (!hasThatShare || recovered.has(backups.keyId)) return;
     recovered.add(backups.keyId);
     report(backups, each, recovered.size, wanted.length);
@@ -306,16 +306,16 @@ async function recoverAll(
   const present: string[] = [];
   for (const backups of found.keys.toSorted(byClaimToName)) {
     const { keyId, manifest, newest, earlier } = backups;
-    const overruled = manifest && newest.some(isThere) ? destination.restore(manifest) : undefined;
+    const overruled = manifest && newest.some(hasShare) ? destination.restore(manifest) : undefined;
     if (overruled !== undefined) skipped.push({ file: manifest!.file, keyId, reason: overruled });
-    if (!recovered.has(keyId) && newest.every(isThere)) present.push(keyId);
-    for (const each of allOf(backups).filter((file) => !isThere(file))) {
-      const [closed, error] = [reasonCannotOpen(each.backup, key), errors.get(each.backup)];
-      const reason = error ? withHint(error) : closed;
-      // An old folder may contain backups that are encrypted to a former recovery key (`closed`), or that
+    if (!recovered.has(keyId) && newest.every(hasShare)) present.push(keyId);
+    for (const each of allOf(backups).filter((file) => !hasShare(file))) {
+      const [cannotOpenReason, error] = [reasonCannotOpen(each.backup, key), errors.get(each.backup)];
+      const reason = error ? withHint(error) : cannotOpenReason;
+      // An old folder may contain backups that are encrypted to a former recovery key (`cannotOpenReason`), or that
       // name parties which have left the cluster (`CONFIG`). If such a backup is not among the newest of its
       // key, report it as skipped, not as a failure.
-      const isOld = earlier.includes(each) && (closed !== undefined || error?.code === 'CONFIG');
+      const isOld = earlier.includes(each) && (cannotOpenReason !== undefined || error?.code === 'CONFIG');
       (isOld ? skipped : left).push({
         file: each.file,
         keyId,

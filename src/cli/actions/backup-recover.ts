@@ -99,7 +99,7 @@ async function recoverIntoStore(
   options: RecoverOptions,
   context: CommandContext,
 ): Promise<void> {
-  const { manifest: beside, others } = await readRelatedFiles({ file, backup });
+  const { manifest: foundManifest, others } = await readRelatedFiles({ file, backup });
   const newer = await newerBackupOf(backup, others);
   await withStore(options, { self, create: true, ...context }, async (keystore, cluster) => {
     using log = new CommandLog(keystore, programVersion(), () => {});
@@ -113,15 +113,22 @@ async function recoverIntoStore(
     let warning: string | undefined;
     try {
       if (!(trust && isRepeated))
-        restoreShare(keystore, cluster, { file, backup, share, manifest: beside, isSingle: true, newer });
+        restoreShare(keystore, cluster, {
+          file,
+          backup,
+          share,
+          manifest: foundManifest,
+          isSingle: true,
+          newer,
+        });
     } finally {
       // Warn even if `restoreShare` throws. It refuses a share that is already stored, but the backup may
       // still show that the recovery key in the settings has been replaced.
       warning = warnOfReplacedKey(keystore, options, self);
     }
-    const overruled = beside && restoreManifest(new KeyRing(keystore, log), beside);
-    if (overruled !== undefined) warn(`${beside!.file} is skipped: ${overruled}`);
-    const manifest = overruled === undefined ? beside : undefined;
+    const overruled = foundManifest && restoreManifest(new KeyRing(keystore, log), foundManifest);
+    if (overruled !== undefined) warn(`${foundManifest!.file} is skipped: ${overruled}`);
+    const manifest = overruled === undefined ? foundManifest : undefined;
     if (trust !== undefined) recoveryStateOf(keystore).trust(trust);
     const keyId = printId(backup.subject.keyId);
     const state = displayPath(keystore.folder);

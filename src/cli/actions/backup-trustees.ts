@@ -110,11 +110,11 @@ export async function openAllWithTrustees(
 ): Promise<void> {
   const byTag = new Map(backups.map((backup) => [tagOf(backup), backup]));
   const openings = await Opening.startAll([...byTag.values()]);
-  const open = new Map([...byTag].map(([tag, backup], at) => [tag, { backup, opening: openings[at]! }]));
+  const unopened = new Map([...byTag].map(([tag, backup], at) => [tag, { backup, opening: openings[at]! }]));
   const showRequest = (): void => {
-    const { backup, opening } = [...open.values()][0]!;
+    const { backup, opening } = [...unopened.values()][0]!;
     say(
-      `These ${open.size} backups open with ${policiesOf(backups).join(' or ')}. Give each trustee the folder, and have them run:`,
+      `These ${unopened.size} backups open with ${policiesOf(backups).join(' or ')}. Give each trustee the folder, and have them run:`,
     );
     say(
       `  ecdsa-mpc backup open ${folder} --share-of ${backup.subject.party} --recovery-key YOUR.key.pem --request ${requestToText(opening.request)}`,
@@ -129,15 +129,15 @@ export async function openAllWithTrustees(
     showRequest();
     // Collect each answer in `text`, because an email program may have wrapped the answer into several lines.
     let [tag, text] = ['', ''];
-    while (open.size > 0) {
+    while (unopened.size > 0) {
       const line = await answers.ask(heard.size === 0 ? 'answers: ' : '');
       if (line === undefined || line === 'done') return;
       if (line === 'next') {
         // A backup encrypts the share several times, in "rows". Try the next row, or give up a backup that
         // has none left.
-        for (const [each, { opening }] of open) if (!opening.nextRow()) open.delete(each);
+        for (const [each, { opening }] of unopened) if (!opening.nextRow()) unopened.delete(each);
         heard.clear();
-        if (open.size > 0) showRequest();
+        if (unopened.size > 0) showRequest();
         continue;
       }
       const [, newTag, rest = ''] = /^([0-9a-f]{12}):(.*)$/.exec(line) ?? [];
@@ -147,8 +147,8 @@ export async function openAllWithTrustees(
         say('That line is not an answer to this request. Copy all lines that the trustee was shown.');
         continue;
       }
-      // `open` may not have this tag, because a trustee also answers for backups that are not needed.
-      const { backup, opening } = open.get(tag) ?? {};
+      // `unopened` may not have this tag, because a trustee also answers for backups that are not needed.
+      const { backup, opening } = unopened.get(tag) ?? {};
       if (backup === undefined || opening === undefined || text === '' || opening.isBegun(text)) continue;
       const trustee = opening.take(text);
       text = '';
@@ -164,7 +164,7 @@ export async function openAllWithTrustees(
           `The answers ${tag} give no share. Ask another trustee, type "next" to ask about another row, or "done" to leave it.`,
         );
       else {
-        open.delete(tag);
+        unopened.delete(tag);
         take(backup, share);
       }
     }

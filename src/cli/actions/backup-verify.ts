@@ -79,7 +79,8 @@ function expectation(curve: Curve, { publicKey, shareOf, publicShare }: BackupVe
   return {
     publicKey: publicKey === undefined ? undefined : readPublicKey(curve, publicKey),
     shareOf,
-    publicShare: publicShare === undefined ? undefined : (pointOfHex(curve, publicShare) ?? notAPoint(curve)),
+    publicShare:
+      publicShare === undefined ? undefined : (pointOfHex(curve, publicShare) ?? throwNotAPoint(curve)),
   };
 }
 
@@ -99,14 +100,14 @@ function isKey({ curve, publicKey }: Sharing, fileOrHex: string): boolean {
 
 function readPublicKey(curve: Curve, fileOrHex: string): Point {
   if (/^(?:0x)?[0-9a-f]{64,}$/i.test(unwrapped(fileOrHex)))
-    return pointOfHex(curve, fileOrHex) ?? notAPoint(curve);
+    return pointOfHex(curve, fileOrHex) ?? throwNotAPoint(curve);
   const text = readPem(fileOrHex);
-  if (savedHex(text) !== undefined) return pointOfHex(curve, text) ?? notAPoint(curve);
+  if (savedHex(text) !== undefined) return pointOfHex(curve, text) ?? throwNotAPoint(curve);
   const { point } = publicKeyFromPem(text);
   return point.curve.name === groupNameOf(curve.name) ? curve.point(point.toBytes())! : point;
 }
 
-function notAPoint(curve: Curve): never {
+function throwNotAPoint(curve: Curve): never {
   throw new MpcError(
     'USAGE',
     `the public key or share is not the hex of a point of ${curve.name}, the curve of the backup`,

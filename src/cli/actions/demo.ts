@@ -48,8 +48,8 @@ export async function demo(
     cluster.parties.map(({ name }) => name),
     options,
   );
-  const members = cluster.parties.map(({ name }) => new PartyProcess(name, options, cluster, display));
-  const done = await finish(members, signal).finally(() => display.end());
+  const processes = cluster.parties.map(({ name }) => new PartyProcess(name, options, cluster, display));
+  const done = await finish(processes, signal).finally(() => display.end());
   if (!options.json) for (const line of summary(done)) printLine(line);
 }
 
@@ -83,14 +83,14 @@ async function loadChecked(
  * Waits until all party processes have exited. If the user has interrupted the demo, throws the signal's
  * abort reason. If parties have failed, throws the error of the party that most likely caused the failures.
  */
-async function finish(members: readonly PartyProcess[], signal: AbortSignal): Promise<DoneEvent[]> {
+async function finish(processes: readonly PartyProcess[], signal: AbortSignal): Promise<DoneEvent[]> {
   const stopAll = () => {
-    for (const member of members) member.stop();
+    for (const member of processes) member.stop();
   };
   signal.addEventListener('abort', stopAll);
   let grace: NodeJS.Timeout | undefined;
   await Promise.all(
-    members.map(async (member) => {
+    processes.map(async (member) => {
       await member.ended;
       if (member.done === undefined) grace ??= setTimeout(stopAll, GRACE_MILLIS);
     }),
@@ -98,9 +98,9 @@ async function finish(members: readonly PartyProcess[], signal: AbortSignal): Pr
   clearTimeout(grace);
   signal.removeEventListener('abort', stopAll);
   if (signal.aborted) throw signal.reason;
-  const cause = causeOf(members.flatMap(({ failure }) => failure ?? []));
+  const cause = causeOf(processes.flatMap(({ failure }) => failure ?? []));
   if (cause !== undefined) throw new MpcError(cause.code, `${cause.party}: ${cause.message}`, cause);
-  return members.map(({ done }) => done!);
+  return processes.map(({ done }) => done!);
 }
 
 /** The failure of one party's process. */

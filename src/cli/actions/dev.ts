@@ -27,7 +27,7 @@ export async function dev(
   printToStandardError('warn', WARNING);
   if (!json) say('Starting alice, bob and charlie. Any two of them can sign.');
   const { details, ended, stop } = await launch({ people }, signal);
-  const present = async (): Promise<void> => {
+  const showInstructions = async (): Promise<void> => {
     const tour = people ? await import('../../dev/tour.js') : undefined;
     const consoles = await tour?.prepareTour(details.folder);
     if (json) printJson({ event: 'dev', ...details, consoles });
@@ -38,7 +38,7 @@ export async function dev(
     await new Promise((resolve, reject) => {
       whenAborted(signal, resolve);
       ended.then(reject, reject);
-      present().catch(reject);
+      showInstructions().catch(reject);
     });
   } finally {
     await stop();

@@ -20,7 +20,7 @@ import { firstRecord } from '../../storage/history/log-set.js';
 import { MergedHistory } from '../../storage/history/merged-history.js';
 import { historyFolder } from '../../storage/history/months.js';
 import { search } from '../../storage/history/search.js';
-import { listedLines, wholeLines } from '../history-text.js';
+import { detailLines, listedLines } from '../history-text.js';
 import { type CommandContext, DEFAULT_HISTORY_LIMIT, type SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { partyFolder } from '../party-files.js';
@@ -93,10 +93,15 @@ export async function history(
   // taken as a folder. A merge needs no folder, but check the folder anyway: otherwise a misspelled request
   // state would be silently ignored.
   if (options.state !== undefined) folderOf(options);
-  using ledger = new MergedHistory();
+  using mergedHistory = new MergedHistory();
   const { readLedger } = await import('../history-merge.js');
-  (await readLedger(ledger, options.merge, options.config, signal)).forEach(printWarning);
-  await print(filter, { find: (wanted, warn) => ledger.search(wanted, { signal, warn }) }, options, signal);
+  (await readLedger(mergedHistory, options.merge, options.config, signal)).forEach(printWarning);
+  await print(
+    filter,
+    { find: (wanted, warn) => mergedHistory.search(wanted, { signal, warn }) },
+    options,
+    signal,
+  );
 }
 
 interface HistorySource {
@@ -189,7 +194,7 @@ async function showOne(
       ? undefined
       : await fetchKeptMessages(entry.id, folder, options, signal);
   if (options.json) return await write(jsonOf({ ...entry, kept }));
-  await write(textOf(wholeLines(entry)));
+  await write(textOf(detailLines(entry)));
   if (kept === undefined) return;
   const { keptLines } = await import('../history-kept.js');
   await write(textOf(keptLines(kept)));

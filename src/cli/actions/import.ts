@@ -12,7 +12,7 @@ import { requireDaemon } from '../daemon.js';
 import { runOperation } from '../daemon-or-store.js';
 import { type CommandContext, parseJson, type SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
-import { type PrivateKeyFile, readPrivateKey, SEED } from '../private-key-file.js';
+import { type PrivateKeyFile, readPrivateKey, SEED_WARNING } from '../private-key-file.js';
 import { terminalPrompt } from '../prompt.js';
 import { printResult } from '../ui.js';
 import { inFile } from './backup-files.js';
@@ -40,7 +40,7 @@ export async function importKey(
     // Check for the daemon first, so that the user does not type a passphrase in vain.
     await requireDaemon(options, self);
     using read = await inFile(file, () => readPrivateKey(file, terminalPrompt(context.signal)));
-    const { chainCode, warning = options.seed ? SEED : undefined } = read;
+    const { chainCode, warning = options.seed ? SEED_WARNING : undefined } = read;
     const kinds = options.kinds ?? read.kinds;
     const curve = curveOf(file, read.curve, options.curve);
     using privateKey = scalarOf(file, read, curve, options);

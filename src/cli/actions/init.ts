@@ -129,12 +129,12 @@ function existingCluster({ config, parties, threshold }: InitOptions): ClusterCo
       hint: 'leave --parties out, or change the file',
     });
   const cluster = loadCluster(config);
-  const present = thresholdOf(cluster.policy);
-  if (threshold === undefined || parseThreshold(threshold, cluster.parties.length) === present)
+  const currentThreshold = thresholdOf(cluster.policy);
+  if (threshold === undefined || parseThreshold(threshold, cluster.parties.length) === currentThreshold)
     return cluster;
   throw new MpcError(
     'USAGE',
-    `${displayPath(config)} has ${present === undefined ? 'a signing policy with groups' : `the threshold ${present}`}`,
+    `${displayPath(config)} has ${currentThreshold === undefined ? 'a signing policy with groups' : `the threshold ${currentThreshold}`}`,
     {
       hint: 'leave --threshold out, or change the file at every party',
     },

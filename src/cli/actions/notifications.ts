@@ -65,9 +65,9 @@ export function saveWebhook(
   return resolve(dirname(path), setting.urlFile);
 }
 
-async function postTest(receiver: ChatWebhook, party: PartyName, signal: AbortSignal): Promise<void> {
+async function postTest(webhook: ChatWebhook, party: PartyName, signal: AbortSignal): Promise<void> {
   const body = bodyOf({ event: 'test', party, time: systemClock.now().toISOString() });
-  const failure = await receiver.post({ id: randomUUID(), body }, systemClock, signal);
+  const failure = await webhook.post({ id: randomUUID(), body }, systemClock, signal);
   throwIfAborted(signal);
   if (failure !== undefined)
     throw new MpcError('CONFIG', `the webhook did not accept the test message: ${failure}`, {
@@ -83,9 +83,9 @@ export async function setup(
   const self = requireSelf(options);
   const source = settingsSource(options, self);
   const { path = resolve(source.stateFolder, SETTINGS_FILE), control, notifications } = loadSettings(source);
-  using receiver = await askForWebhook(file ?? '-', signal, options.ca);
-  await postTest(receiver, self, signal);
-  saveWebhook(receiver, path, self, notifications?.events);
+  using webhook = await askForWebhook(file ?? '-', signal, options.ca);
+  await postTest(webhook, self, signal);
+  saveWebhook(webhook, path, self, notifications?.events);
   const reloaded = await isDaemonRunning(control);
   try {
     if (reloaded) await runCommand({ socket: control, signal }, 'reload', {});
@@ -112,8 +112,8 @@ export async function test(options: SharedOptions, { signal }: CommandContext): 
   const settings = loadSetting(settingsSource(options, self), 'notifications');
   if (settings === undefined)
     throw new MpcError('CONFIG', `${self} has no webhook`, { hint: 'run: ecdsa-mpc notifications setup' });
-  using receiver = ChatWebhook.read(settings);
-  await postTest(receiver, self, signal);
+  using webhook = ChatWebhook.read(settings);
+  await postTest(webhook, self, signal);
   if (options.json) printJson({ event: 'result', party: self, command: 'notifications test' });
   else printLine('✓ Test message delivered');
 }

@@ -58,10 +58,20 @@ export async function change(options: PassphraseChangeOptions, context: CommandC
     withFile(file, READ_HINT, () => [file, dirname(file)].forEach(syncFolder));
   // Try the new passphrase first, because an earlier run may have changed the passphrase before it was
   // interrupted.
-  using known = await unlockFolder({ ...access, passphrase: next }).catch(() => undefined);
-  await changePassphrase(known ? { ...access, passphrase: next } : access, next, context.signal);
+  using keyFromNewPassphrase = await unlockFolder({ ...access, passphrase: next }).catch(() => undefined);
+  await changePassphrase(
+    keyFromNewPassphrase ? { ...access, passphrase: next } : access,
+    next,
+    context.signal,
+  );
   if (options.json)
-    return printJson({ event: 'passphrase-changed', party: self, already: known !== undefined });
-  printLine(`✓ ${displayPath(access.folder)} ${known ? 'already has this' : 'now has the new'} passphrase`);
+    return printJson({
+      event: 'passphrase-changed',
+      party: self,
+      already: keyFromNewPassphrase !== undefined,
+    });
+  printLine(
+    `✓ ${displayPath(access.folder)} ${keyFromNewPassphrase ? 'already has this' : 'now has the new'} passphrase`,
+  );
   printLine('  Give it to the daemon before its next start');
 }

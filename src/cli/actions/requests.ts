@@ -122,7 +122,7 @@ export async function approve(id: string, options: SharedOptions, context: Comma
   if (options.json) return printJson(approved);
   printLine(`approved ${id}`);
   const { request } = approved;
-  if (request !== undefined) [...askedLines(request, options), ...contentLines(request)].forEach(printLine);
+  if (request !== undefined) [...summaryLines(request, options), ...contentLines(request)].forEach(printLine);
 }
 
 /**
@@ -174,14 +174,14 @@ export async function reject(
 
 const requestLines = (request: RequestDescription, options: SharedOptions): string[] => [
   request.id,
-  ...askedLines(request, options),
+  ...summaryLines(request, options),
   `  ${stateText(request)}, since ${request.since}`,
   ...earlierRejectionLines(request, '  '),
   ...(request.predecessors ?? []).map((id) => `  moved to another nonce from the request ${id}`),
   ...contentLines(request),
 ];
 
-const askedLines = (
+const summaryLines = (
   { summary, key, keyName, quorum, receivers, grave: riskFlags, ...requester }: RequestDescription,
   { verbose }: SharedOptions,
 ): string[] => [

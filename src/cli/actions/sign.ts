@@ -31,14 +31,14 @@ export async function sign(options: SignCommandOptions, context: CommandContext)
       (givenSubmitFlag(options) ?? (await findDaemon(options, self).catch(() => undefined))) !== undefined;
     const { params, complete, write } = await SignCommandRequest.of(options, context.signal, isForDaemon);
     checkOutputFiles(options.out, params.items.length);
-    const teller = new SignatureEventBuilder();
-    const how = { self, options, context, emit: teller.watching(emit), complete };
-    const result = await runOperation('sign', params, how);
+    const eventBuilder = new SignatureEventBuilder();
+    const runOptions = { self, options, context, emit: eventBuilder.watching(emit), complete };
+    const result = await runOperation('sign', params, runOptions);
     if (result === undefined) return;
     // With --json and a single message, a `signature` event is printed before the result.
-    const event = teller.eventOf(result);
+    const event = eventBuilder.eventOf(result);
     if (options.json && params.items.length === 1 && event !== undefined) emit(event);
-    await outputSignatures(result, teller.quorum, write, options);
+    await outputSignatures(result, eventBuilder.quorum, write, options);
   };
   await asParty(self, options, body, progressStreamOf(options));
 }

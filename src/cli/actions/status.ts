@@ -19,7 +19,7 @@ export async function status(options: SharedOptions, { signal }: CommandContext)
   const self = requireSelf(options);
   const socket = await findDaemon(options, self);
   if (socket === undefined) {
-    offline(options, self);
+    printOfflineStatus(options, self);
     throw noDaemon(self);
   }
   const found = await runCommand({ socket, signal }, 'status', {});
@@ -29,7 +29,7 @@ export async function status(options: SharedOptions, { signal }: CommandContext)
       printLine(withSelf(lineText(line), self));
 }
 
-function offline(options: SharedOptions, self: PartyName): void {
+function printOfflineStatus(options: SharedOptions, self: PartyName): void {
   const cluster = loadCluster(options.config, options);
   const { address } = clusterParty(cluster, self);
   const certificateExpires = loadIdentity(cluster, self).expires.toISOString();

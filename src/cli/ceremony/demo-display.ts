@@ -195,7 +195,7 @@ export function summary(done: readonly DoneEvent[]): string[] {
     ...done.map(
       ({ party, backup }) => `  Backup:      ${party}, ${backup.bytes} bytes, ${backupState(backup)}`,
     ),
-    `  Timings:     ${longest(done)}`,
+    `  Timings:     ${slowestTimingsText(done)}`,
   ];
 }
 
@@ -203,7 +203,7 @@ const backupState = ({ verified, recovered }: DoneEvent['backup']): string =>
   [verified ? 'verified' : '', recovered ? 'recovered' : ''].filter(Boolean).join(', ');
 
 /** Formats the duration of each step, as measured at the party that was slowest in that step. */
-function longest(done: readonly DoneEvent[]): string {
+function slowestTimingsText(done: readonly DoneEvent[]): string {
   const slowest = new Map<string, number>();
   for (const { millis } of done)
     for (const [step, value] of Object.entries(millis satisfies StepMillis))

@@ -17,10 +17,12 @@ const wordsIn = (text: string): string[] => text.split(/[\s,]+/).filter((word) =
 /** Parses a list flag, which may be repeated and may have comma-separated values. */
 const listOption = (text: string, earlier: string[] = []): string[] => [...earlier, ...wordsIn(text)];
 
-const hexOption = (least: number) => (text: string) => {
+const hexOption = (minDigits: number) => (text: string) => {
   const digits = text.replace(/\s/g, '').toLowerCase();
-  if (/^[0-9a-f]{0,64}$/.test(digits) && digits.length >= least) return digits;
-  throw new InvalidArgumentError(`write ${least === 64 ? 'all' : `at least ${least} of the`} 64 hex digits`);
+  if (/^[0-9a-f]{0,64}$/.test(digits) && digits.length >= minDigits) return digits;
+  throw new InvalidArgumentError(
+    `write ${minDigits === 64 ? 'all' : `at least ${minDigits} of the`} 64 hex digits`,
+  );
 };
 
 function numberOption(text: string): number {
@@ -79,8 +81,8 @@ export function setupCommand(context: CommandContext): Command {
     .addOption(groupOption())
     .addOption(passkeyOption())
     .option('--hash <hash>', 'accept only the policy with this hash, without prompting', hexOption(64))
-    .action(async (people: string[], own, self: Command) => {
-      const names = [...people.flatMap(wordsIn), ...(own.people ?? [])];
+    .action(async (people: string[], flags, self: Command) => {
+      const names = [...people.flatMap(wordsIn), ...(flags.people ?? [])];
       await (await import('../actions/approvals-setup.js')).setup(names, self.optsWithGlobals(), context);
     });
   return addExamples(
@@ -108,8 +110,8 @@ function approverCommands(context: CommandContext): Command[] {
       listOption,
     )
     .addOption(passkeyOption())
-    .action(async (name: string | undefined, own, self: Command) =>
-      (await actions()).addApprover(either(name, own.name, 'the name'), self.optsWithGlobals(), context),
+    .action(async (name: string | undefined, flags, self: Command) =>
+      (await actions()).addApprover(either(name, flags.name, 'the name'), self.optsWithGlobals(), context),
     );
   const remove = editing(
     'remove-person',
@@ -119,9 +121,9 @@ function approverCommands(context: CommandContext): Command[] {
   )
     .argument('[name]', "the approver's name")
     .addOption(nameFlag())
-    .action(async (name: string | undefined, own, self: Command) =>
+    .action(async (name: string | undefined, flags, self: Command) =>
       (await actions()).removeApprover(
-        { name: either(name, own.name, 'the name') },
+        { name: either(name, flags.name, 'the name') },
         self.optsWithGlobals(),
         context,
       ),
@@ -140,16 +142,16 @@ function payeeCommands(context: CommandContext): Command[] {
     .addOption(new Option('--address <address>').hideHelp())
     .option('--name <name>', 'alternative to the positional argument')
     .option('--list <list>', 'name of the allowlist; required if the policy has several')
-    .action(async (first: string | undefined, second: string | undefined, own, self: Command) => {
+    .action(async (first: string | undefined, second: string | undefined, flags, self: Command) => {
       const { normalizedAddress } = await import('../../content/addresses.js');
-      // The user may give the name before the address. `isAddress` is true if the first argument is the
+      // The user may give the name before the address. `isAddressFirst` is true if the first argument is the
       // address.
-      const isAddress = own.address === undefined && normalizedAddress(second ?? '') === undefined;
-      const [address, name] = isAddress ? [first, second] : [second, first];
+      const isAddressFirst = flags.address === undefined && normalizedAddress(second ?? '') === undefined;
+      const [address, name] = isAddressFirst ? [first, second] : [second, first];
       const payee = {
-        address: either(address, own.address, 'the address'),
-        name: (name ?? own.name) === undefined ? undefined : either(name, own.name, 'the name'),
-        list: own.list,
+        address: either(address, flags.address, 'the address'),
+        name: (name ?? flags.name) === undefined ? undefined : either(name, flags.name, 'the name'),
+        list: flags.list,
       };
       await (await actions()).addPayee(payee, self.optsWithGlobals(), context);
     });
@@ -162,9 +164,9 @@ function payeeCommands(context: CommandContext): Command[] {
     .addOption(new Option('--address <address>').hideHelp())
     .addOption(nameFlag())
     .option('--list <list>', 'remove it from this allowlist only')
-    .action(async (given: string | undefined, own, self: Command) => {
-      const payee = either(given, own.address ?? own.name, 'the payee');
-      await (await actions()).removePayee({ payee, list: own.list }, self.optsWithGlobals(), context);
+    .action(async (given: string | undefined, flags, self: Command) => {
+      const payee = either(given, flags.address ?? flags.name, 'the payee');
+      await (await actions()).removePayee({ payee, list: flags.list }, self.optsWithGlobals(), context);
     });
   return [add, remove];
 }
@@ -215,9 +217,9 @@ function partyCommands(context: CommandContext): Command[] {
     .argument('[console]', 'public URL of its console (default: the URL that the party reports)')
     .addOption(nameFlag())
     .option('--console <url>', 'alternative to the positional argument')
-    .action(async (first: string | undefined, second: string | undefined, own, self: Command) => {
-      const [name = '', joined] = either(first, own.name, 'the name').split('=');
-      const party = { name, console: second ?? own.console ?? joined };
+    .action(async (first: string | undefined, second: string | undefined, flags, self: Command) => {
+      const [name = '', joined] = either(first, flags.name, 'the name').split('=');
+      const party = { name, console: second ?? flags.console ?? joined };
       await (await actions()).addParty(party, self.optsWithGlobals(), context);
     });
   const remove = editing(
@@ -227,9 +229,9 @@ function partyCommands(context: CommandContext): Command[] {
   )
     .argument('[name]', "the party's name")
     .addOption(nameFlag())
-    .action(async (name: string | undefined, own, self: Command) =>
+    .action(async (name: string | undefined, flags, self: Command) =>
       (await actions()).removeParty(
-        { name: either(name, own.name, 'the name') },
+        { name: either(name, flags.name, 'the name') },
         self.optsWithGlobals(),
         context,
       ),

@@ -67,9 +67,9 @@ export function requestsCommand(program: Command, context: CommandContext): Comm
     .action(async (id: string | undefined, _options, self: Command) => {
       const state = stateOf();
       const options = self.optsWithGlobals<RequestsOptions>();
-      const isDurable = options.lasting === true || options.key !== undefined || state !== undefined;
-      checkFlags(id, isDurable, options);
-      if (isDurable) return await (await durableActions()).listDurable(state, options, context);
+      const listsDurable = options.lasting === true || options.key !== undefined || state !== undefined;
+      checkFlags(id, listsDurable, options);
+      if (listsDurable) return await (await durableActions()).listDurable(state, options, context);
       if (id === undefined) return await (await actions()).list(options, context);
       if (options.wait) return await (await import('../actions/requests-wait.js')).wait(id, options, context);
       await (await actions()).show(id, options, context);
@@ -80,7 +80,7 @@ export function requestsCommand(program: Command, context: CommandContext): Comm
 /** Throws `USAGE` for flags that would have no effect. */
 function checkFlags(
   id: string | undefined,
-  isDurable: boolean,
+  listsDurable: boolean,
   { from, wait, format, out, state }: RequestsOptions,
 ): void {
   if (state !== undefined && !/[/.]/.test(state) && !existsSync(state))
@@ -93,7 +93,7 @@ function checkFlags(
     });
   if (!wait && (format !== undefined || out !== undefined))
     throw new MpcError('USAGE', '--format and --out are for the result of a request', { hint: 'add --wait' });
-  if (isDurable && (id !== undefined || from !== undefined))
+  if (listsDurable && (id !== undefined || from !== undefined))
     throw new MpcError('USAGE', "--lasting, --state and --key list this party's own requests", {
       hint: 'leave out the id and --from',
     });

@@ -26,18 +26,18 @@ const WATCH_MILLIS = 250;
 
 /** Returns a signal that aborts when cosign has exited, or when its deadline is about to pass. */
 function abortWhenCosignStopsWaiting({ deadline }: CosignCall): AbortSignal {
-  const wanted = new AbortController();
+  const controller = new AbortController();
   const parent = process.ppid;
   setInterval(() => {
-    if (process.ppid !== parent) wanted.abort(new MpcError('INTERRUPTED', 'cosign has ended'));
+    if (process.ppid !== parent) controller.abort(new MpcError('INTERRUPTED', 'cosign has ended'));
     else if (Date.now() > deadline - DEADLINE_MARGIN_MILLIS)
-      wanted.abort(
+      controller.abort(
         new MpcError('TIMEOUT', 'cosign timed out before the request was decided', {
           hint: 'give approvers more time, as with `cosign --timeout 1h`',
         }),
       );
   }, WATCH_MILLIS).unref();
-  return wanted.signal;
+  return controller.signal;
 }
 
 async function main(args: readonly string[]): Promise<void> {

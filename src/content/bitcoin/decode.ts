@@ -15,7 +15,7 @@ import { transactionOf } from './transaction.js';
 export function decodePsbt(psbt: Uint8Array, context: DecoderContext): DecodedMessage {
   if (context.path !== undefined && context.path.length > 0)
     throw refusal('a PSBT names the derived keys itself', 'leave out the path');
-  const spending = spendingOf(psbt, context);
+  const spending = decodeTransaction(psbt, context);
   const { inputs, payments, change, data, fee } = spending;
   const isPlain =
     data.length === 0 && inputs.every(({ lock, wallet }) => !lock.isLegacy && wallet === undefined);
@@ -36,7 +36,7 @@ export function decodePsbt(psbt: Uint8Array, context: DecoderContext): DecodedMe
   };
 }
 
-function spendingOf(psbt: Uint8Array, context: DecoderContext): DecodedBitcoinTransaction {
+function decodeTransaction(psbt: Uint8Array, context: DecoderContext): DecodedBitcoinTransaction {
   const { key } = context;
   const transaction = transactionOf(psbt);
   const keys = new OwnKeys(key);

@@ -82,14 +82,14 @@ export function summaryOf(spending: DecodedBitcoinTransaction, context: DecoderC
  * and then use it as an input. So a tiny input does not show which paths the wallet watches.
  */
 function farChange({ inputs, change }: DecodedBitcoinTransaction): readonly string[] {
-  const real = inputs.filter(({ amount }) =>
+  const significantInputs = inputs.filter(({ amount }) =>
     inputs.every((other) => amount * TINY_INPUT_RATIO >= other.amount),
   );
   const paths = inputs[0]!.wallet === undefined ? change.flatMap(({ paths }) => paths) : [];
-  const hidden = paths.find((path) => !isFindable(path, real));
+  const hidden = paths.find((path) => !isFindable(path, significantInputs));
   if (hidden !== undefined) return [`change at the FAR PATH ${hidden.join('/')}`];
   const farthest = Math.max(...change.map(({ index }) => index));
-  return real.every(({ index }) => farthest > index + FAR_INDEX_GAP)
+  return significantInputs.every(({ index }) => farthest > index + FAR_INDEX_GAP)
     ? [`change at the far index ${farthest}`]
     : [];
 }
@@ -122,11 +122,11 @@ const BURN_ADDRESS =
   /^((bc|tb|bcrt)1[qp]q{24}|1{16}|31h1vYVSYuKP6AhS86fb|mfWxJ45yp2SFn7UciZyN|2MsFDzHRUAMpjHxKyoEH|1BitcoinEaterAddress|1HT7xU2Ngenf7D4yocz2|1QLbz7JHiBTspS962RLK)|X{12}/;
 
 function outflowsOf(payments: readonly PaymentOutput[], context: DecoderContext): Outflow[] {
-  const homes = new Map(
+  const walletLabels = new Map(
     payments.flatMap(({ address, home }) => (home ? [[address, recipientWalletText(home)]] : [])),
   );
   return payments.map(({ address, amount }) => {
-    const name = listedName(address, context) ?? homes.get(address);
+    const name = listedName(address, context) ?? walletLabels.get(address);
     const loss = BURN_ADDRESS.test(address) ? 'a burn address, which nobody owns' : undefined;
     return { asset: networkOf(context.key).asset, amount: decimal(amount, 8), to: { address, name, loss } };
   });

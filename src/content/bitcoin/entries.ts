@@ -23,7 +23,7 @@ export const entry = (key: Uint8Array, value: Uint8Array): PsbtEntry => ({
 });
 
 /**
- * Returns a copy of `psbt` in which the first `count` maps are edited. `change` gets the entries of one map,
+ * Returns a copy of `psbt` in which the first `count` maps are edited. `editEntries` gets the entries of one map,
  * and returns the entries that replace them.
  *
  * Map 0 is the global map. One map for each input follows, and then one for each output. An empty key ends a
@@ -32,7 +32,7 @@ export const entry = (key: Uint8Array, value: Uint8Array): PsbtEntry => ({
 export function withEntries(
   psbt: Uint8Array,
   count: number,
-  change: (entries: readonly PsbtEntry[], map: number) => readonly PsbtEntry[],
+  editEntries: (entries: readonly PsbtEntry[], map: number) => readonly PsbtEntry[],
 ): Uint8Array {
   const cursor = new BitcoinCursor(psbt);
   cursor.skip(PSBT_MAGIC.length);
@@ -46,7 +46,7 @@ export function withEntries(
       entries.push({ key, value: cursor.bytes(), whole: psbt.subarray(start, cursor.at) });
       continue;
     }
-    parts.push(...change(entries, map).map(({ whole }) => whole), psbt.subarray(start, cursor.at));
+    parts.push(...editEntries(entries, map).map(({ whole }) => whole), psbt.subarray(start, cursor.at));
     [done, map, entries] = [cursor.at, map + 1, []];
   }
   return concatBytes(...parts, psbt.subarray(done));

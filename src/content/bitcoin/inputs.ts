@@ -67,27 +67,27 @@ export function inputsOf(
         'use the key on BIP-340 that holds the coin, in a transaction of its own: a key on secp256k1 only pays to Taproot',
       );
     const first = inputs[0]?.wallet;
-    const holder =
+    const owner =
       singleKeyOwner(input, coin, which, keys) ??
       (first && multisigOwner(input, coin, which, [first])) ??
-      multisigOwner(input, coin, which, listed(wallets, keys));
+      multisigOwner(input, coin, which, multisigWalletsOf(wallets, keys));
     // Reject an input that seems to belong to somebody else, because the PSBT may be hiding that the coin is
     // this key's. An attacker could submit the same transaction twice, and each time present a different half
     // of the key's coins as somebody else's. All inputs would get signed, but approvers would never see the
     // full amount.
-    if (holder === undefined) throw foreignInputError(input, coin, which, catalogFile(context));
-    if (index > 0 && holder.wallet !== first)
+    if (owner === undefined) throw foreignInputError(input, coin, which, catalogFile(context));
+    if (index > 0 && owner.wallet !== first)
       throw refusal(
         `${which} spends from a different wallet than input 1`,
         'spend the coins of each wallet, and those of the key alone, in a transaction of their own',
       );
-    checkAmount(input, coin, holder.lock, transaction.inputsLength, which);
+    checkAmount(input, coin, owner.lock, transaction.inputsLength, which);
     checkSighash(input, keys, which);
     const confirmations = confirmationsOf(input, transaction.version, keys, which);
     const name = `${toHex(input.txid!)}:${input.index}`;
     if (inputs.some((other) => other.name === name))
       throw refusal('the transaction spends an output twice', 'remove one of the two inputs');
-    inputs.push({ ...holder, name, amount: coin.amount, confirmations });
+    inputs.push({ ...owner, name, amount: coin.amount, confirmations });
   }
   const coins = inputs.map(({ lock, amount }) => ({ script: lock.script, amount }));
   return inputs.map((input, index) => ({
@@ -110,7 +110,7 @@ function singleKeyOwner(
   return own && { ...own, index: own.path.at(-1) ?? 0 };
 }
 
-function* listed(wallets: readonly Wallet[], keys: OwnKeys): Generator<MultisigWallet> {
+function* multisigWalletsOf(wallets: readonly Wallet[], keys: OwnKeys): Generator<MultisigWallet> {
   for (const wallet of wallets) yield new MultisigWallet(wallet, keys);
 }
 
@@ -228,10 +228,10 @@ function checkSighash({ sighashType }: PsbtInput, { isTaproot }: OwnKeys, which:
 }
 
 /**
- * Two parts of an input's sequence number (BIP-68). The bit `NO_DELAY` disables the relative timelock. The
- * bits in `DELAY` hold the length of the lock.
+ * Two parts of an input's sequence number (BIP-68). The bit `LOCK_DISABLED_BIT` disables the relative timelock. The
+ * bits in `LOCK_LENGTH_MASK` hold the length of the lock.
  */
-const [NO_DELAY, DELAY] = [2 ** 31, 0xffff];
+const [LOCK_DISABLED_BIT, LOCK_LENGTH_MASK] = [2 ** 31, 0xffff];
 
 /**
  * Returns the relative timelock of an input in blocks, or 0 if it has none. The lock makes nodes reject the
@@ -252,8 +252,8 @@ function confirmationsOf(
 ): number {
   // BIP-68 applies from transaction version 2 on. `>>> 0` reads the version as an unsigned number, as Bitcoin
   // nodes do.
-  const isLocked = version >>> 0 >= 2 && sequence < NO_DELAY && (sequence & DELAY) !== 0;
+  const isLocked = version >>> 0 >= 2 && sequence < LOCK_DISABLED_BIT && (sequence & LOCK_LENGTH_MASK) !== 0;
   if (!isLocked) return 0;
-  if (isTaproot && sequence <= DELAY) return sequence;
+  if (isTaproot && sequence <= LOCK_LENGTH_MASK) return sequence;
   throw refusal(`${which} can be spent only after a delay`, 'set its sequence number to fffffffd');
 }

@@ -216,11 +216,11 @@ function changeLocationOf(
  * {@link MAX_INDEX}.
  */
 export function isFindable(path: Path, inputs: readonly DecodedInput[]): boolean {
-  const [last = 0, chain = 0] = path.toReversed();
+  const [last = 0, branchNumber = 0] = path.toReversed();
   const account = (of: Path) => of.slice(0, -2).join('/');
   const isBeside = ({ path: other }: DecodedInput) =>
     other.length === path.length &&
     account(other) === account(path) &&
-    (chain <= 1 || chain === other.at(-2));
+    (branchNumber <= 1 || branchNumber === other.at(-2));
   return path.length === 0 || (last <= MAX_INDEX && inputs.some(isBeside));
 }

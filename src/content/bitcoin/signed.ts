@@ -61,7 +61,7 @@ export function signedInputs(psbt: Uint8Array, signatures: PsbtSignatures): read
       return { tapKeySig: signatures.next().compact, internalKey, coin };
     }
     const { der } = signatures.next();
-    const signer = singleSigner(transaction, index, own) ?? cosigner(transaction, index, der);
+    const signer = singleSigner(transaction, index, own) ?? findCosigner(transaction, index, der);
     invariant(signer !== undefined, 'a signature belongs to no key of its input');
     const signature = concatBytes(der, Uint8Array.of(SIGHASH_ALL));
     return { publicKey: signer.publicKey, signature, redeemScript: signer.lock.redeemScript };
@@ -94,7 +94,7 @@ function singleSigner(
  * Finds the cosigner of a multisig input that made the signature `der`. It tries to verify `der` with each
  * public key in the input's multisig script.
  */
-function cosigner(transaction: Transaction, index: number, der: Uint8Array): InputSigner | undefined {
+function findCosigner(transaction: Transaction, index: number, der: Uint8Array): InputSigner | undefined {
   const input = transaction.getInput(index);
   const { script, amount } = coinOf(input)!;
   const lock = locksOfScript(input.witnessScript!).find((each) => equalBytes(each.script, script))!;

@@ -44,8 +44,11 @@ export function checkSize(psbt: Uint8Array): void {
   if (otherBytes > MAX_OTHER_BYTES) throw tooLarge(`${MAX_OTHER_BYTES} bytes beside its transactions`);
 }
 
-const tooLarge = (most: string) =>
-  refusal(`the PSBT has more than ${most}`, 'spend fewer coins, or leave out what is not needed for signing');
+const tooLarge = (limit: string) =>
+  refusal(
+    `the PSBT has more than ${limit}`,
+    'spend fewer coins, or leave out what is not needed for signing',
+  );
 
 /** Counts the inputs, outputs and witness items of a serialised transaction (BIP-144). */
 function partsOf(transaction: Uint8Array): number {

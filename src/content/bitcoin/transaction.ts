@@ -20,14 +20,14 @@ const [GLOBAL_XPUB, PROPRIETARY] = [0x01, 0xfc];
  * are removed because the library rejects some values that real wallets write, such as an extended key of
  * depth 0 with the origin m/84'/0'/0'.
  */
-const withoutHints = (psbt: Uint8Array): Uint8Array =>
+const withoutUnneededFields = (psbt: Uint8Array): Uint8Array =>
   withEntries(psbt, 1 + MAX_INPUTS + MAX_OUTPUTS, (entries, map) =>
     entries.filter(({ key: [type] }) => type !== PROPRIETARY && (map > 0 || type !== GLOBAL_XPUB)),
   );
 
 export function transactionOf(psbt: Uint8Array): Transaction {
   checkSize(psbt);
-  const needed = withoutHints(psbt);
+  const needed = withoutUnneededFields(psbt);
   let transaction: Transaction;
   try {
     // An input may come with the previous transaction, whose output it spends. The library checks that this

@@ -48,7 +48,7 @@ export function argumentFields(
   roles: ArgumentRoles,
   scene: CallContext,
 ): readonly DisplayField[] {
-  const counted = textsWithUnits(tree, roles, scene);
+  const textsByLeaf = textsWithUnits(tree, roles, scene);
   const likely = likelyAmounts(leaves, scene);
   const guessed = (leaf: ArgumentLeaf): string | undefined => {
     const guess = likely.get(leaf);
@@ -56,7 +56,7 @@ export function argumentFields(
   };
   return leaves.map((leaf) => ({
     name: `.${leaf.path}`,
-    value: counted.get(leaf) ?? guessed(leaf) ?? valueText(leaf, scene),
+    value: textsByLeaf.get(leaf) ?? guessed(leaf) ?? valueText(leaf, scene),
   }));
 }
 
@@ -64,7 +64,7 @@ export function argumentFields(
  * Formats a second amount for the one-line summary of the call, such as the minimum output of a swap. It uses
  * the first argument in `roles.units` that is a single amount. Times and lists are skipped.
  */
-export function otherAmount(
+export function secondaryAmountText(
   { tree }: DecodedArguments,
   roles: ArgumentRoles,
   scene: CallContext,

@@ -85,14 +85,14 @@ const keyOf = (chain: ChainId, address: string): string => `${chain} ${address.t
  * because a call can contain thousands of addresses and a list can have thousands of items. If an address is
  * listed twice, the first item wins.
  */
-const indexOf = memoized(
+const byChainAndAddress = memoized(
   (list: readonly (Token | Contract)[]) =>
     new Map(list.toReversed().map((item) => [keyOf(item.chain, item.address), item])),
 );
 
 /** Returns the item of `list` that has this chain and address. */
 const itemAt = <T extends Token | Contract>(list: readonly T[] | undefined, chain: number, address: string) =>
-  list && (indexOf(list).get(keyOf(chain, address)) as T | undefined);
+  list && (byChainAndAddress(list).get(keyOf(chain, address)) as T | undefined);
 
 export const tokenAt = itemAt<Token>;
 export const contractAt = itemAt<Contract>;

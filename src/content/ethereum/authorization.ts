@@ -29,10 +29,10 @@ const JSON_FORM: TextFormat = {
       const address = rest.address ?? rest.contractAddress;
       if (Object.keys(rest).length !== 1 || typeof address !== 'string' || !/^0x[\da-f]{40}$/i.test(address))
         return undefined;
-      const [chain, count] = [chainId, nonce].map(integerOf);
-      return chain === undefined || count === undefined
+      const [chain, nonceValue] = [chainId, nonce].map(integerOf);
+      return chain === undefined || nonceValue === undefined
         ? undefined
-        : encoded([integer(chain), fromHex(address.slice(2).toLowerCase())!, integer(count)]);
+        : encoded([integer(chain), fromHex(address.slice(2).toLowerCase())!, integer(nonceValue)]);
     } catch {
       return undefined;
     }
@@ -72,13 +72,19 @@ export const ethereumAuthorization: MessageType = {
 };
 
 function partsOf(message: Uint8Array): { chain: number; address: Uint8Array; nonce: bigint } {
-  const [id, address, count] = itemsOf(message) ?? [];
-  if (id === undefined || count === undefined || address?.length !== 20 || id[0] === 0 || count[0] === 0)
+  const [id, address, nonceValue] = itemsOf(message) ?? [];
+  if (
+    id === undefined ||
+    nonceValue === undefined ||
+    address?.length !== 20 ||
+    id[0] === 0 ||
+    nonceValue[0] === 0
+  )
     throw refusal(
       'the message is not an authorization of EIP-7702',
       'give 0x05 and the RLP of chain id, address and nonce, as bytes or in hex; or JSON with just chainId, address and nonce',
     );
-  const [chain, nonce] = [bytesToBigint(id), bytesToBigint(count)];
+  const [chain, nonce] = [bytesToBigint(id), bytesToBigint(nonceValue)];
   if (chain === 0n)
     throw refusal('the authorization has the chain id 0, so it holds on every chain', 'name one chain');
   if (chain > Number.MAX_SAFE_INTEGER || nonce > MAX_NONCE)

@@ -9,7 +9,7 @@
  */
 
 import type { MpcError } from '../../core/errors.js';
-import { DIGITS, decimal, larger, sumOf, unitsOf } from '../amount.js';
+import { decimal, larger, MAX_DECIMALS, sumOf, unitsOf } from '../amount.js';
 import { marked } from '../marks.js';
 import { countOf, type DecodedFields, type InnerCall } from '../message-type.js';
 import {
@@ -118,7 +118,7 @@ export function outflowsOf(steps: readonly DecodedCall[], scene: CallContext): C
       const { value = '0', contract = 'a new contract' } = step.facts;
       const reported = paid.filter((each) => each.asset === asset).map(({ amount }) => amount);
       // Add only the part of the attached coin that the calls have not already reported as an outflow.
-      const amount = decimal(larger(unitsOf(value) - unitsOf(sumOf(reported)), 0n), DIGITS);
+      const amount = decimal(larger(unitsOf(value) - unitsOf(sumOf(reported)), 0n), MAX_DECIMALS);
       return [...paid.map(asPermitted), { asset, amount, to: recipientOf(contract, scene, 'coin'), step }];
     })
     .filter(({ amount }) => amount !== '0')
@@ -157,7 +157,7 @@ function notableCalls(
     limited.find((step) => step.facts.amount !== undefined && sizeOf(step) > 0n),
   ].filter((step) => step !== undefined);
   const riskiest = byRisk[0]!;
-  const isMatched = [...warnings, ...dangers].some((step) => riskOf(step) >= riskOf(riskiest));
+  const isRiskiestCovered = [...warnings, ...dangers].some((step) => riskOf(step) >= riskOf(riskiest));
   const sized = bySize.filter((step) => sizeOf(step) > 0n && !permitsAll(step));
   const permissions = grouped(sized, ({ facts }) => facts.asset)
     .map(([step]) => step!)
@@ -165,7 +165,7 @@ function notableCalls(
   return {
     warnings,
     dangers,
-    others: [...(isMatched ? [] : [riskiest]), ...sized.slice(0, 1), ...permissions],
+    others: [...(isRiskiestCovered ? [] : [riskiest]), ...sized.slice(0, 1), ...permissions],
   };
 }
 
@@ -226,26 +226,31 @@ export function headline(steps: readonly DecodedCall[], scene: CallContext): Sum
 }
 
 /**
- * Formats the total that is paid in each asset, the native coin first. `chief` holds calls that the summary
+ * Formats the total that is paid in each asset, the native coin first. `namedCalls` holds calls that the summary
  * already names. If no other call pays anything, returns an empty string.
  *
  * Funds that only pass through an account are counted once. For example, if A transfers 5 to B, and B then
  * pays 5 to C, the total is 5.
  */
-function totals(steps: readonly DecodedCall[], chief: readonly DecodedCall[], scene: CallContext): string {
+function totals(
+  steps: readonly DecodedCall[],
+  namedCalls: readonly DecodedCall[],
+  scene: CallContext,
+): string {
   const outflows = outflowsOf(steps, scene).filter(({ qualifier }) => qualifier === undefined);
-  if (outflows.every(({ step }) => chief.includes(step))) return '';
+  if (outflows.every(({ step }) => namedCalls.includes(step))) return '';
   const totalsOfAssets = new Map([[coinName(scene.chain, scene.context), 0n]]);
-  const paidIn = new Map<string, bigint>();
+  const receivedByAccount = new Map<string, bigint>();
   for (const { asset, amount, payer, to, step } of outflows) {
     const [source, target, units] = [`${asset} ${payer}`, `${asset} ${to.address}`, unitsOf(amount)];
-    const left = (paidIn.get(source) ?? 0n) - units;
-    paidIn.set(source, larger(left, 0n));
-    if (step.facts.function === 'transfer') paidIn.set(target, (paidIn.get(target) ?? 0n) + units);
+    const left = (receivedByAccount.get(source) ?? 0n) - units;
+    receivedByAccount.set(source, larger(left, 0n));
+    if (step.facts.function === 'transfer')
+      receivedByAccount.set(target, (receivedByAccount.get(target) ?? 0n) + units);
     totalsOfAssets.set(asset, (totalsOfAssets.get(asset) ?? 0n) + larger(-left, 0n));
   }
   const texts = [...totalsOfAssets].flatMap(([asset, sum]) =>
-    sum ? [`${marked('amount', decimal(sum, DIGITS))} ${asset}`] : [],
+    sum ? [`${marked('amount', decimal(sum, MAX_DECIMALS))} ${asset}`] : [],
   );
   return `, which pay ${texts.join(' and ')}`;
 }

@@ -58,25 +58,25 @@ const OWNER_ARGUMENTS: ReadonlyMap<string, number> = new Map(
 
 /**
  * If the call spends the assets of an account other than the caller, records that account in `facts.account`
- * for the approval rules. Otherwise returns `action` unchanged.
+ * for the approval rules. Otherwise returns `effect` unchanged.
  */
 function withOwner(
-  action: CallEffect,
+  effect: CallEffect,
   { data, value }: EthereumCall,
   { account, library }: CallContext,
 ): CallEffect {
   const position = OWNER_ARGUMENTS.get(selectorOf(data));
-  if (position === undefined || data.length < 36 + 32 * position) return action;
+  if (position === undefined || data.length < 36 + 32 * position) return effect;
   // An unrelated function can have the same signature as the `withdraw` or `redeem` of a vault (ERC-4626). So
   // for these two functions, the argument must also be named `owner` or `from`.
-  const name = Object.keys(action.facts.arguments ?? {})[position] ?? '';
-  if (position > 0 && !/^_*(owner|from)_*$/.test(name)) return action;
+  const name = Object.keys(effect.facts.arguments ?? {})[position] ?? '';
+  if (position > 0 && !/^_*(owner|from)_*$/.test(name)) return effect;
   // The selector has 4 bytes, and each argument has 32. An address is the last 20 bytes of its argument.
   const owner = library.addr.addChecksum(toHex(data.subarray(16 + 32 * position, 36 + 32 * position)));
-  if (owner === account) return action;
+  if (owner === account) return effect;
   if (value !== 0n)
     throw refusal(`the call spends from ${owner}, and attaches coin of ${account}`, 'set the value to 0');
-  return { ...action, facts: { ...action.facts, account: owner } };
+  return { ...effect, facts: { ...effect.facts, account: owner } };
 }
 
 function decodeFunctionCall(call: EthereumCall, callee: Callee, scene: CallContext): CallEffect {

@@ -34,7 +34,7 @@ export async function decodeTransaction(
   const signer = library.addr.fromPublicKey(publicKeyOf(context));
   const scene = { chain, signer, account: signer, context, library };
   const fee = gasLimit * price;
-  const whole = { chain, fee: coinAmount(fee) };
+  const messageFacts = { chain, fee: coinAmount(fee) };
   const {
     what,
     isWarning,
@@ -45,7 +45,7 @@ export async function decodeTransaction(
     steps = [],
   }: TransactionEffect = to === undefined
     ? decodeDeployment(transaction, scene)
-    : decodeCalls(transaction, to, whole, scene);
+    : decodeCalls(transaction, to, messageFacts, scene);
   // An approval rule that has no `allow` field sees only this reduced set of decoded fields. The set is used
   // only if the transaction has no risk flags. Such a transaction is a plain payment, or a call of a standard
   // ERC-20 function.
@@ -62,8 +62,8 @@ export async function decodeTransaction(
     summary,
     gist,
     fields: [{ name: 'from', value: signer }, ...fields, ...transactionFields(transaction, context)],
-    facts: { ...whole, ...facts },
-    basicFacts: riskFlags?.length ? undefined : { ...whole, ...basic },
+    facts: { ...messageFacts, ...facts },
+    basicFacts: riskFlags?.length ? undefined : { ...messageFacts, ...basic },
     riskFlags,
     calls,
     signer,
@@ -73,14 +73,14 @@ export async function decodeTransaction(
 }
 
 /**
- * Decodes the authorizations and the call of a transaction. `whole` holds the decoded fields that apply to
+ * Decodes the authorizations and the call of a transaction. `messageFacts` holds the decoded fields that apply to
  * the whole transaction, and is copied into each inner call. Throws a `CONTENT` error if any call cannot be
  * decoded.
  */
 function decodeCalls(
   transaction: ParsedTransaction,
   to: string,
-  whole: DecodedFields,
+  messageFacts: DecodedFields,
   scene: CallContext,
 ): TransactionEffect {
   const { value, data, authorizations } = transaction;
@@ -96,9 +96,14 @@ function decodeCalls(
   // A type 4 (EIP-7702) transaction must have a recipient, even if its only purpose is to carry
   // authorizations. So a call without value and data to one of the following addresses is just a placeholder.
   // It is not decoded as a call.
-  const idle = [scene.signer, ZERO_ADDRESS, ...authorizations.map(({ authority }) => authority)];
-  const isIdle = authorizations.length > 0 && value === 0n && data.length === 0 && idle.includes(to);
-  const wrapper = isIdle
+  const placeholderRecipients = [
+    scene.signer,
+    ZERO_ADDRESS,
+    ...authorizations.map(({ authority }) => authority),
+  ];
+  const isPlaceholderCall =
+    authorizations.length > 0 && value === 0n && data.length === 0 && placeholderRecipients.includes(to);
+  const wrapper = isPlaceholderCall
     ? undefined
     : decoder.decode({ to, value, data, account: scene.signer, way: 'entry' });
   const { steps, fields, riskFlags } = decoder;
@@ -107,11 +112,13 @@ function decodeCalls(
   if (wrapper === undefined && authorizations.length === 0) return { ...steps[0]!, fields, steps };
   return {
     ...headline(steps, scene),
-    fields: isIdle ? [...fields, { name: 'empty call of', value: addressText(to, scene) }] : fields,
+    fields: isPlaceholderCall
+      ? [...fields, { name: 'empty call of', value: addressText(to, scene) }]
+      : fields,
     facts: { contract: to, function: wrapper, value: coinAmount(value) },
     riskFlags,
     steps,
-    calls: callsOf(steps, whole),
+    calls: callsOf(steps, messageFacts),
   };
 }
 

@@ -24,7 +24,7 @@ import { APPROVE_HASH, SAFE_FUNCTIONS } from './safe.js';
 import { withSafeSetup } from './safe-creation.js';
 import { type FunctionSignature, parseSignature } from './signature.js';
 
-const OWN_FUNCTIONS = new Map(
+const SAFE_ABI_BY_SELECTOR = new Map(
   [...SAFE_FUNCTIONS, APPROVE_HASH].map((abi) => [parseSignature(abi).selector, abi]),
 );
 
@@ -47,26 +47,26 @@ export const isSelfCall = ({ to, account, way, data }: RawCall): boolean =>
  * delegatecall, the caller of this function must have checked that the target is listed with `"delegate":
  * true`.
  */
-export function decodeInnermostCall(move: RawCall, scene: CallContext): CallEffect {
-  if (move.way === 'init') return decodeInitCode(move, scene);
-  if (move.way === 'delegatecall') return decodeDelegatecall(move, scene);
-  const abi = OWN_FUNCTIONS.get(selectorOf(move.data));
-  const isSelf = isSelfCall(move);
-  if (!isSelf && abi !== APPROVE_HASH) return withSafeSetup(decodeSingleCall(move, scene), move, scene);
-  const action = decodeSingleCall(move, abi === undefined ? scene : withFunction(scene, move.to, abi));
-  const isEmpty = move.data.length === 0 && move.value === 0n;
+export function decodeInnermostCall(rawCall: RawCall, scene: CallContext): CallEffect {
+  if (rawCall.way === 'init') return decodeInitCode(rawCall, scene);
+  if (rawCall.way === 'delegatecall') return decodeDelegatecall(rawCall, scene);
+  const abi = SAFE_ABI_BY_SELECTOR.get(selectorOf(rawCall.data));
+  const isSelf = isSelfCall(rawCall);
+  if (!isSelf && abi !== APPROVE_HASH) return withSafeSetup(decodeSingleCall(rawCall, scene), rawCall, scene);
+  const effect = decodeSingleCall(rawCall, abi === undefined ? scene : withFunction(scene, rawCall.to, abi));
+  const isEmpty = rawCall.data.length === 0 && rawCall.value === 0n;
   const what = isEmpty
     ? 'an empty self-call, which only uses up a nonce'
     : abi === APPROVE_HASH
-      ? `a blind approval of a Safe's transaction: ${action.what}`
-      : `a self-call, which can change who controls the account: ${action.what}`;
+      ? `a blind approval of a Safe's transaction: ${effect.what}`
+      : `a self-call, which can change who controls the account: ${effect.what}`;
   return {
     what,
     isWarning: !isEmpty,
-    fields: action.fields,
-    facts: action.facts,
-    outflows: action.outflows,
-    riskFlags: riskFlagsOf(action.riskFlags, ['self-calls']),
+    fields: effect.fields,
+    facts: effect.facts,
+    outflows: effect.outflows,
+    riskFlags: riskFlagsOf(effect.riskFlags, ['self-calls']),
   };
 }
 

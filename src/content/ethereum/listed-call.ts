@@ -14,7 +14,7 @@ import { catalogFile } from '../names.js';
 import { largestOutflows, type Outflow, outflowsText, recipientText } from '../outflows.js';
 import { type AbiValue, type ArgumentTree, type DecodedArguments, decodeCall } from './abi.js';
 import type { CallContext, CallEffect, EthereumCall } from './action.js';
-import { argumentFacts, argumentFields, isOpaque, otherAmount } from './arguments.js';
+import { argumentFacts, argumentFields, isOpaque, secondaryAmountText } from './arguments.js';
 import { type AssetUnit, chainText, coinAmount, coinOf, coins, tokens, unitAt } from './assets.js';
 import { isUnlistedAddress, lossAt, outflowOf, payeeText, recipientOf, restFields } from './display.js';
 import { type ArgumentRoles, rolesOf, signatureOf } from './function-entry.js';
@@ -40,7 +40,7 @@ export interface CallPayment {
  */
 export interface BuiltInWording {
   /** Returns the beginning of the one-line summary that approvers see. */
-  readonly what: (values: readonly AbiValue[], movement: CallPayment) => string;
+  readonly what: (values: readonly AbiValue[], payment: CallPayment) => string;
   /** Whether the text from `what` already mentions the attached native coin. */
   readonly namesCoin?: boolean;
   readonly remark?: string | undefined;
@@ -52,23 +52,23 @@ export function decodeListedCall(
   name: string,
   entry: ListedFunction,
   scene: CallContext,
-  meaning?: BuiltInWording,
+  wording?: BuiltInWording,
 ): CallEffect {
   const { chain, context, library } = scene;
   const signature = signatureOf(entry);
   const roles = rolesOf(entry, chain, context);
   const decoded = decodeCall(signature, data, library);
   const subject = `${signature.name} at ${name}`;
-  const movement = movementOf(roles, decoded, value, scene, `the call of ${subject}`);
-  const { unit, amounts } = movement;
+  const payment = paymentOf(roles, decoded, value, scene, `the call of ${subject}`);
+  const { unit, amounts } = payment;
   const hasUnread = decoded.rest.length > 0 || decoded.leaves.some(isOpaque);
   const isCoinSaid =
-    meaning?.namesCoin ??
+    wording?.namesCoin ??
     (amounts !== undefined && unit?.symbol === coinOf(chain, context) && sum(amounts) === value);
   const attached = value === 0n ? undefined : coins(chain, value, context);
-  const other = otherAmount(decoded, roles, scene);
-  const outflows = outflowsOf(movement, decoded, to, scene);
-  const details = movementText(movement, outflows, scene) + (other === undefined ? '' : `, ${other}`);
+  const other = secondaryAmountText(decoded, roles, scene);
+  const outflows = outflowsOf(payment, decoded, to, scene);
+  const details = paymentText(payment, outflows, scene) + (other === undefined ? '' : `, ${other}`);
   const values = (): string => {
     if (details === '') return mainArgumentsText(decoded.leaves, scene);
     return roles.to === undefined ? unlistedAddressesText(decoded.leaves, scene) : '';
@@ -84,7 +84,7 @@ export function decodeListedCall(
   const isSum = unit !== undefined && amounts !== undefined && roles.amount?.includes('all');
   return {
     what: [
-      meaning?.what(decoded.values, movement) ?? `a call of ${subject}${details}${values()}`,
+      wording?.what(decoded.values, payment) ?? `a call of ${subject}${details}${values()}`,
       ...(isGuessSaid ? [] : [outflowsText(guesses)]),
       ...(attached === undefined || isCoinSaid ? [] : [`with ${attached} attached`]),
       ...(hasUnread ? ['with unread bytes'] : []),
@@ -97,14 +97,14 @@ export function decodeListedCall(
       ...field('in all', isSum ? tokens(unit, sum(amounts)) : undefined),
       ...argumentFields(decoded, roles, scene),
       ...restFields(decoded.rest),
-      ...field('remark', meaning?.remark),
+      ...field('remark', wording?.remark),
     ],
     facts: {
       contract: to,
       function: signature.name,
       value: coinAmount(value),
       arguments: argumentFacts(signature, decoded),
-      ...movementFacts(movement),
+      ...paymentFacts(payment),
     },
     riskFlags: hasUnread ? ['calls', 'unread-bytes'] : ['calls'],
   };
@@ -121,7 +121,7 @@ const sum = (amounts: readonly bigint[]): bigint => amounts.reduce((all, amount)
  * - The catalog entry refers to a list item that the call does not have.
  * - The arguments that hold the asset name no token, several tokens, or a token that is not in the catalog.
  */
-function movementOf(
+function paymentOf(
   roles: ArgumentRoles,
   { tree }: DecodedArguments,
   value: bigint,
@@ -195,7 +195,7 @@ function outflowsOf(
   if (unit !== undefined && amounts !== undefined)
     return shares.size === 0
       ? [paid(unit, sum(amounts))]
-      : Array.from(shares, ([payee, share]) => paid(unit, share, payee));
+      : Array.from(shares, ([payee, portion]) => paid(unit, portion, payee));
   return [...likelyAmounts(leaves, scene)].flatMap(([{ value }, { token, receiver, isSpent }]) =>
     isSpent ? [{ ...paid(token, value as bigint, receiver), qualifier: 'probably' }] : [],
   );
@@ -206,7 +206,7 @@ function outflowsOf(
  * omitted. An empty list would satisfy every rule that restricts recipients, because it contains no forbidden
  * address.
  */
-function movementFacts({ unit, amounts, payees }: CallPayment): DecodedFields {
+function paymentFacts({ unit, amounts, payees }: CallPayment): DecodedFields {
   const facts = {
     asset: unit?.symbol,
     amount: unit === undefined || amounts === undefined ? undefined : decimal(sum(amounts), unit.decimals),
@@ -220,7 +220,7 @@ function movementFacts({ unit, amounts, payees }: CallPayment): DecodedFields {
  * number, and names the recipient that gets the most. It also names one unlisted recipient, and counts the
  * other unlisted ones.
  */
-function movementText(
+function paymentText(
   { unit, amounts, payees, shares }: CallPayment,
   outflows: readonly Outflow[],
   scene: CallContext,
@@ -232,19 +232,19 @@ function movementText(
   if (payees.length === 1) return `${begin} ${payeeText(payee, scene, 'argument')}`;
   const all = `${begin} ${countOf(payees.length, 'payee')}`;
   const largest = unit === undefined || shares.size === 0 ? [] : largestOutflows(outflows);
-  const most = largest
+  const largestText = largest
     .map(({ amount, asset, to }) => {
-      const share = `${marked('amount', amount)} ${asset}`;
-      return `, ${largest.length === 1 ? `most (${share})` : share} for ${recipientText(to)}`;
+      const portion = `${marked('amount', amount)} ${asset}`;
+      return `, ${largest.length === 1 ? `most (${portion})` : portion} for ${recipientText(to)}`;
     })
     .join('');
-  const isLost = (each: string): boolean => most === '' && !!lossAt(each, scene, 'argument');
-  const [firstUnlisted, ...others] = payees
+  const isLost = (each: string): boolean => largestText === '' && !!lossAt(each, scene, 'argument');
+  const [firstSuspect, ...others] = payees
     .filter((each) => isLost(each) || (scene.context.names !== undefined && isUnlistedAddress(each, scene)))
     .sort(
       (a, b) =>
         Number(isLost(b)) - Number(isLost(a)) || Number((shares.get(b) ?? 0n) - (shares.get(a) ?? 0n)),
     );
-  if (firstUnlisted === undefined) return all + most;
-  return `${all}${most}, in no list: ${payeeText(firstUnlisted, scene, 'argument')}${others.length === 0 ? '' : ` and ${others.length} more`}`;
+  if (firstSuspect === undefined) return all + largestText;
+  return `${all}${largestText}, in no list: ${payeeText(firstSuspect, scene, 'argument')}${others.length === 0 ? '' : ` and ${others.length} more`}`;
 }

@@ -70,25 +70,25 @@ export class CallDecoder {
    * Decodes a call and its inner calls. Returns the function name if the call is a wrapper, and undefined
    * otherwise.
    */
-  decode(move: RawCall, outer: CallNesting = TOP): string | undefined {
+  decode(rawCall: RawCall, outer: CallNesting = TOP): string | undefined {
     const { chain, context } = this.scene;
-    const nesting = { ...outer, riskFlags: riskFlagsOf(outer.riskFlags, move.riskFlags) };
-    const isDelegated = move.way === 'delegatecall';
-    if (isDelegated && contractAt(context.contracts, chain, move.to)?.delegate !== true) {
+    const nesting = { ...outer, riskFlags: riskFlagsOf(outer.riskFlags, rawCall.riskFlags) };
+    const isDelegatecall = rawCall.way === 'delegatecall';
+    if (isDelegatecall && contractAt(context.contracts, chain, rawCall.to)?.delegate !== true) {
       this.#fail(
         nesting,
-        riskFlagsOfUndecoded(move),
-        `a delegatecall to ${move.to}, whose code can take over the account`,
+        riskFlagsOfUndecoded(rawCall),
+        `a delegatecall to ${rawCall.to}, whose code can take over the account`,
         refusal(
-          `the account ${move.account} makes a delegatecall to ${move.to} on ${chainText(chain, context)}, which is not listed as a delegate`,
+          `the account ${rawCall.account} makes a delegatecall to ${rawCall.to} on ${chainText(chain, context)}, which is not listed as a delegate`,
           `if you trust that code with all that the account has, list the contract in "contracts" with "delegate": true, in ${catalogFile(context)}`,
         ),
       );
       return undefined;
     }
-    const wrapper = this.#wrapperOf(move);
-    if (wrapper === undefined) this.#decodeInnermostCall(move, nesting);
-    else this.#decodeWrapper(wrapper, move, nesting);
+    const wrapper = this.#wrapperOf(rawCall);
+    if (wrapper === undefined) this.#decodeInnermostCall(rawCall, nesting);
+    else this.#decodeWrapper(wrapper, rawCall, nesting);
     return wrapper?.signature.name;
   }
 
@@ -103,7 +103,7 @@ export class CallDecoder {
         'nest the calls less deeply',
       );
     this.#tally(moves.length);
-    this.#show('', fields);
+    this.#addFields('', fields);
     if (hasRefund)
       this.#fail(
         { depth, riskFlags },
@@ -115,23 +115,23 @@ export class CallDecoder {
         ),
       );
     const shared = purse ?? this.#count;
-    for (const move of moves)
-      this.decode(move, {
+    for (const rawCall of moves)
+      this.decode(rawCall, {
         depth: depth + 1,
         riskFlags,
-        purse: move.way === 'shared' && move.value !== 0n ? shared : undefined,
+        purse: rawCall.way === 'shared' && rawCall.value !== 0n ? shared : undefined,
       });
   }
 
   /**
    * Adds an already decoded effect, such as an EIP-7702 delegation, as if it were a call by the signing key.
    */
-  addDecoded(action: CallEffect): void {
+  addDecoded(effect: CallEffect): void {
     this.#tally(1);
-    this.#add(action, this.scene.signer, TOP, this.#nextCall);
+    this.#add(effect, this.scene.signer, TOP, this.#nextCallLabel);
   }
 
-  get #nextCall(): string {
+  get #nextCallLabel(): string {
     return `call ${this.steps.length + 1} `;
   }
 
@@ -161,45 +161,45 @@ export class CallDecoder {
     return listed === undefined || listed.text === text ? wrapper : undefined;
   }
 
-  #decodeWrapper({ signature, sort, open }: CallWrapper, move: RawCall, outer: CallNesting): void {
+  #decodeWrapper({ signature, sort, open }: CallWrapper, rawCall: RawCall, outer: CallNesting): void {
     const { scene } = this;
-    const { to, value, account, way } = move;
-    const isDelegated = way === 'delegatecall';
+    const { to, value, account, way } = rawCall;
+    const isDelegatecall = way === 'delegatecall';
     let contents: WrapperContents;
     let rest: Uint8Array;
     try {
-      if (isDelegated && sort !== 'library')
+      if (isDelegatecall && sort !== 'library')
         throw refusal(`${signature.name} cannot be read in a delegatecall`, 'use multiSend for a batch');
-      const decoded = decodeCall(signature, move.data, scene.library);
-      [contents, rest] = [open(decoded.values, move, scene), decoded.rest];
+      const decoded = decodeCall(signature, rawCall.data, scene.library);
+      [contents, rest] = [open(decoded.values, rawCall, scene), decoded.rest];
       if (contents.moves.length === 0) throw refusal(`${signature.name} has no calls`, 'add a call');
     } catch (error) {
       if (!isRefusal(error)) throw error;
-      const how = isDelegated ? 'delegatecall' : 'call';
+      const how = isDelegatecall ? 'delegatecall' : 'call';
       this.#fail(
         outer,
         WORST_CASE_FLAGS,
         `a ${how} of ${signature.name} at ${to} that cannot be read`,
         error,
-        move,
+        rawCall,
       );
       return;
     }
     const riskFlags = riskFlagsOf(outer.riskFlags, [
       'calls',
-      ...(isDelegated ? (['delegatecalls'] as const) : []),
+      ...(isDelegatecall ? (['delegatecalls'] as const) : []),
       // A top-level call of the account's own `execute` or `executeBatch` is the normal way to use a smart
       // account, so it is not flagged as a self-call.
-      ...(isSelfCall(move) && !(way === 'entry' && sort === 'account') ? (['self-calls'] as const) : []),
+      ...(isSelfCall(rawCall) && !(way === 'entry' && sort === 'account') ? (['self-calls'] as const) : []),
       ...(rest.length > 0 ? (['unread-bytes'] as const) : []),
     ]);
     const nesting = { ...outer, riskFlags };
     const label = outer.depth === 0 ? '' : `wrapper ${++this.#wrappers} `;
-    this.#show(label, [
-      ...wrapperFieldsOf(move, scene),
+    this.#addFields(label, [
+      ...wrapperFieldsOf(rawCall, scene),
       { name: 'contract', value: addressText(to, scene) },
       { name: 'function', value: signature.text },
-      ...(isDelegated || value === 0n
+      ...(isDelegatecall || value === 0n
         ? []
         : [{ name: 'attached', value: coins(scene.chain, value, scene.context) }]),
       ...contents.fields,
@@ -209,9 +209,9 @@ export class CallDecoder {
     // Native coin that is attached to the wrapper is a separate payment to the wrapper's contract. That
     // contract keeps the coin, or spends it as its own. A `multicall` is an exception, because its inner
     // calls share the coin.
-    if (value !== 0n && !isDelegated && to !== account && contents.moves[0]!.way !== 'shared') {
+    if (value !== 0n && !isDelegatecall && to !== account && contents.moves[0]!.way !== 'shared') {
       const payment = decodeSingleCall({ to, value, data: new Uint8Array() }, { ...scene, account });
-      this.#add(payment, account, nesting, this.#nextCall);
+      this.#add(payment, account, nesting, this.#nextCallLabel);
     }
     this.decodeContents({ ...contents, fields: [] }, nesting);
     const last = this.steps.length;
@@ -219,24 +219,30 @@ export class CallDecoder {
     if (label !== '') this.fields.splice(at, 0, { name: `${label}holds`, value: range });
   }
 
-  #decodeInnermostCall(move: RawCall, nesting: CallNesting): void {
+  #decodeInnermostCall(rawCall: RawCall, nesting: CallNesting): void {
     try {
-      const action = decodeInnermostCall(move, { ...this.scene, account: move.account });
+      const effect = decodeInnermostCall(rawCall, { ...this.scene, account: rawCall.account });
       // The value attached to a `multicall` is shown once, with the wrapper, and not again for each inner
       // call.
-      const own = action.fields.filter(({ name }) => move.way !== 'shared' || name !== 'attached');
-      const fields = [...wrapperFieldsOf(move, this.scene), ...own];
+      const own = effect.fields.filter(({ name }) => rawCall.way !== 'shared' || name !== 'attached');
+      const fields = [...wrapperFieldsOf(rawCall, this.scene), ...own];
       const isAlone = nesting.depth === 0 && this.steps.length === 0;
-      this.#add({ ...action, fields }, move.account, nesting, isAlone ? '' : this.#nextCall);
+      this.#add({ ...effect, fields }, rawCall.account, nesting, isAlone ? '' : this.#nextCallLabel);
     } catch (error) {
       if (!isRefusal(error)) throw error;
       const what =
-        move.way === 'delegatecall'
-          ? `a delegatecall to ${move.to} that cannot be read`
-          : isSelfCall(move) && move.way !== 'entry'
+        rawCall.way === 'delegatecall'
+          ? `a delegatecall to ${rawCall.to} that cannot be read`
+          : isSelfCall(rawCall) && rawCall.way !== 'entry'
             ? 'a self-call that cannot be read, and can change who controls the account'
-            : `a call of ${move.to} that cannot be read`;
-      this.#fail(nesting, riskFlagsOfUndecoded(move), what, unlistedWrapper(move, this.scene) ?? error, move);
+            : `a call of ${rawCall.to} that cannot be read`;
+      this.#fail(
+        nesting,
+        riskFlagsOfUndecoded(rawCall),
+        what,
+        unlistedWrapper(rawCall, this.scene) ?? error,
+        rawCall,
+      );
     }
   }
 
@@ -249,10 +255,11 @@ export class CallDecoder {
     // Show the paying account whenever it differs from the payer of the previous call. For the first call,
     // show it if it is not the signing key.
     if (account !== (this.#lastPayer ?? this.scene.signer))
-      this.#show(label, [{ name: 'by', value: addressText(account, this.scene) }]);
+      this.#addFields(label, [{ name: 'by', value: addressText(account, this.scene) }]);
     this.#lastPayer = account;
-    this.#show(label, fields);
-    const paid = account === this.scene.signer ? facts : { ...facts, account: facts.account ?? account };
+    this.#addFields(label, fields);
+    const factsWithAccount =
+      account === this.scene.signer ? facts : { ...facts, account: facts.account ?? account };
     // A call also gets a warning if a wrapper around it is a self-call, which is a call from an account to
     // itself.
     const isWarned = riskFlags.includes('self-calls') && !isWarning;
@@ -260,7 +267,7 @@ export class CallDecoder {
     this.steps.push({
       what: text,
       isWarning: isWarning || isWarned,
-      facts: paid,
+      facts: factsWithAccount,
       payer: account,
       outflows,
       own,
@@ -274,7 +281,7 @@ export class CallDecoder {
     flags: readonly RiskFlag[],
     what: string,
     error: MpcError,
-    move?: RawCall,
+    rawCall?: RawCall,
   ): void {
     const own = riskFlagsOf(flags, ['unread-bytes']);
     const problem =
@@ -285,11 +292,13 @@ export class CallDecoder {
             cause: error,
           });
     const facts =
-      move && move.way !== 'delegatecall' ? { contract: move.to, value: coinAmount(move.value) } : {};
+      rawCall && rawCall.way !== 'delegatecall'
+        ? { contract: rawCall.to, value: coinAmount(rawCall.value) }
+        : {};
     this.steps.push({
       what,
       facts,
-      payer: move?.account,
+      payer: rawCall?.account,
       purse,
       own,
       riskFlags: riskFlagsOf(riskFlags, own),
@@ -297,7 +306,7 @@ export class CallDecoder {
     });
   }
 
-  #show(label: string, fields: readonly DisplayField[]): void {
+  #addFields(label: string, fields: readonly DisplayField[]): void {
     for (const { name, value } of fields) this.fields.push({ name: `${label}${name}`, value });
   }
 }
@@ -336,11 +345,11 @@ function unlistedWrapper(
  * Returns the risk flags for a call whose data cannot be decoded. They depend only on how the call is made,
  * for example as a delegatecall.
  */
-function riskFlagsOfUndecoded(move: RawCall): readonly RiskFlag[] {
+function riskFlagsOfUndecoded(rawCall: RawCall): readonly RiskFlag[] {
   return riskFlagsOf(
     ['calls'],
-    move.way === 'delegatecall' ? ['delegatecalls'] : [],
-    move.way === 'init' ? ['delegations'] : [],
-    isSelfCall(move) ? ['self-calls'] : [],
+    rawCall.way === 'delegatecall' ? ['delegatecalls'] : [],
+    rawCall.way === 'init' ? ['delegations'] : [],
+    isSelfCall(rawCall) ? ['self-calls'] : [],
   );
 }

@@ -40,13 +40,13 @@ export const ORDER_TYPES: readonly KnownType[] = [
       if (scene.domain.name !== 'Gnosis Protocol') return undefined;
       // The contract takes the fee in addition to the sell amount. If the receiver is the zero address, the
       // proceeds go to the order's owner.
-      const [unit, most] = [unitOf(order.sellToken, scene), order.sellAmount + order.feeAmount];
-      const [sold, bought] = [tokens(unit, most), tokens(unitOf(order.buyToken, scene), order.buyAmount)];
+      const [unit, maxSold] = [unitOf(order.sellToken, scene), order.sellAmount + order.feeAmount];
+      const [sold, bought] = [tokens(unit, maxSold), tokens(unitOf(order.buyToken, scene), order.buyAmount)];
       const isOwn = /^0x0+$/.test(order.receiver);
       const to = recipientOf(order.receiver, addressContextOf(scene));
       const summary = `an order to sell up to ${sold} for at least ${bought}${isOwn ? '' : ` to ${recipientText(to)}`} on ${scene.where}`;
       return {
-        ...withGist(summary, [], isOwn ? [] : [outflowOf(unit, most, to)]),
+        ...withGist(summary, [], isOwn ? [] : [outflowOf(unit, maxSold, to)]),
         fields: [
           { name: 'sells at most', value: `${sold}, with the fee` },
           { name: 'buys at least', value: `${bought}, if the whole order is filled` },

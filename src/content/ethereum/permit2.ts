@@ -17,7 +17,7 @@ import {
   type KnownType,
   type TypedDataContext,
   type TypedDataMeaning,
-  warned,
+  unknownContractResult,
 } from './typed-meaning.js';
 
 /** The amount of one token that the spender may take. */
@@ -114,7 +114,7 @@ function decodePermission(
   scene: TypedDataContext,
 ): TypedDataMeaning | undefined {
   if (!isPermit2(scene))
-    return warned(
+    return unknownContractResult(
       'Permit2 accepts this type as a permission to take tokens, and the domain names neither Permit2 nor a listed copy of it',
       scene,
     );

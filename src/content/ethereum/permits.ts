@@ -15,7 +15,7 @@ import {
   type KnownType,
   type TypedDataContext,
   type TypedDataMeaning,
-  warned,
+  unknownContractResult,
 } from './typed-meaning.js';
 
 /**
@@ -33,7 +33,7 @@ function ofToken<M>(
       const { chain = 0, contract = '', context } = scene;
       const token = tokenAt(context.tokens, chain, contract);
       return token === undefined
-        ? warned(
+        ? unknownContractResult(
             'tokens accept this type as a permission or a payment, and the domain names no listed token',
             scene,
           )

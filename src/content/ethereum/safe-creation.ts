@@ -20,34 +20,34 @@ const SETUP = {
 };
 
 /**
- * If `call` creates a Safe, adds the arguments of `setup` to `action`. Throws a `CONTENT` error unless those
+ * If `call` creates a Safe, adds the arguments of `setup` to `effect`. Throws a `CONTENT` error unless those
  * arguments are encoded canonically.
  *
  * The call keeps the risk flag `unread-bytes`, although its `bytes` argument is decoded here. The requester
  * chooses the code that receives these bytes, and that code need not treat them as a Safe does.
  */
-export function withSafeSetup(action: CallEffect, call: EthereumCall, scene: CallContext): CallEffect {
+export function withSafeSetup(effect: CallEffect, call: EthereumCall, scene: CallContext): CallEffect {
   const { chain, context, library } = scene;
   const creation = contractAt(context.contracts, chain, call.to)
     ?.functions.map(signatureOf)
     .find(({ selector }) => selector === selectorOf(call.data));
-  if (creation === undefined || !CREATIONS.test(creation.text)) return action;
+  if (creation === undefined || !CREATIONS.test(creation.text)) return effect;
   const [code, initializer] = decodeCall(creation, call.data, library).values as [string, Uint8Array];
   const setup = signatureOf(SETUP);
-  if (selectorOf(initializer) !== setup.selector) return action;
+  if (selectorOf(initializer) !== setup.selector) return effect;
   const decoded = decodeCall(setup, initializer, library);
   const [owners, threshold, delegate] = decoded.values as [string[], bigint, string];
   const isTrusted =
     delegate === ZERO_ADDRESS || contractAt(context.contracts, chain, delegate)?.delegate === true;
   const warning = isTrusted ? '' : `a delegatecall to ${delegate}, whose code can take over `;
-  const attached = action.fields.find(({ name }) => name === 'attached')?.value;
+  const attached = effect.fields.find(({ name }) => name === 'attached')?.value;
   const fields = argumentFields(decoded, rolesOf(SETUP, chain, context), scene);
   const values = Object.entries(argumentFacts(setup, decoded)).map(([name, each]) => [`setup.${name}`, each]);
   return {
     isWarning: !isTrusted,
     what: `${warning}a new Safe for ${threshold} of ${countOf(owners.length, 'owner')}, with the code of ${addressInSummary(code, scene)}${attached === undefined ? '' : ` and ${attached} attached`}`,
-    fields: [...action.fields, ...fields.map(({ name, value }) => ({ name: `setup${name}`, value }))],
-    facts: { ...action.facts, arguments: { ...action.facts.arguments, ...Object.fromEntries(values) } },
-    riskFlags: riskFlagsOf(action.riskFlags, delegate === ZERO_ADDRESS ? [] : ['delegatecalls']),
+    fields: [...effect.fields, ...fields.map(({ name, value }) => ({ name: `setup${name}`, value }))],
+    facts: { ...effect.facts, arguments: { ...effect.facts.arguments, ...Object.fromEntries(values) } },
+    riskFlags: riskFlagsOf(effect.riskFlags, delegate === ZERO_ADDRESS ? [] : ['delegatecalls']),
   };
 }

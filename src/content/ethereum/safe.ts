@@ -62,8 +62,8 @@ export function multiSendCalls(
       );
     const to = library.addr.addChecksum(toHex(part(1, 21)));
     const call = { to, value: bytesToBigint(part(21, 53)), data: part(HEAD, end) };
-    const move = safeInnerCall(call, BigInt(packed[at]!), account);
-    moves.push(to === ZERO_ADDRESS ? toItself(move) : move);
+    const rawCall = safeInnerCall(call, BigInt(packed[at]!), account);
+    moves.push(to === ZERO_ADDRESS ? toItself(rawCall) : rawCall);
     at += end;
   }
   return moves;
@@ -74,12 +74,12 @@ export function multiSendCalls(
  * really call the zero address, where coins are lost. The two readings differ in who gets the coins, so such
  * a call is refused if it has a value.
  */
-function toItself(move: RawCall): RawCall {
-  if (move.value !== 0n)
+function toItself(rawCall: RawCall): RawCall {
+  if (rawCall.value !== 0n)
     throw refusal(
       'a call of multiSend sends coins to the address 0, which versions of MultiSend read differently',
       'name the receiver',
     );
   const note = { name: 'address', value: '0, which MultiSend 1.5 takes for the account itself' };
-  return { ...move, to: move.account, fields: [...(move.fields ?? []), note] };
+  return { ...rawCall, to: rawCall.account, fields: [...(rawCall.fields ?? []), note] };
 }

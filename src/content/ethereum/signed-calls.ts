@@ -107,8 +107,8 @@ function atUnlistedSafe(contents: WrapperContents, safe: string, typed: TypedDat
     chain,
   );
   const decoder = new CallDecoder(scene);
-  const isWhole = succeeds(() => decoder.decodeContents(contents));
-  const warnings = [...warningsOf(decoder.steps), ...(isWhole ? [] : ['more calls than can be read'])];
+  const isWithinLimits = succeeds(() => decoder.decodeContents(contents));
+  const warnings = [...warningsOf(decoder.steps), ...(isWithinLimits ? [] : ['more calls than can be read'])];
   const fields = [listingField('Safe', safe, typed)];
   if (warnings.length > 0)
     return { ...warnedSummary(warnings, decoder.steps, scene, typed), fields, facts: {} };
@@ -150,14 +150,14 @@ export function decodeUserOperation(
 }
 
 /**
- * Builds the result from the decoded calls. `whole` holds the decoded fields that apply to the whole message,
+ * Builds the result from the decoded calls. `messageFacts` holds the decoded fields that apply to the whole message,
  * and is copied into each call. `fee` is the warning about a high fee, if there is one.
  */
 function meaningOf(
   { steps, fields, riskFlags }: CallDecoder,
   scene: CallContext,
   typed: TypedDataContext,
-  whole: DecodedFields,
+  messageFacts: DecodedFields,
   fee?: string,
 ): TypedDataMeaning {
   const problem = steps.find((step) => step.fault !== undefined)?.fault;
@@ -166,9 +166,9 @@ function meaningOf(
   return {
     ...summaryOf({ what: `${what} on ${typed.where}`, isWarning }, steps, scene, fee),
     fields,
-    facts: whole,
+    facts: messageFacts,
     riskFlags,
-    calls: callsOf(steps, whole),
+    calls: callsOf(steps, messageFacts),
   };
 }
 

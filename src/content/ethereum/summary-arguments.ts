@@ -26,7 +26,7 @@ const isReceiver = (leaf: ArgumentLeaf): boolean =>
  * addresses, and recipients at which funds would be lost. Recipients come first. Otherwise the token
  * addresses in the route of a swap could push them out of the summary.
  */
-function unlistedAddressesIn(leaves: readonly ArgumentLeaf[], scene: CallContext): readonly ArgumentLeaf[] {
+function suspectAddressesIn(leaves: readonly ArgumentLeaf[], scene: CallContext): readonly ArgumentLeaf[] {
   const seen = new Set<unknown>();
   const isLost = (leaf: ArgumentLeaf): boolean =>
     isReceiver(leaf) && !!lossAt(leaf.value as string, scene, 'argument');
@@ -54,16 +54,16 @@ function unlistedAddressTexts(unlisted: readonly ArgumentLeaf[], scene: CallCont
 
 const bracketed = (texts: readonly string[]): string => (texts.length === 0 ? '' : ` (${texts.join(', ')})`);
 
-/** Formats only the addresses that {@link unlistedAddressesIn} finds, for a summary. */
+/** Formats only the addresses that {@link suspectAddressesIn} finds, for a summary. */
 export const unlistedAddressesText = (leaves: readonly ArgumentLeaf[], scene: CallContext): string =>
-  bracketed(unlistedAddressTexts(unlistedAddressesIn(leaves, scene), scene));
+  bracketed(unlistedAddressTexts(suspectAddressesIn(leaves, scene), scene));
 
 /**
  * Formats the most important arguments for a summary: unlisted addresses first, then amounts, then other
  * values that still fit. Strings and bytes are left out. Approvers see those in the details of the request.
  */
 export function mainArgumentsText(leaves: readonly ArgumentLeaf[], scene: CallContext): string {
-  const unlisted = unlistedAddressesIn(leaves, scene);
+  const unlisted = suspectAddressesIn(leaves, scene);
   const likely = likelyAmounts(leaves, scene);
   const textOf = (leaf: ArgumentLeaf): string => {
     const amount = likely.get(leaf)?.amount;

@@ -47,8 +47,8 @@ const MAX_TYPES = 100;
  */
 export const MAX_NAME = 256;
 
-export const tooLarge = (most: string): MpcError =>
-  refusal(`the typed data has more than ${most}`, 'sign less at a time');
+export const tooLarge = (limit: string): MpcError =>
+  refusal(`the typed data has more than ${limit}`, 'sign less at a time');
 
 export const tooLong = (name: string): MpcError =>
   refusal(`the name or type of ${excerpt(name)} has more than ${MAX_NAME} characters`, 'use shorter names');
@@ -110,7 +110,7 @@ function isExact(token: string): boolean {
  * function does as ethers does: it takes the only type that no other type refers to.
  */
 function primaryOf(named: Json | undefined, types: StructTypes, message: JsonObject): string {
-  const held = new Set([...types.values()].flatMap((members) => members.map(({ type }) => itemOf(type))));
+  const held = new Set([...types.values()].flatMap((members) => members.map(({ type }) => baseTypeOf(type))));
   const roots = [...types.keys()].filter((type) => !held.has(type));
   const root = roots.length === 1 ? roots[0] : undefined;
   const primary = named ?? root;
@@ -141,22 +141,22 @@ function primaryOf(named: Json | undefined, types: StructTypes, message: JsonObj
  * would get different types.
  */
 function domainTypeOf(declared: Json | undefined, domain: JsonObject): readonly StructMember[] {
-  const usual = DOMAIN.filter(({ name }) => (domain[name] ?? null) !== null);
-  if (declared === undefined) return usual;
+  const derivedMembers = DOMAIN.filter(({ name }) => (domain[name] ?? null) !== null);
+  if (declared === undefined) return derivedMembers;
   const members = membersOf(DOMAIN_TYPE, declared);
   const defined = members.filter(({ name }) => DOMAIN.some((member) => member.name === name));
-  if (listOf(defined) !== listOf(usual))
+  if (listOf(defined) !== listOf(derivedMembers))
     throw refusal(
-      `the type ${DOMAIN_TYPE} does not fit the domain, so libraries hash it differently: ${misfitOf(defined, usual)}`,
-      `give the domain the values that its contract hashes; for these values the type is ${DOMAIN_TYPE}(${listOf(usual)})`,
+      `the type ${DOMAIN_TYPE} does not fit the domain, so libraries hash it differently: ${misfitOf(defined, derivedMembers)}`,
+      `give the domain the values that its contract hashes; for these values the type is ${DOMAIN_TYPE}(${listOf(derivedMembers)})`,
     );
   return members;
 }
 
-function misfitOf(declared: readonly StructMember[], usual: readonly StructMember[]): string {
+function misfitOf(declared: readonly StructMember[], derivedMembers: readonly StructMember[]): string {
   for (const { name, type } of DOMAIN) {
     const member = declared.find((each) => each.name === name);
-    const hasValue = usual.some((each) => each.name === name);
+    const hasValue = derivedMembers.some((each) => each.name === name);
     if (member === undefined && hasValue) return `the domain has ${name}, and the type does not`;
     if (member !== undefined && !hasValue) return `the type has ${name}, and the domain does not`;
     if (member !== undefined && member.type !== type) return `${name} is not of the type ${type}`;
@@ -178,7 +178,7 @@ const MEMBER_NAME = /^[\w$]+(?:[ -][\w$]+)*$/;
 /** Matches a type name followed by any array dimensions, such as `uint256[2][]`. */
 const TYPE = /^([\w$:]+)(?:\[(?:[1-9]\d*)?\])*$/;
 
-const itemOf = (type: string): string => TYPE.exec(type)?.[1] ?? '';
+const baseTypeOf = (type: string): string => TYPE.exec(type)?.[1] ?? '';
 
 /**
  * Whether `type` is an elementary type. `uint` and `int` without a size are not accepted, because libraries
@@ -225,7 +225,7 @@ function typesIn(types: StructTypes, type: string): readonly string[] {
   const found = new Set([type]);
   for (const name of found)
     for (const member of types.get(name) ?? []) {
-      const item = itemOf(member.type);
+      const item = baseTypeOf(member.type);
       if (types.has(item)) found.add(item);
       else if (!isElementary(item))
         throw refusal(

@@ -100,7 +100,10 @@ export const addressInLine = (address: string, scene: TypedDataContext): string 
 /**
  * Returns the result for a known type at an unknown contract: a warning, and no additional decoded fields.
  */
-export const warned = (warning: string, { plainSummary }: TypedDataContext): TypedDataMeaning => ({
+export const unknownContractResult = (
+  warning: string,
+  { plainSummary }: TypedDataContext,
+): TypedDataMeaning => ({
   summary: `${plainSummary}; warning: it may give tokens away`,
   fields: [{ name: 'warning', value: warning }],
   facts: {},

@@ -53,15 +53,15 @@ export async function unsignedTransaction(fields: TransactionFields): Promise<Ui
   const { Transaction } = await loadEthSigner();
   const { chain, nonce, gas, fees, to = '0x', value, data, accessList, authorizationList } = fields;
   const shared = { chainId: BigInt(chain), nonce, gasLimit: gas, to, value, data, ...fees };
-  const listed = { ...shared, accessList: accessList ?? [] };
+  const withAccessList = { ...shared, accessList: accessList ?? [] };
   const [type, raw] =
     'gasPrice' in fees
       ? accessList === undefined
         ? (['legacy', shared] as const)
-        : (['eip2930', listed] as const)
+        : (['eip2930', withAccessList] as const)
       : authorizationList === undefined
-        ? (['eip1559', listed] as const)
-        : (['eip7702', { ...listed, authorizationList }] as const);
+        ? (['eip1559', withAccessList] as const)
+        : (['eip7702', { ...withAccessList, authorizationList }] as const);
   try {
     return new Transaction(type, raw as never, { strict: false }).toBytes();
   } catch (cause) {

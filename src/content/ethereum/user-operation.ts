@@ -42,16 +42,17 @@ const PAYMASTER_HEAD = 20 + 16 + 16;
  * if `initCode` or `paymasterAndData` is truncated.
  */
 export function unpack(operation: UserOperation, scene: CallContext): UnpackedUserOperation {
-  const { sender, initCode, callData, preVerificationGas, paymasterAndData: paid } = operation;
+  const { sender, initCode, callData, preVerificationGas, paymasterAndData: paymasterBytes } = operation;
   checkLength('initCode', initCode, 20);
-  checkLength('paymasterAndData', paid, PAYMASTER_HEAD);
+  checkLength('paymasterAndData', paymasterBytes, PAYMASTER_HEAD);
   const addressIn = (bytes: Uint8Array): string =>
     scene.library.addr.addChecksum(toHex(bytes.subarray(0, 20)));
   const [verification, call] = halves(operation.accountGasLimits);
   const [tip, price] = halves(operation.gasFees);
-  const [before, after] = halves(paid.subarray(20, PAYMASTER_HEAD));
-  const fee = (verification + call + preVerificationGas + before + after) * price;
-  const paymasterData = paid.subarray(PAYMASTER_HEAD);
+  const [paymasterVerificationGas, paymasterPostOpGas] = halves(paymasterBytes.subarray(20, PAYMASTER_HEAD));
+  const fee =
+    (verification + call + preVerificationGas + paymasterVerificationGas + paymasterPostOpGas) * price;
+  const paymasterData = paymasterBytes.subarray(PAYMASTER_HEAD);
   const fields: DisplayField[] = [
     { name: 'sender', value: addressText(sender, scene) },
     { name: 'gas', value: `at most ${coins(scene.chain, fee, scene.context)}` },
@@ -59,13 +60,16 @@ export function unpack(operation: UserOperation, scene: CallContext): UnpackedUs
     { name: 'gas price', value: `at most ${gwei(price)}, tip ${gwei(tip)}` },
     { name: 'nonce', value: String(operation.nonce) },
   ];
-  if (paid.length > 0)
+  if (paymasterBytes.length > 0)
     fields.push(
       {
         name: 'paymaster',
-        value: `${addressText(addressIn(paid), scene)}; it may charge tokens for the gas`,
+        value: `${addressText(addressIn(paymasterBytes), scene)}; it may charge tokens for the gas`,
       },
-      { name: 'paymaster gas', value: `${before} to verify, ${after} afterwards` },
+      {
+        name: 'paymaster gas',
+        value: `${paymasterVerificationGas} to verify, ${paymasterPostOpGas} afterwards`,
+      },
     );
   if (paymasterData.length > 0) fields.push({ name: 'paymaster data', value: hexText(paymasterData) });
   const common = {

@@ -19,17 +19,21 @@ export interface CallWrapper {
    * may be the target of a delegatecall.
    */
   readonly sort: 'account' | 'library' | 'other';
-  /** Extracts the inner calls. `move` is the call of the wrapper, and `values` are its decoded arguments. */
-  readonly open: (values: readonly unknown[], move: RawCall, scene: CallContext) => WrapperContents;
+  /** Extracts the inner calls. `wrapperCall` is the call of the wrapper, and `values` are its decoded arguments. */
+  readonly open: (values: readonly unknown[], wrapperCall: RawCall, scene: CallContext) => WrapperContents;
 }
 
 function wrapper<Values extends readonly unknown[]>(
   abi: string,
   sort: CallWrapper['sort'],
-  open: (values: Values, move: RawCall, scene: CallContext) => WrapperContents,
+  open: (values: Values, wrapperCall: RawCall, scene: CallContext) => WrapperContents,
 ): CallWrapper {
   const signature = parseSignature(`function ${abi}`);
-  return { signature, sort, open: (values, move, scene) => open(values as Values, move, scene) };
+  return {
+    signature,
+    sort,
+    open: (values, wrapperCall, scene) => open(values as Values, wrapperCall, scene),
+  };
 }
 
 type Bytes = Uint8Array;
@@ -90,7 +94,7 @@ const SAFE: readonly CallWrapper[] = [
     'other',
     (
       [to, value, data, operation, safeTxGas, baseGas, gasPrice, gasToken, refundReceiver, signatures],
-      move,
+      wrapperCall,
     ) => ({
       fields: [
         ...Object.entries({ safeTxGas, baseGas, gasPrice, gasToken, refundReceiver }).map((entry) =>
@@ -98,14 +102,14 @@ const SAFE: readonly CallWrapper[] = [
         ),
         field('signatures', hexText(signatures)),
       ],
-      moves: [safeInnerCall({ to, value, data }, operation, move.to)],
+      moves: [safeInnerCall({ to, value, data }, operation, wrapperCall.to)],
       hasRefund: gasPrice !== 0n,
     }),
   ),
   ...['execTransactionFromModule', 'execTransactionFromModuleReturnData'].map((name) =>
-    wrapper<SafeCall>(`${name}(${SAFE_CALL})`, 'other', ([to, value, data, operation], move) => ({
+    wrapper<SafeCall>(`${name}(${SAFE_CALL})`, 'other', ([to, value, data, operation], wrapperCall) => ({
       fields: [],
-      moves: [safeInnerCall({ to, value, data }, operation, move.to)],
+      moves: [safeInnerCall({ to, value, data }, operation, wrapperCall.to)],
     })),
   ),
   wrapper<[Bytes]>('multiSend(bytes transactions)', 'library', ([packed], { way, account, to }, scene) => ({
@@ -115,14 +119,19 @@ const SAFE: readonly CallWrapper[] = [
 ];
 
 const MULTICALL: readonly CallWrapper[] = [
-  wrapper<[Bytes[]]>('multicall(bytes[] data)', 'other', ([calls], move) => multicall(calls, move)),
-  wrapper<[bigint, Bytes[]]>('multicall(uint256 deadline,bytes[] data)', 'other', ([deadline, calls], move) =>
-    multicall(calls, move, field('deadline', secondsText(deadline))),
+  wrapper<[Bytes[]]>('multicall(bytes[] data)', 'other', ([calls], wrapperCall) =>
+    multicall(calls, wrapperCall),
+  ),
+  wrapper<[bigint, Bytes[]]>(
+    'multicall(uint256 deadline,bytes[] data)',
+    'other',
+    ([deadline, calls], wrapperCall) =>
+      multicall(calls, wrapperCall, field('deadline', secondsText(deadline))),
   ),
   wrapper<[Bytes, Bytes[]]>(
     'multicall(bytes32 previousBlockhash,bytes[] data)',
     'other',
-    ([hash, calls], move) => multicall(calls, move, field('previousBlockhash', hexText(hash))),
+    ([hash, calls], wrapperCall) => multicall(calls, wrapperCall, field('previousBlockhash', hexText(hash))),
   ),
 ];
 
@@ -130,31 +139,34 @@ const PAIRS = '(address target,bytes callData)[] calls';
 
 const MULTICALL3: readonly CallWrapper[] = [
   ...['aggregate', 'blockAndAggregate'].map((name) =>
-    wrapper<[CallPairs]>(`${name}(${PAIRS})`, 'other', ([pairs], move) => batch(withoutCoin(pairs), move)),
+    wrapper<[CallPairs]>(`${name}(${PAIRS})`, 'other', ([pairs], wrapperCall) =>
+      batch(withoutCoin(pairs), wrapperCall),
+    ),
   ),
   ...['tryAggregate', 'tryBlockAndAggregate'].map((name) =>
     wrapper<[boolean, CallPairs]>(
       `${name}(bool requireSuccess,${PAIRS})`,
       'other',
-      ([isStrict, pairs], move) => batch(withoutCoin(pairs), move, field('requireSuccess', isStrict)),
+      ([isStrict, pairs], wrapperCall) =>
+        batch(withoutCoin(pairs), wrapperCall, field('requireSuccess', isStrict)),
     ),
   ),
   wrapper<[[string, boolean, Bytes][]]>(
     'aggregate3((address target,bool allowFailure,bytes callData)[] calls)',
     'other',
-    ([calls], move) =>
+    ([calls], wrapperCall) =>
       batch(
         calls.map(([to, mayFail, data]) => [to, 0n, data, field('allowFailure', mayFail)]),
-        move,
+        wrapperCall,
       ),
   ),
   wrapper<[[string, boolean, bigint, Bytes][]]>(
     'aggregate3Value((address target,bool allowFailure,uint256 value,bytes callData)[] calls)',
     'other',
-    ([calls], move) =>
+    ([calls], wrapperCall) =>
       batch(
         calls.map(([to, mayFail, value, data]) => [to, value, data, field('allowFailure', mayFail)]),
-        move,
+        wrapperCall,
       ),
   ),
 ];
@@ -192,22 +204,22 @@ const ACCOUNTS: readonly CallWrapper[] = [
   wrapper<[string, bigint, Bytes]>(
     'execute(address target,uint256 value,bytes data)',
     'account',
-    (item, move) => batch([item], move),
+    (item, wrapperCall) => batch([item], wrapperCall),
   ),
   wrapper<[BatchCall[]]>(
     'executeBatch((address target,uint256 value,bytes data)[] calls)',
     'account',
-    ([items], move) => batch(items, move),
+    ([items], wrapperCall) => batch(items, wrapperCall),
   ),
   wrapper<[string[], bigint[], Bytes[]]>(
     'executeBatch(address[] dest,uint256[] value,bytes[] func)',
     'account',
-    (lists, move) => batch(zipped(...lists), move, field('values', String(lists[1].length))),
+    (lists, wrapperCall) => batch(zipped(...lists), wrapperCall, field('values', String(lists[1].length))),
   ),
   wrapper<[string[], Bytes[]]>(
     'executeBatch(address[] dest,bytes[] func)',
     'account',
-    ([targets, calls], move) => batch(zipped(targets, [], calls), move),
+    ([targets, calls], wrapperCall) => batch(zipped(targets, [], calls), wrapperCall),
   ),
   wrapper<[PackedUserOperation[], string]>(
     `handleOps((${USER_OPERATION_MEMBERS},bytes signature)[] ops,address beneficiary)`,

@@ -75,84 +75,75 @@ export async function decodeInstructions(
 }
 
 function decodeInstruction(
-  instructionContext: InstructionContext,
+  instruction: InstructionContext,
 ): DecodedInstruction | Promise<DecodedInstruction> {
-  const { program, accounts, data } = instructionContext;
+  const { program, accounts, data } = instruction;
   if (program === TOKEN_2022 || (program === ACCOUNT_PROGRAM && accounts.includes(TOKEN_2022)))
     throw refuse(
-      instructionContext,
+      instruction,
       'is for Token-2022, whose tokens can take fees and run programs that the message does not show',
       'pay in SOL, or in a token of the first token program',
     );
-  if (program === SYSTEM_PROGRAM && has(instructionContext, /^02000000.{16}$/, 2)) {
-    checkOwn(instructionContext, accounts[0]!);
+  if (program === SYSTEM_PROGRAM && has(instruction, /^02000000.{16}$/, 2)) {
+    checkOwn(instruction, accounts[0]!);
     return { is: 'transfer', to: accounts[1]!, amount: data.readBigUInt64LE(4) };
   }
-  if (
-    program === SYSTEM_PROGRAM &&
-    has(instructionContext, /^04000000$/, 3) &&
-    accounts[1] === RECENT_HASHES
-  ) {
-    if (instructionContext.index > 0)
-      throw refuse(
-        instructionContext,
-        'advances a nonce, and is not the first',
-        'put AdvanceNonceAccount first',
-      );
+  if (program === SYSTEM_PROGRAM && has(instruction, /^04000000$/, 3) && accounts[1] === RECENT_HASHES) {
+    if (instruction.index > 0)
+      throw refuse(instruction, 'advances a nonce, and is not the first', 'put AdvanceNonceAccount first');
     return { is: 'nonce', account: accounts[0]!, authority: accounts[2]! };
   }
-  if (program === TOKEN_PROGRAM && has(instructionContext, /^0c.{18}$/, 4))
-    return tokenTransfer(instructionContext);
+  if (program === TOKEN_PROGRAM && has(instruction, /^0c.{18}$/, 4)) return tokenTransfer(instruction);
   if (program === TOKEN_PROGRAM && data[0] === 3)
-    throw refuse(instructionContext, 'is a Transfer, which does not name its token', 'use TransferChecked');
-  if (isCreation(instructionContext)) return creation(instructionContext);
-  if (program === BUDGET_PROGRAM && has(instructionContext, /^(0[124].{8}|03.{16})$/, 0)) {
+    throw refuse(instruction, 'is a Transfer, which does not name its token', 'use TransferChecked');
+  if (isCreation(instruction)) return creation(instruction);
+  if (program === BUDGET_PROGRAM && has(instruction, /^(0[124].{8}|03.{16})$/, 0)) {
     const value = data.length === 9 ? data.readBigUInt64LE(1) : BigInt(data.readUInt32LE(1));
     return { is: 'budget', setting: SETTINGS[data[0]! - 1]!, value };
   }
-  if (MEMO_PROGRAMS.includes(program)) return memo(instructionContext);
+  if (MEMO_PROGRAMS.includes(program)) return memo(instruction);
   throw refuse(
-    instructionContext,
+    instruction,
     `of the program ${program} is not known here, or has unusual accounts or data`,
     'use only transfers of SOL, TransferChecked, the creation of associated accounts, memos, the compute budget and AdvanceNonceAccount',
   );
 }
 
-function checkOwn(instructionContext: InstructionContext, payer: string): void {
-  if (payer !== instructionContext.own)
+function checkOwn(instruction: InstructionContext, payer: string): void {
+  if (payer !== instruction.own)
     throw refuse(
-      instructionContext,
-      `pays from ${payer}, and the key is ${instructionContext.own}`,
+      instruction,
+      `pays from ${payer}, and the key is ${instruction.own}`,
       'put only payments of this key into the transaction, or name another key or path',
     );
 }
 
-function tokenAt(instructionContext: InstructionContext, mint: string): Token {
-  const token = instructionContext.context.tokens?.find(
+function tokenAt(instruction: InstructionContext, mint: string): Token {
+  const token = instruction.context.tokens?.find(
     ({ chain, address }) => chain === SOLANA && address === mint,
   );
   if (token !== undefined) return token;
   throw refuse(
-    instructionContext,
+    instruction,
     `is for the token ${mint}, which is not listed`,
-    `list it in tokens of ${catalogFile(instructionContext.context)}, with "chain": "solana", address, symbol and decimals`,
+    `list it in tokens of ${catalogFile(instruction.context)}, with "chain": "solana", address, symbol and decimals`,
   );
 }
 
-async function tokenTransfer(instructionContext: InstructionContext): Promise<DecodedInstruction> {
-  const { data, message, own, context } = instructionContext;
-  const [source = '', mint = '', destination = '', authority = ''] = instructionContext.accounts;
-  const token = tokenAt(instructionContext, mint);
+async function tokenTransfer(instruction: InstructionContext): Promise<DecodedInstruction> {
+  const { data, message, own, context } = instruction;
+  const [source = '', mint = '', destination = '', authority = ''] = instruction.accounts;
+  const token = tokenAt(instruction, mint);
   if (data[9] !== token.decimals)
     throw refuse(
-      instructionContext,
+      instruction,
       `gives ${token.symbol} ${data[9]} decimals, and the list of tokens ${token.decimals}`,
       'correct the transaction or the list',
     );
-  checkOwn(instructionContext, authority);
+  checkOwn(instruction, authority);
   if (source !== associatedAccount(own, mint))
     throw refuse(
-      instructionContext,
+      instruction,
       `pays from ${source}, which is not the associated account of the key`,
       `pay from ${associatedAccount(own, mint)}`,
     );
@@ -163,39 +154,39 @@ async function tokenTransfer(instructionContext: InstructionContext): Promise<De
   const to = await ownerOf(destination, mint, known, context);
   if (to === undefined)
     throw refuse(
-      instructionContext,
+      instruction,
       `pays to the token account ${destination}, whose owner is not known`,
       'put the idempotent creation of that associated account before it, or add the owner to a list of the approval policy',
     );
   return { is: 'transfer', to, amount: data.readBigUInt64LE(1), token };
 }
 
-function creation(instructionContext: InstructionContext): DecodedInstruction {
-  const [payer = '', account, to = '', mint = '', system, program, rent = RENT] = instructionContext.accounts;
-  const token = tokenAt(instructionContext, mint);
+function creation(instruction: InstructionContext): DecodedInstruction {
+  const [payer = '', account, to = '', mint = '', system, program, rent = RENT] = instruction.accounts;
+  const token = tokenAt(instruction, mint);
   if (system !== SYSTEM_PROGRAM || program !== TOKEN_PROGRAM || rent !== RENT)
     throw refuse(
-      instructionContext,
+      instruction,
       'creates a token account with unusual programs',
       "build it with Solana's own library",
     );
   if (account !== associatedAccount(to, mint))
     throw refuse(
-      instructionContext,
+      instruction,
       `creates ${account}, which is not the associated account of ${to}`,
       'derive the account from its owner and the mint',
     );
   return { is: 'creation', to, payer, token };
 }
 
-function memo(instructionContext: InstructionContext): DecodedInstruction {
-  const text = utf8(instructionContext.data);
+function memo(instruction: InstructionContext): DecodedInstruction {
+  const text = utf8(instruction.data);
   if (
     text === undefined ||
-    instructionContext.accounts.some((account) => !instructionContext.message.signers.includes(account))
+    instruction.accounts.some((account) => !instruction.message.signers.includes(account))
   )
     throw refuse(
-      instructionContext,
+      instruction,
       'is a memo that is not UTF-8, or names an account that does not sign',
       'write the memo as a text, without accounts',
     );

@@ -37,7 +37,7 @@ export interface SolanaMessage {
  * Returns the number of required signatures if `bytes` begin with a plausible message header, and undefined
  * otherwise.
  */
-function signersIn(bytes: Uint8Array): number | undefined {
+function signerCountOf(bytes: Uint8Array): number | undefined {
   const [signers = 0, readOnly = 0, others = 0, accounts = 0] = bytes.subarray(bytes[0]! < VERSIONED ? 0 : 1);
   // The header counts the signers, the read-only signers, and the read-only accounts that do not sign. The
   // number of all accounts follows it. The first signer pays the fee, so that signer cannot be read-only.
@@ -50,12 +50,13 @@ function transactionIn(bytes: Uint8Array): { message: Uint8Array; isSigned: bool
   const [count = 0] = bytes;
   const start = 1 + SIGNATURE_BYTES * count;
   const message = bytes.subarray(start);
-  return signersIn(message) === count
+  return signerCountOf(message) === count
     ? { message, isSigned: bytes.subarray(1, start).some((byte) => byte !== 0) }
     : undefined;
 }
 
-export const fits = (bytes: Uint8Array): boolean => (signersIn(bytes) ?? transactionIn(bytes)) !== undefined;
+export const fits = (bytes: Uint8Array): boolean =>
+  (signerCountOf(bytes) ?? transactionIn(bytes)) !== undefined;
 
 /**
  * Extracts the message from a transaction whose signatures are all zeros. Returns any other input unchanged.
@@ -105,7 +106,7 @@ function messageOf(cursor: SolanaCursor): SolanaMessage {
       `the message of Solana has version ${version}`,
       'build a legacy message, or one of version 0',
     );
-  if (signersIn(bytes) === undefined)
+  if (signerCountOf(bytes) === undefined)
     throw malformed('has no valid header, or is too short for its accounts');
   const [signers = 0] = cursor.take(3);
   const size = 1 + SIGNATURE_BYTES * signers + bytes.length;
@@ -131,8 +132,9 @@ function messageOf(cursor: SolanaCursor): SolanaMessage {
   if (twice !== undefined) throw malformed(`lists the account ${twice} twice`);
   const used = new Set(compiled.flatMap(({ program, places }) => [program, ...places]));
   if (Math.max(...used) >= accounts.length) throw malformed('names an account that it does not list');
-  const idle = accounts.find((_, index) => index >= signers && !used.has(index));
-  if (idle !== undefined) throw malformed(`lists the account ${idle}, which no instruction uses`);
+  const unusedAccount = accounts.find((_, index) => index >= signers && !used.has(index));
+  if (unusedAccount !== undefined)
+    throw malformed(`lists the account ${unusedAccount}, which no instruction uses`);
   const instructions = compiled.map(({ program, places, data }) => ({
     program: accounts[program]!,
     accounts: places.map((index) => accounts[index]!),

@@ -1,7 +1,7 @@
 /** Parses the fields of an SSH certificate (OpenSSH's PROTOCOL.certkeys) from any issuer. */
 import { quoted } from '../../core/untrusted.js';
 import { refusal, timeText, utf8 } from '../message-type.js';
-import { CERTIFIED, KEY_TYPES, type SshPublicKey, takeKey } from './keys.js';
+import { CERTIFICATE_SUFFIX, KEY_TYPES, type SshPublicKey, takeKey } from './keys.js';
 import { SshCursor } from './wire.js';
 
 export const MAX_CERTIFICATE_BYTES = 64 * 1024;
@@ -35,7 +35,7 @@ export interface SshCertificate {
   readonly signature: Uint8Array | undefined;
 }
 
-export const malformed = (): Error =>
+export const malformedCertificateError = (): Error =>
   refusal(
     'the SSH certificate is cut off, has bytes after its end, or has a name with control characters',
     'let ssh-keygen -s write the certificate',
@@ -53,7 +53,7 @@ export function certificateTypeOf(message: Uint8Array): string | undefined {
   const end = 4 + (message[3] ?? 0);
   if (message[0] !== 0 || message[1] !== 0 || message[2] !== 0 || message[end] !== 0) return undefined;
   const type = utf8(message.subarray(4, end));
-  return type?.endsWith(CERTIFIED) ? type : undefined;
+  return type?.endsWith(CERTIFICATE_SUFFIX) ? type : undefined;
 }
 
 /**
@@ -71,7 +71,7 @@ export function parseCertificate(bytes: Uint8Array): SshCertificate {
       `the SSH certificate has ${bytes.length} bytes, and ${MAX_CERTIFICATE_BYTES} are allowed`,
       'give it fewer principals or options',
     );
-  const fields = new SshCursor(bytes, malformed);
+  const fields = new SshCursor(bytes, malformedCertificateError);
   const algorithm = fields.text();
   const keyType = KEY_TYPES.get(algorithm);
   if (keyType === undefined)
@@ -86,7 +86,7 @@ export function parseCertificate(bytes: Uint8Array): SshCertificate {
   if (type === undefined)
     throw refusal('the SSH certificate is neither for a user nor for a host', 'let ssh-keygen -s write it');
   const id = fields.text();
-  const principals = principalsOf(new SshCursor(fields.string(), malformed));
+  const principals = principalsOf(new SshCursor(fields.string(), malformedCertificateError));
   const [begins, end] = [fields.uint64(), fields.uint64()];
   const [criticalOptions, extensions, reserved] = [fields.string(), fields.string(), fields.string()];
   const authority = fields.string();

@@ -33,7 +33,7 @@ export function isHashOf(hashed: string, name: string): boolean {
  * Whether a name matches a list of patterns such as `*.example.com,!lab.example.com` (ssh_config(5),
  * PATTERNS).
  */
-export function fitsList(name: string, list: string): boolean {
+export function matchesPatternList(name: string, list: string): boolean {
   if (isHashed(list)) return isHashOf(list, name);
   const fitting = list.split(',').filter((pattern) => {
     const plain = pattern.replace(/^!/, '');
@@ -58,7 +58,7 @@ function serversIn(line: string): readonly ServerNames[] {
   const excluded = line.split(',').filter((name) => name.startsWith('!'));
   const names = line.split(',').filter((name) => name !== '' && !name.startsWith('!'));
   const aliases = names.filter(
-    (name) => !isHostPattern(name) && !excluded.some((other) => fitsList(name, other.slice(1))),
+    (name) => !isHostPattern(name) && !excluded.some((other) => matchesPatternList(name, other.slice(1))),
   );
   const patterns = names.filter(isHostPattern).map((pattern) => [pattern]);
   return aliases.length === 0 ? patterns : [aliases, ...patterns];
@@ -67,7 +67,7 @@ function serversIn(line: string): readonly ServerNames[] {
 /** Matches an IPv4 or IPv6 address. Any host with a colon is an IPv6 address. */
 const IP_ADDRESS = /^\d+(?:\.\d+){3}$|:/;
 
-const withoutAddresses = (names: ServerNames): ServerNames =>
+const withoutIpAddresses = (names: ServerNames): ServerNames =>
   names.filter((name) => !IP_ADDRESS.test(partsOf(name).host));
 
 /**
@@ -75,7 +75,7 @@ const withoutAddresses = (names: ServerNames): ServerNames =>
  * because addresses change and different networks reuse them.
  */
 const identityOf = (names: ServerNames): ServerNames =>
-  withoutAddresses(names).length > 0 ? withoutAddresses(names) : names;
+  withoutIpAddresses(names).length > 0 ? withoutIpAddresses(names) : names;
 
 /**
  * The order in which {@link serversOf} processes lines: lines with plain names before lines with hashed
@@ -84,7 +84,7 @@ const identityOf = (names: ServerNames): ServerNames =>
  */
 const longestFirst = (a: ServerNames, b: ServerNames): number =>
   Number(a.some(isHashed)) - Number(b.some(isHashed)) ||
-  withoutAddresses(b).length - withoutAddresses(a).length ||
+  withoutIpAddresses(b).length - withoutIpAddresses(a).length ||
   b.length - a.length;
 
 /**
@@ -102,8 +102,10 @@ function nameNormalizer(names: ServerNames): (name: string) => string {
   const plain = [...new Set(names.filter((name) => !isHashed(name)).map((name) => name.toLowerCase()))];
   const hashed = names.filter(isHashed);
   const tried = hashed.length * plain.length <= MAX_HASHES ? plain : [];
-  const hidden = new Map(hashed.map((name) => [name, tried.find((each) => isHashOf(name, each)) ?? name]));
-  return (name) => hidden.get(name) ?? name.toLowerCase();
+  const plainByHash = new Map(
+    hashed.map((name) => [name, tried.find((each) => isHashOf(name, each)) ?? name]),
+  );
+  return (name) => plainByHash.get(name) ?? name.toLowerCase();
 }
 
 interface KnownServer {
@@ -124,10 +126,10 @@ export function serversOf(lines: readonly string[]): readonly ServerNames[] {
   for (const entry of entries.toSorted((a, b) => longestFirst(a.names, b.names))) {
     const identity = identityOf(entry.names).map(normalize);
     // Find a server that has all these names. It is enough to search the servers of the rarest name.
-    const fewest = identity
+    const candidates = identity
       .map((name) => byName.get(name) ?? new Set<KnownServer>())
       .reduce((a, b) => (b.size < a.size ? b : a));
-    const same = [...fewest].find(({ names }) => identity.every((name) => names.has(name)));
+    const same = [...candidates].find(({ names }) => identity.every((name) => names.has(name)));
     const server = same ?? { at: entry.at, names: new Map<string, string>() };
     servers.add(server);
     for (const written of entry.names) {
@@ -150,8 +152,10 @@ export const serversOfKey = memoized((hosts: KnownHosts, fingerprint: string): r
 /** Returns the ports at which these lines list `host`. The default port is returned as undefined. */
 function portsOf(host: string, lines: string): readonly (string | undefined)[] {
   const entries = lines.split(/[ ,]/).map(partsOf);
-  const ports = entries.filter((each) => each.port && fitsList(host, each.host)).map(({ port }) => port);
-  return lines.split(' ').some((line) => fitsList(host, line)) ? [undefined, ...ports] : ports;
+  const ports = entries
+    .filter((each) => each.port && matchesPatternList(host, each.host))
+    .map(({ port }) => port);
+  return lines.split(' ').some((line) => matchesPatternList(host, line)) ? [undefined, ...ports] : ports;
 }
 
 /**

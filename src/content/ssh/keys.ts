@@ -43,11 +43,11 @@ const TYPES: readonly SshKeyType[] = [
 ];
 
 /** The suffix of every certificate type name. */
-export const CERTIFIED = '-cert-v01@openssh.com';
+export const CERTIFICATE_SUFFIX = '-cert-v01@openssh.com';
 
 /** The key types, keyed by the name of their certificate type. */
 export const KEY_TYPES: ReadonlyMap<string, SshKeyType> = new Map(
-  TYPES.map((type) => [type.name.replace('@openssh.com', '') + CERTIFIED, type]),
+  TYPES.map((type) => [type.name.replace('@openssh.com', '') + CERTIFICATE_SUFFIX, type]),
 );
 
 const LEAST_RSA_BITS = 2048;

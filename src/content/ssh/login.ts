@@ -26,16 +26,16 @@ import {
   singleDigest,
 } from '../message-type.js';
 import { parseCertificate, validityText } from './certificate-fields.js';
-import { CERTIFIED } from './keys.js';
+import { CERTIFICATE_SUFFIX } from './keys.js';
 import { serverOf } from './server.js';
 import { isSignatureOf } from './verify.js';
-import { algorithmOf, fingerprintOf, keyBlob, SshCursor, string, unreadable } from './wire.js';
+import { algorithmOf, fingerprintOf, keyBlob, SshCursor, string, unreadableMessageError } from './wire.js';
 
 const USERAUTH_REQUEST = 50;
 const PLAIN = 'publickey';
 const HOSTBOUND = 'publickey-hostbound-v00@openssh.com';
 /** The minimum length of a session id. The id is a hash, and the shortest hash in use is SHA-1. */
-const LEAST_SESSION_BYTES = 20;
+const MIN_SESSION_BYTES = 20;
 
 export const SESSION_BIND = 'session-bind@openssh.com';
 /**
@@ -43,7 +43,7 @@ export const SESSION_BIND = 'session-bind@openssh.com';
  * next length field. In a login without a claim, the byte after the first string is the message number 50. So
  * the two forms cannot be confused.
  */
-const CLAIMED = concatBytes(string(SESSION_BIND), Uint8Array.of(0));
+const CLAIM_PREFIX = concatBytes(string(SESSION_BIND), Uint8Array.of(0));
 
 export interface SshLogin {
   readonly session: Uint8Array;
@@ -72,8 +72,10 @@ export function parseLogin(message: Uint8Array): SshLogin {
   const key = fields.string();
   const hostKey = method === PLAIN ? undefined : fields.string();
   fields.end();
-  if (type !== USERAUTH_REQUEST || service !== 'ssh-connection' || signs !== 1) throw unreadable();
-  if (session.length < LEAST_SESSION_BYTES || (method !== PLAIN && method !== HOSTBOUND)) throw unreadable();
+  if (type !== USERAUTH_REQUEST || service !== 'ssh-connection' || signs !== 1)
+    throw unreadableMessageError();
+  if (session.length < MIN_SESSION_BYTES || (method !== PLAIN && method !== HOSTBOUND))
+    throw unreadableMessageError();
   return { session, user, algorithm, key, hostKey };
 }
 
@@ -82,11 +84,11 @@ export const withClaim = (login: Uint8Array, { hostKey, signature }: ServerClaim
   concatBytes(...[SESSION_BIND, hostKey, signature, login].map(string));
 
 export const hasClaim = (message: Uint8Array): boolean =>
-  equalBytes(message.subarray(0, CLAIMED.length), CLAIMED);
+  equalBytes(message.subarray(0, CLAIM_PREFIX.length), CLAIM_PREFIX);
 
 function withoutClaim(message: Uint8Array): { readonly signed: Uint8Array; readonly claim?: ServerClaim } {
   if (!hasClaim(message)) return { signed: message };
-  const fields = new SshCursor(message.subarray(CLAIMED.length - 1));
+  const fields = new SshCursor(message.subarray(CLAIM_PREFIX.length - 1));
   const [hostKey, signature, signed] = [fields.string(), fields.string(), fields.string()];
   fields.end();
   // Refuse signed bytes that a lenient verifier could accept as a JWT. `decodeMessage` makes the same check,
@@ -127,8 +129,8 @@ export function decodeSshLogin(message: Uint8Array, context: DecoderContext): De
  */
 function decodeUserKey({ algorithm, key }: SshLogin, context: DecoderContext): readonly DisplayField[] {
   const own = algorithmOf(publicKeyOf(context));
-  const certificate = algorithm === own + CERTIFIED ? parseCertificate(key) : undefined;
-  if (certificate === undefined && algorithm !== own) throw unreadable();
+  const certificate = algorithm === own + CERTIFICATE_SUFFIX ? parseCertificate(key) : undefined;
+  if (certificate === undefined && algorithm !== own) throw unreadableMessageError();
   if (!equalBytes(certificate?.holder.blob ?? key, keyBlob(publicKeyOf(context))))
     throw refusal(
       'the login is with a key other than the one that signs it',
@@ -166,7 +168,7 @@ function decodeClaim(
   { hostKey, signature }: ServerClaim,
   { hosts }: DecoderContext,
 ): LoginServer {
-  if (login.hostKey !== undefined) throw unreadable();
+  if (login.hostKey !== undefined) throw unreadableMessageError();
   if (!isSignatureOf(hostKey, login.session, signature))
     throw refusal(
       'the claimed server has not signed the session of the login',

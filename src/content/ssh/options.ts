@@ -4,7 +4,7 @@
  */
 import { quoted } from '../../core/untrusted.js';
 import { refusal, utf8 } from '../message-type.js';
-import { malformed } from './certificate-fields.js';
+import { malformedCertificateError } from './certificate-fields.js';
 import { SshCursor } from './wire.js';
 
 /** Option values by name, in the order of the certificate. The value of a flag is undefined. */
@@ -32,7 +32,7 @@ const MAX_OPTIONS = 64;
  * interpret the list in different ways.
  */
 export function parseOptions(bytes: Uint8Array, title: string): CertificateOptions {
-  const fields = new SshCursor(bytes, malformed);
+  const fields = new SshCursor(bytes, malformedCertificateError);
   const options = new Map<string, string | undefined>();
   while (fields.left > 0) {
     const [name, data] = [fields.text(), fields.string()];

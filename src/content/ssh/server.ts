@@ -3,10 +3,10 @@ import { printable, visible } from '../../core/untrusted.js';
 import type { DecodedFields, DisplayField } from '../message-type.js';
 import { issuedCertificate, type SshCertificate, validityText } from './certificate-fields.js';
 import {
-  fitsList,
   isHashed,
   isHostPattern,
   type KnownHosts,
+  matchesPatternList,
   type ServerNames,
   serversOf,
   serversOfKey,
@@ -51,12 +51,14 @@ export function serverOf(hostKey: Uint8Array, title: string, hosts: KnownHosts =
   // An approval rule may name the server by its fingerprint only if a single server has this key. If several
   // servers share the key, the fingerprint would allow logins at all of them, and the rule's author may know
   // only one.
-  const own = servers.length === 1 && !servers[0]!.some(isHostPattern) ? [fingerprint] : [];
+  const fingerprintAlias = servers.length === 1 && !servers[0]!.some(isHostPattern) ? [fingerprint] : [];
   const first = lines.find((line) => !isHashed(line)) ?? certified[0];
   const isShared = servers.length > 1 && new Set(entries).size > 1;
   return {
     host: first === undefined ? fingerprint : isShared ? servers.join(' ') : first,
-    servers: servers.map((names) => [...names, ...withoutPorts(names, fingerprint, hosts), ...own].join()),
+    servers: servers.map((names) =>
+      [...names, ...withoutPorts(names, fingerprint, hosts), ...fingerprintAlias].join(),
+    ),
     words: first === undefined ? `${wordsOf(texts)}, ${fingerprint}` : wordsOf(texts),
     fields: [
       ...texts.map((text, at) => ({ name: at === 0 ? title : `or ${title}`, value: visible(text) })),
@@ -104,5 +106,7 @@ function certifiedNames(certificate: SshCertificate, hosts: KnownHosts): ServerN
   // Accept only host names and IP addresses. Approval rules can also name a server by its fingerprint. A
   // principal that looked like a fingerprint could therefore match the rules for another server.
   const isHostName = (name: string): boolean => /^(?:[\w.-]{1,253}|[\da-f:]{2,39})$/.test(name);
-  return principals.filter((name) => isHostName(name) && lists.some((list) => fitsList(name, list)));
+  return principals.filter(
+    (name) => isHostName(name) && lists.some((list) => matchesPatternList(name, list)),
+  );
 }

@@ -5,7 +5,7 @@
 import { createPublicKey, type JsonWebKey, verify } from 'node:crypto';
 import { bigintToBytes, bytesToBigint, concatBytes } from '../../core/bytes.js';
 import { sha256 } from '../message-type.js';
-import { CERTIFIED } from './keys.js';
+import { CERTIFICATE_SUFFIX } from './keys.js';
 import { SshCursor } from './wire.js';
 
 const CURVES: ReadonlyMap<string, { readonly crv: string; readonly size: number; readonly hash: string }> =
@@ -41,31 +41,38 @@ export function isSignatureOf(signer: Uint8Array, data: Uint8Array, signature: U
   try {
     const [key, signed] = [new SshCursor(signer), new SshCursor(signature)];
     const named = key.text();
-    const isCertificate = named.endsWith(CERTIFIED);
+    const isCertificate = named.endsWith(CERTIFICATE_SUFFIX);
     if (isCertificate) key.string(); // Skip the nonce.
-    const type = named.replace(CERTIFIED, '').replace(/@openssh\.com$/, '');
+    const type = named.replace(CERTIFICATE_SUFFIX, '').replace(/@openssh\.com$/, '');
     const algorithm = signed.text().replace(/@openssh\.com$/, '');
     if (type === 'ssh-rsa' ? !RSA_HASHES.has(algorithm) : algorithm !== type) return false;
-    const check = checkOf(algorithm.replace(/^sk-/, ''), key, signed.string());
-    if (check === undefined) return false;
+    const verifyInput = verifyInputOf(algorithm.replace(/^sk-/, ''), key, signed.string());
+    if (verifyInput === undefined) return false;
     const message = type.startsWith('sk-') ? bySecurityKey(key, signed, data) : data;
     signed.end();
     if (!isCertificate) key.end();
-    const publicKey = createPublicKey({ key: check.key, format: 'jwk' });
-    return verify(check.hash, message, { key: publicKey, dsaEncoding: 'ieee-p1363' }, check.signature);
+    const publicKey = createPublicKey({ key: verifyInput.key, format: 'jwk' });
+    return verify(
+      verifyInput.hash,
+      message,
+      { key: publicKey, dsaEncoding: 'ieee-p1363' },
+      verifyInput.signature,
+    );
   } catch {
     return false;
   }
 }
 
-function checkOf(algorithm: string, key: SshCursor, signature: Uint8Array): VerifyInput | undefined {
+function verifyInputOf(algorithm: string, key: SshCursor, signature: Uint8Array): VerifyInput | undefined {
   if (algorithm === 'ssh-ed25519')
     return { key: { kty: 'OKP', crv: 'Ed25519', x: base64url(key.string()) }, hash: null, signature };
   const hash = RSA_HASHES.get(algorithm);
-  return hash === undefined ? ecdsaCheck(algorithm, key, signature) : rsaCheck(hash, key, signature);
+  return hash === undefined
+    ? ecdsaVerifyInput(algorithm, key, signature)
+    : rsaVerifyInput(hash, key, signature);
 }
 
-function rsaCheck(hash: string, key: SshCursor, signature: Uint8Array): VerifyInput | undefined {
+function rsaVerifyInput(hash: string, key: SshCursor, signature: Uint8Array): VerifyInput | undefined {
   const [e, n] = [withoutZeros(key.string()), withoutZeros(key.string())];
   if (n.length < RSA_BYTES.least || n.length > RSA_BYTES.most || e.length > RSA_BYTES.exponent)
     return undefined;
@@ -74,7 +81,7 @@ function rsaCheck(hash: string, key: SshCursor, signature: Uint8Array): VerifyIn
   return { key: { kty: 'RSA', n: base64url(n), e: base64url(e) }, hash, signature: whole };
 }
 
-function ecdsaCheck(algorithm: string, key: SshCursor, signature: Uint8Array): VerifyInput | undefined {
+function ecdsaVerifyInput(algorithm: string, key: SshCursor, signature: Uint8Array): VerifyInput | undefined {
   const curve = CURVES.get(algorithm);
   if (curve === undefined || `ecdsa-sha2-${key.text()}` !== algorithm) return undefined;
   const { crv, size, hash } = curve;

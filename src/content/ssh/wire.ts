@@ -30,7 +30,7 @@ export function uint32(value: number): Uint8Array {
  * Encodes a positive big-endian integer in SSH's format (mpint). Leading zeros are removed. If the high bit
  * is then set, one zero byte is put in front, so that the number is not read as negative.
  */
-function integer(bytes: Uint8Array): Uint8Array {
+function mpint(bytes: Uint8Array): Uint8Array {
   const first = bytes.findIndex((byte) => byte !== 0);
   const digits = bytes.subarray(first);
   return string(digits[0]! >= 0x80 ? concatBytes(Uint8Array.of(0), digits) : digits);
@@ -47,7 +47,7 @@ export function keyBlob(publicKey: Uint8Array): Uint8Array {
 export function signatureBlob(publicKey: Uint8Array, compact: Uint8Array): Uint8Array {
   const body = isOnEd25519(publicKey)
     ? compact
-    : concatBytes(integer(compact.subarray(0, 32)), integer(compact.subarray(32)));
+    : concatBytes(mpint(compact.subarray(0, 32)), mpint(compact.subarray(32)));
   return concatBytes(string(algorithmOf(publicKey)), string(body));
 }
 
@@ -55,7 +55,7 @@ export function signatureBlob(publicKey: Uint8Array, compact: Uint8Array): Uint8
 export const fingerprintOf = (blob: Uint8Array): string =>
   `SHA256:${createHash('sha256').update(blob).digest('base64').replace(/=+$/, '')}`;
 
-export const unreadable = (): Error =>
+export const unreadableMessageError = (): Error =>
   refusal(
     'the message is neither a login nor an SSH signature',
     'ask for a login, or a signature of git or ssh-keygen -Y; sign certificates as type ssh-certificate',
@@ -67,7 +67,7 @@ export const unreadable = (): Error =>
 export class SshCursor {
   constructor(
     private rest: Uint8Array,
-    private readonly fault: () => Error = unreadable,
+    private readonly fault: () => Error = unreadableMessageError,
   ) {}
 
   /** The number of unread bytes. */

@@ -6,7 +6,7 @@
 import { equalBytes } from '../../core/bytes.js';
 import { refusal } from '../message-type.js';
 import { loadAsn1Schema, loadAsn1X509 } from '../packages.js';
-import { notDer } from './values.js';
+import { notDerError } from './values.js';
 
 export const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
 
@@ -47,5 +47,5 @@ export function parseExactly<T>({ AsnConvert }: Asn1, der: Uint8Array, type: new
         'use fewer names and extensions',
       );
   }
-  throw notDer(what);
+  throw notDerError(what);
 }

@@ -17,11 +17,11 @@ import {
   type ExtensionDecoder,
   type ExtensionDecoders,
 } from './extension.js';
-import { checkUnsigned, formsOf, signedAs } from './forms.js';
+import { checkUnsigned, inputFormatsOf, signedAs } from './forms.js';
 import { hashField, holderOf } from './holder.js';
 import { holderKeyOf } from './keys.js';
 import { purposesText, templatePurpose } from './purposes.js';
-import { elementOf, elementsIn, identifierOf, membersOf, notDer, TAGS, textIn } from './values.js';
+import { elementOf, elementsIn, identifierOf, membersOf, notDerError, TAGS, textIn } from './values.js';
 
 const REQUEST = 'the request';
 const ATTRIBUTES_TAG = 0xa0;
@@ -58,7 +58,7 @@ const ATTRIBUTES: ExtensionDecoders = {
 export const certificateRequest: MessageType = {
   about: 'an unsigned CSR: the DER of a CertificationRequestInfo',
   hash: 'SHA-256',
-  forms: formsOf('request'),
+  forms: inputFormatsOf('request'),
   signed: signedAs('CERTIFICATE REQUEST'),
   read: async (message, context) => {
     checkUnsigned(message, 'request');
@@ -66,7 +66,7 @@ export const certificateRequest: MessageType = {
     checkSize(message, REQUEST);
     const parts = membersOf(elementOf(message, REQUEST), REQUEST);
     const attributes = parts[3];
-    if (parts.length !== 4 || attributes?.tag !== ATTRIBUTES_TAG) throw notDer(REQUEST);
+    if (parts.length !== 4 || attributes?.tag !== ATTRIBUTES_TAG) throw notDerError(REQUEST);
     // Let the library parse everything except the attributes, which are decoded separately below.
     const rest = element(
       TAGS.sequence,
@@ -109,7 +109,7 @@ export const certificateRequest: MessageType = {
 function decodeAttributes(asn1: Asn1, attributes: Uint8Array) {
   const values = elementsIn(attributes, REQUEST).flatMap((attribute) => {
     const [id, set, ...others] = membersOf(attribute, REQUEST);
-    if (id === undefined || set?.tag !== TAGS.set || others.length > 0) throw notDer(REQUEST);
+    if (id === undefined || set?.tag !== TAGS.set || others.length > 0) throw notDerError(REQUEST);
     const type = identifierOf(id, REQUEST);
     if (set.content.length === 0)
       throw refusal(`the attribute ${type} of the request has no value`, 'leave the attribute out');

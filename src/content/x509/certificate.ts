@@ -17,12 +17,12 @@ import { lateStartText, lifetimeDays, periodText } from '../duration.js';
 import { type MessageType, refusal, sha256, singleDigest, timeText } from '../message-type.js';
 import { type Asn1, checkSize, ECDSA_WITH_SHA256, loadAsn1, parseExactly } from './asn1.js';
 import { asUnknown, type ExtensionContent } from './extension.js';
-import { checkUnsigned, formsOf, signedAs } from './forms.js';
+import { checkUnsigned, inputFormatsOf, signedAs } from './forms.js';
 import { hashField, holderOf } from './holder.js';
 import { holderKeyOf } from './keys.js';
 import { nameFields } from './names.js';
 import { ANY_PURPOSE, purposesText, templatePurpose } from './purposes.js';
-import { elementOf, isShortest, membersOf, notDer, TAGS } from './values.js';
+import { elementOf, isShortest, membersOf, notDerError, TAGS } from './values.js';
 
 const [V1, V3] = [0, 2];
 /**
@@ -40,7 +40,7 @@ const GENERALIZED_TIME = 0x18;
 export const certificate: MessageType = {
   about: 'a certificate without its signature: the DER of a TBSCertificate',
   hash: 'SHA-256',
-  forms: formsOf('certificate'),
+  forms: inputFormatsOf('certificate'),
   signed: signedAs('CERTIFICATE'),
   read: async (message, context) => {
     checkUnsigned(message, 'certificate');
@@ -100,8 +100,8 @@ function partsOf(asn1: Asn1, message: Uint8Array) {
   checkSize(message, what);
   const parts = [...membersOf(elementOf(message, what), what)];
   const extensions = parts.at(-1)?.tag === EXTENSIONS ? parts.pop()?.content : undefined;
-  const identifiers = takeIdentifiers(parts);
-  if (parts.length > 7 || parts.at(-1)?.tag !== TAGS.sequence) throw notDer(what);
+  const identifiers = takeUniqueIds(parts);
+  if (parts.length > 7 || parts.at(-1)?.tag !== TAGS.sequence) throw notDerError(what);
   if (parts.some(({ whole }) => sequenceOf(whole)?.some(isAncient)))
     throw refusal('the certificate has a date before the year 100', 'set its beginning and its end');
   const rest = element(TAGS.sequence, ...parts.map(({ whole }) => whole));
@@ -126,7 +126,7 @@ function versionOf({ version }: TBSCertificate, extensions: Uint8Array | undefin
  * Removes `issuerUniqueID` and `subjectUniqueID` from the end of `parts`, and returns them. No standard gives
  * them a meaning, so they are treated like unknown extensions.
  */
-function takeIdentifiers(parts: DerElement[]): readonly ExtensionContent[] {
+function takeUniqueIds(parts: DerElement[]): readonly ExtensionContent[] {
   return UNIQUE_IDS.flatMap(([tag, title]) =>
     parts.at(-1)?.tag === tag ? asUnknown({ title, der: parts.pop()!.content }) : [],
   );
@@ -140,7 +140,7 @@ const isAncient = ({ tag, content }: DerElement): boolean =>
   tag === GENERALIZED_TIME && Buffer.from(content).toString('latin1').startsWith('00');
 
 function serialText(serial: Uint8Array): string {
-  if (!isShortest(serial)) throw notDer('the serial number');
+  if (!isShortest(serial)) throw notDerError('the serial number');
   if (serial.length > MAX_SERIAL_BYTES)
     throw refusal(
       'the serial number is too long',

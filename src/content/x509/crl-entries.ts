@@ -16,7 +16,7 @@ import {
   hasUnknown,
   isPostdated,
   isUnusable,
-  POSTDATED,
+  POSTDATED_WARNING,
   REASON_CODE,
   reasonIn,
   type UpdatePeriod,
@@ -119,7 +119,7 @@ export function decodeEntries(
     const isLater = isPostdated(at, period);
     const words = [
       `${serial} on ${timeText(at)}`,
-      ...(isLater ? [POSTDATED] : []),
+      ...(isLater ? [POSTDATED_WARNING] : []),
       ...fieldsOf(extensions).map(({ name, value }) => (name === 'reason' ? value : `${name} ${value}`)),
       ...(issuer !== undefined && named === undefined ? [`issued by ${issuer}`] : []),
     ];

@@ -17,7 +17,7 @@ import {
 } from './extension.js';
 import { access, distributionPoints, issuerNames, pointWords } from './name-extensions.js';
 import { asTime, NEXT_PUBLICATION } from './revocation.js';
-import { elementOf, flagsIn, isShortest, notDer, TAGS } from './values.js';
+import { elementOf, flagsIn, isShortest, notDerError, TAGS } from './values.js';
 
 export const DELTA = '2.5.29.27';
 export const SCOPE = '2.5.29.28';
@@ -27,7 +27,8 @@ const MAX_NUMBER_BYTES = 64;
 
 function numberIn({ der, what }: ExtensionInput): bigint {
   const { content } = elementOf(der, what, TAGS.integer);
-  if (!isShortest(content) || content[0]! >= 0x80 || content.length > MAX_NUMBER_BYTES) throw notDer(what);
+  if (!isShortest(content) || content[0]! >= 0x80 || content.length > MAX_NUMBER_BYTES)
+    throw notDerError(what);
   return bytesToBigint(content);
 }
 

@@ -9,7 +9,7 @@ import { type Asn1, loadAsn1, parseExactly } from './asn1.js';
 import { type CrlEntry, countsText, decodeEntries, entryFields } from './crl-entries.js';
 import { DELTA, LIST_EXTENSIONS, SCOPE } from './crl-extensions.js';
 import { DerCursor, secondsOf, TIMES, tagged } from './cursor.js';
-import { ALGORITHM, checkUnsigned, formsOf, signedAs } from './forms.js';
+import { ALGORITHM, checkUnsigned, inputFormatsOf, signedAs } from './forms.js';
 import { hashField } from './holder.js';
 import { nameFields } from './names.js';
 import {
@@ -39,7 +39,7 @@ const WHAT = 'the revocation list';
 export const crl: MessageType = {
   about: 'a revocation list without its signature: the DER of a TBSCertList',
   hash: 'SHA-256',
-  forms: formsOf('revocation list'),
+  forms: inputFormatsOf('revocation list'),
   signed: signedAs('X509 CRL'),
   read: async (message, context) => {
     if (message.length > MAX_LIST_BYTES)
@@ -153,11 +153,11 @@ function claimOf(entries: readonly CrlEntry[]): string {
   const removed = entries.filter(({ reason }) => reason === REMOVAL);
   const postdated = own.filter(({ reason, isPostdated }) => isPostdated && reason !== REMOVAL);
   const good = new Set([...removed, ...postdated].map(({ serial }) => serial));
-  const present = own.filter(({ serial }) => !good.has(serial));
+  const revokedNow = own.filter(({ serial }) => !good.has(serial));
   const claims = [
     removed.length > 0 && `makes ${serialsText(removed)} good again (${REMOVAL})`,
     postdated.length > 0 && `revokes ${serialsText(postdated)} only in the future`,
-    present.length > 0 && `revokes ${serialsText(present)}`,
+    revokedNow.length > 0 && `revokes ${serialsText(revokedNow)}`,
   ];
   const claim = claims.filter(Boolean).join(', and ') || 'revokes nothing';
   return foreign.length === 0

@@ -5,7 +5,7 @@
 import { toHex } from '../../core/bytes.js';
 import { type DerElement, firstElement } from '../../core/der.js';
 import { refusal } from '../message-type.js';
-import { elementOf, isShortest, notDer, TAGS } from './values.js';
+import { elementOf, isShortest, notDerError, TAGS } from './values.js';
 
 export const [ENUMERATED, UTC_TIME, GENERALIZED_TIME] = [0x0a, 0x17, 0x18];
 export const TIMES: readonly number[] = [UTC_TIME, GENERALIZED_TIME];
@@ -40,14 +40,14 @@ export class DerCursor {
   optional(...tags: readonly number[]): DerElement | undefined {
     if (!tags.includes(this.rest[0] ?? -1)) return undefined;
     const next = firstElement(this.rest);
-    if (next === undefined) throw notDer(this.what);
+    if (next === undefined) throw notDerError(this.what);
     this.rest = this.rest.subarray(next.whole.length);
     return next;
   }
 
   take(...tags: readonly number[]): DerElement {
     const next = this.optional(...tags);
-    if (next === undefined) throw notDer(this.what);
+    if (next === undefined) throw notDerError(this.what);
     return next;
   }
 
@@ -60,7 +60,7 @@ export class DerCursor {
    * call, as in `cursor.last(cursor.take(tag))`.
    */
   last<T>(value: T): T {
-    if (!this.isAtEnd) throw notDer(this.what);
+    if (!this.isAtEnd) throw notDerError(this.what);
     return value;
   }
 
@@ -70,14 +70,14 @@ export class DerCursor {
    */
   flag(tag: number): boolean {
     const content = this.optional(tag)?.content;
-    if (content !== undefined && toHex(content) !== 'ff') throw notDer(this.what);
+    if (content !== undefined && toHex(content) !== 'ff') throw notDerError(this.what);
     return content !== undefined;
   }
 
   /** Reads a certificate's serial number, and returns it in hex. */
   serial(): string {
     const { content } = this.take(TAGS.integer);
-    if (!isShortest(content)) throw notDer(`a serial number in ${this.what}`);
+    if (!isShortest(content)) throw notDerError(`a serial number in ${this.what}`);
     if (content.length > MAX_SERIAL_BYTES)
       throw refusal(`a serial number has more than ${MAX_SERIAL_BYTES} bytes`, 'use at most 20 bytes');
     return `${toHex(content)}${content[0]! < 0x80 ? '' : ' (negative)'}`;

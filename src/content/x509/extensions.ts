@@ -22,7 +22,7 @@ import { decodeGeneralName } from './names.js';
 import { policies, policyConstraints } from './policies.js';
 import { CRL_PURPOSE, purposeName, purposeWords } from './purposes.js';
 import { timestamps } from './timestamps.js';
-import { derText, elementOf, flagsIn, identifierOf, membersOf, notDer, TAGS } from './values.js';
+import { derText, elementOf, flagsIn, identifierOf, membersOf, notDerError, TAGS } from './values.js';
 import { VENDOR_EXTENSIONS } from './vendors.js';
 
 export const ALTERNATIVE_NAMES = '2.5.29.17';
@@ -30,10 +30,14 @@ export const POISON = '1.3.6.1.4.1.11129.2.4.3';
 export const BY_CONSTRAINTS = 'the basic constraints';
 
 /** The tags of the name types x400Address and ediPartyName, which the ASN.1 library cannot parse. */
-const UNREAD_FORMS = [0xa3, 0xa5];
+const UNSUPPORTED_NAME_TAGS = [0xa3, 0xa5];
 
 const alternativeNames: ExtensionDecoder = (given) => {
-  if (membersOf(elementOf(given.der, given.what), given.what).some(({ tag }) => UNREAD_FORMS.includes(tag)))
+  if (
+    membersOf(elementOf(given.der, given.what), given.what).some(({ tag }) =>
+      UNSUPPORTED_NAME_TAGS.includes(tag),
+    )
+  )
     throw refusal('an alternative name of X.400 or EDI cannot be read', 'leave the name out');
   const names = Array.from(parsed(given, given.asn1.SubjectAlternativeName), decodeGeneralName);
   if (names.length === 0) return displayOnly(given, 'none');
@@ -94,7 +98,7 @@ const nameConstraints: ExtensionDecoder = (given) => {
 };
 
 /** Creates a decoder for an extension whose value is NULL. `words` describes what its presence means. */
-const asMark =
+const asNullExtension =
   (words: string, usages: readonly string[] = []): ExtensionDecoder =>
   (given) => {
     derText(given.der, given.what, TAGS.null);
@@ -140,10 +144,10 @@ const EXTENSIONS: ExtensionDecoders = {
   // the extension counts as the purpose `OCSPSigning`, and an approval rule must allow that purpose.
   '1.3.6.1.5.5.7.48.1.5': [
     'ocsp-nocheck',
-    asMark('nobody asks whether the certificate is revoked', ['OCSPSigning']),
+    asNullExtension('nobody asks whether the certificate is revoked', ['OCSPSigning']),
   ],
   '1.3.6.1.4.1.11129.2.4.2': ['log timestamp (SCT)', timestamps],
-  [POISON]: ['poison', asMark('marks a precertificate for logs, if it is critical')],
+  [POISON]: ['poison', asNullExtension('marks a precertificate for logs, if it is critical')],
   '1.2.840.113549.1.9.15': ['S/MIME capabilities', asValue(TAGS.sequence)],
   '2.23.140.3.1': [
     'organization identifier',
@@ -178,7 +182,7 @@ export function decodeExtensions(asn1: Asn1, list: Uint8Array): readonly Decoded
     // The critical flag must be true or absent, because DER omits the default value false.
     const flags = others.map(({ whole }) => toHex(whole)).join('');
     if (first === undefined || value?.tag !== TAGS.octets || !['', '0101ff'].includes(flags))
-      throw notDer(what);
+      throw notDerError(what);
     const id = identifierOf(first, what);
     if (seen.has(id)) throw refusal(`the extension ${id} appears twice`, 'give each extension once');
     seen.add(id);

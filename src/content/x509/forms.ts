@@ -64,8 +64,8 @@ function signedPartOf(der: Uint8Array): Uint8Array | undefined {
   return signature?.tag === BIT_STRING ? content?.whole : undefined;
 }
 
-export const formsOf = (subject: X509ContentType): InputFormats => ({
-  fits: (message) => contentTypeOf(signedPartOf(message) ?? message) === subject,
+export const inputFormatsOf = (contentType: X509ContentType): InputFormats => ({
+  fits: (message) => contentTypeOf(signedPartOf(message) ?? message) === contentType,
   texts: [HEX, PEM, BASE64],
 });
 
@@ -73,12 +73,12 @@ export const formsOf = (subject: X509ContentType): InputFormats => ({
  * Throws `CONTENT` if the message already has a signature. The user may have passed a signed draft, or the
  * wrong file.
  */
-export function checkUnsigned(message: Uint8Array, subject: X509ContentType): void {
+export function checkUnsigned(message: Uint8Array, contentType: X509ContentType): void {
   const content = signedPartOf(message);
-  if (content === undefined || contentTypeOf(content) !== subject) return;
-  const file = subject === 'OCSP response' ? 'FILE.der -inform DER' : 'FILE.pem';
+  if (content === undefined || contentTypeOf(content) !== contentType) return;
+  const file = contentType === 'OCSP response' ? 'FILE.der -inform DER' : 'FILE.pem';
   throw refusal(
-    `the ${subject} is signed already`,
+    `the ${contentType} is signed already`,
     `to re-sign its content, extract the content: openssl asn1parse -in ${file} -strparse ${content.byteOffset - message.byteOffset} -noout -out content.der`,
   );
 }

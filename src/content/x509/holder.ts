@@ -43,18 +43,18 @@ export function holderOf(
   extensions: Uint8Array | undefined,
   others: readonly ExtensionContent[],
 ): CertificateHolder {
-  const read = extensions === undefined ? [] : decodeExtensions(asn1, extensions);
-  const statements: readonly ExtensionContent[] = [
-    ...read.filter(({ id }) => id === ALTERNATIVE_NAMES),
+  const decodedExtensions = extensions === undefined ? [] : decodeExtensions(asn1, extensions);
+  const contents: readonly ExtensionContent[] = [
+    ...decodedExtensions.filter(({ id }) => id === ALTERNATIVE_NAMES),
     { fields: nameFields('holder', subject), names: namesInSubject(subject) },
-    ...read.filter(({ id }) => id !== ALTERNATIVE_NAMES),
+    ...decodedExtensions.filter(({ id }) => id !== ALTERNATIVE_NAMES),
     ...others,
   ];
-  const names = [...new Set(statements.flatMap(({ names = [] }) => names))];
-  const caBy = statements.flatMap(({ caBy = [] }) => caBy);
-  const purposes = statements.flatMap(({ purposes = [] }) => purposes);
-  const critical = read.filter(({ critical }) => critical);
-  const fields = statements.flatMap(({ fields }) => fields);
+  const names = [...new Set(contents.flatMap(({ names = [] }) => names))];
+  const caBy = contents.flatMap(({ caBy = [] }) => caBy);
+  const purposes = contents.flatMap(({ purposes = [] }) => purposes);
+  const critical = decodedExtensions.filter(({ critical }) => critical);
+  const fields = contents.flatMap(({ fields }) => fields);
   if (caBy.length > 0 && !caBy.includes(BY_CONSTRAINTS))
     fields.unshift({
       name: 'warning',
@@ -68,10 +68,10 @@ export function holderOf(
     title: namesText(names, subject),
     ca: caBy.length > 0,
     purposes,
-    usages: statements.flatMap(({ usages = [] }) => usages),
-    templates: statements.flatMap(({ template = [] }) => template),
+    usages: contents.flatMap(({ usages = [] }) => usages),
+    templates: contents.flatMap(({ template = [] }) => template),
     isPrecertificate: critical.some(({ id }) => id === POISON),
-    riskFlags: statements.some(({ isOther }) => isOther) ? ['other-extensions'] : [],
+    riskFlags: contents.some(({ isOther }) => isOther) ? ['other-extensions'] : [],
     fields,
   };
 }

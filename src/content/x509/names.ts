@@ -110,7 +110,7 @@ export interface DecodedGeneralName {
  * The four common types of general names. Each has a display name, the prefix for its malformed values, and a
  * pattern that its well-formed values match.
  */
-const USUAL = {
+const GENERAL_NAME_TYPES = {
   dNSName: [
     'DNS name',
     'DNS',
@@ -155,8 +155,8 @@ export function decodeGeneralName(name: GeneralName): DecodedGeneralName {
     return { title: 'directory name', prefix: 'directoryName', value: plainName(directoryName) };
   if (registeredID !== undefined)
     return { title: 'registered id', prefix: 'registeredID', value: registeredID };
-  for (const [form, [title, prefix, regular]] of Object.entries(USUAL)) {
-    const value = name[form as keyof typeof USUAL];
+  for (const [form, [title, prefix, regular]] of Object.entries(GENERAL_NAME_TYPES)) {
+    const value = name[form as keyof typeof GENERAL_NAME_TYPES];
     if (value === undefined) continue;
     if (regular.test(value)) return { title, value, prefix: PREFIXED.test(value) ? prefix : undefined };
     if (!AMBIGUOUS_CHARACTERS.test(value))

@@ -23,7 +23,7 @@ import {
   type ExtensionDecoder,
   type ExtensionDecoders,
 } from './extension.js';
-import { checkUnsigned, formsOf, signedOcspResponse } from './forms.js';
+import { checkUnsigned, inputFormatsOf, signedOcspResponse } from './forms.js';
 import { hashField } from './holder.js';
 import { nameFields } from './names.js';
 import {
@@ -35,7 +35,7 @@ import {
   isPostdated,
   lifetimeOf,
   NEXT_PUBLICATION,
-  POSTDATED,
+  POSTDATED_WARNING,
   periodFields,
   periodOf,
   REASON_CODE,
@@ -47,21 +47,21 @@ import {
 } from './revocation.js';
 import { type CertificateStatus, REMOVAL, STATUSES } from './statuses.js';
 import { timestamps } from './timestamps.js';
-import { derText, elementOf, identifierOf, notDer, TAGS } from './values.js';
+import { derText, elementOf, identifierOf, notDerError, TAGS } from './values.js';
 
 const WHAT = 'the OCSP response';
 
 export const ocsp: MessageType = {
   about: 'an OCSP response without its signature: the DER of a ResponseData',
   hash: 'SHA-256',
-  forms: formsOf('OCSP response'),
+  forms: inputFormatsOf('OCSP response'),
   signed: signedOcspResponse,
   read: async (message, context) => {
     if (message.length > MAX_BYTES)
       throw refusal(`${WHAT} has more than ${MAX_BYTES} bytes`, 'answer about fewer certificates at once');
     checkUnsigned(message, 'OCSP response');
     const asn1 = await loadAsn1();
-    const isOwn = ownKeyHashes(context);
+    const isOwn = ownKeyHashCheckOf(context);
     const members = DerCursor.of(message, WHAT);
     // DER omits the version if it is the default, 1. Older versions of Go write it anyway, so an explicit
     // version 1 is accepted.
@@ -70,31 +70,34 @@ export const ocsp: MessageType = {
       throw refusal(`${WHAT} names a version other than 1`, 'leave the version out');
     const responder = responderFields(asn1, members, isOwn);
     const producedAt = secondsOf(members.take(GENERALIZED_TIME), WHAT);
-    const answers: SingleResponse[] = [];
+    const singleResponses: SingleResponse[] = [];
     for (const list = members.enter(TAGS.sequence); !list.isAtEnd; )
-      answers.push(decodeSingleResponse(asn1, list.enter(TAGS.sequence), isOwn));
-    if (answers.length === 0) throw refusal(`${WHAT} is about no certificate`, 'add a SingleResponse');
+      singleResponses.push(decodeSingleResponse(asn1, list.enter(TAGS.sequence), isOwn));
+    if (singleResponses.length === 0)
+      throw refusal(`${WHAT} is about no certificate`, 'add a SingleResponse');
     const extensions = extensionsIn(
       asn1,
       members.last(members.optional(tagged(1)))?.content,
       RESPONSE_EXTENSIONS,
     );
-    const periods = answers.map(({ period }) => period);
+    const periods = singleResponses.map(({ period }) => period);
     return {
-      summary: summaryOf('an OCSP answer', claimOf(answers), periods),
+      summary: summaryOf('an OCSP answer', claimOf(singleResponses), periods),
       fields: [
-        ...answers.flatMap(({ fields }) => fields),
+        ...singleResponses.flatMap(({ fields }) => fields),
         ...responder,
         { name: 'produced at', value: timeText(producedAt) },
         ...fieldsOf(extensions),
         hashField(message),
       ],
       facts: {
-        statuses: STATUSES.filter((status) => answers.some(({ statuses }) => statuses.includes(status))),
-        ...revokedFromOf(answers),
+        statuses: STATUSES.filter((status) =>
+          singleResponses.some(({ statuses }) => statuses.includes(status)),
+        ),
+        ...revokedFromOf(singleResponses),
         ...lifetimeOf(periods),
       },
-      riskFlags: hasUnknown([...answers, ...extensions]) ? ['other-extensions'] : [],
+      riskFlags: hasUnknown([...singleResponses, ...extensions]) ? ['other-extensions'] : [],
       digests: singleDigest(sha256(message), context),
     };
   },
@@ -152,7 +155,7 @@ type OwnKeyHashCheck = (name: string, hash: Uint8Array) => boolean;
  * Returns a function that recognises hashes of the signing key. It tries both SEC 1 encodings, because a
  * certificate may contain the compressed or the uncompressed key.
  */
-function ownKeyHashes(context: DecoderContext): OwnKeyHashCheck {
+function ownKeyHashCheckOf(context: DecoderContext): OwnKeyHashCheck {
   const compressed = publicKeyOf(context);
   const curve = context.key.curve === 'P-256' ? 'prime256v1' : context.key.curve;
   const forms = [compressed, ECDH.convertKey(compressed, curve, undefined, undefined, 'uncompressed')];
@@ -196,7 +199,7 @@ interface SingleResponse {
 const [GOOD, REVOKED, UNKNOWN] = [0x80, tagged(1), 0x82];
 
 function decodeSingleResponse(asn1: Asn1, members: DerCursor, isOwn: OwnKeyHashCheck): SingleResponse {
-  const { serial, issuer } = certificateOf(members.enter(TAGS.sequence), isOwn);
+  const { serial, issuer } = decodeCertId(members.enter(TAGS.sequence), isOwn);
   const status = members.take(GOOD, REVOKED, UNKNOWN);
   const from = secondsOf(members.take(GENERALIZED_TIME), WHAT);
   const next = members.optional(tagged(0));
@@ -206,7 +209,7 @@ function decodeSingleResponse(asn1: Asn1, members: DerCursor, isOwn: OwnKeyHashC
     members.last(members.optional(tagged(1)))?.content,
     SINGLE_RESPONSE_EXTENSIONS,
   );
-  if (status.tag !== REVOKED && status.content.length > 0) throw notDer(WHAT);
+  if (status.tag !== REVOKED && status.content.length > 0) throw notDerError(WHAT);
   const name = status.tag === GOOD ? 'good' : status.tag === REVOKED ? 'revoked' : 'unknown';
   const { at, reason } = name === 'revoked' ? revocationIn(status.content) : {};
   const isLater = at !== undefined && isPostdated(at, period);
@@ -215,7 +218,7 @@ function decodeSingleResponse(asn1: Asn1, members: DerCursor, isOwn: OwnKeyHashC
   const words = [
     `serial number ${serial}`,
     at !== undefined && `on ${timeText(at)}`,
-    isLater && POSTDATED,
+    isLater && POSTDATED_WARNING,
     reason,
   ];
   return {
@@ -243,13 +246,13 @@ function revocationIn(content: Uint8Array): { readonly at?: number; readonly rea
 }
 
 /** Decodes a CertID. It has the serial number, and identifies the CA only by hashes of its name and key. */
-function certificateOf(
+function decodeCertId(
   members: DerCursor,
   isOwn: OwnKeyHashCheck,
 ): { serial: string; issuer: readonly DisplayField[] } {
   const algorithm = members.enter(TAGS.sequence);
   const id = identifierOf(algorithm.take(TAGS.identifier), WHAT);
-  if (algorithm.last(algorithm.optional(TAGS.null))?.content.length) throw notDer(WHAT);
+  if (algorithm.last(algorithm.optional(TAGS.null))?.content.length) throw notDerError(WHAT);
   const [nameHash, keyHash] = [members.take(TAGS.octets).content, members.take(TAGS.octets).content];
   const [name, bytes] = HASHES[id] ?? [];
   if (name === undefined || nameHash.length !== bytes || keyHash.length !== bytes)
@@ -263,9 +266,9 @@ function certificateOf(
   };
 }
 
-function claimOf(answers: readonly SingleResponse[]): string {
+function claimOf(singleResponses: readonly SingleResponse[]): string {
   const claims = CLAIMS.flatMap((words) => {
-    const some = answers.filter(({ claim }) => claim === words);
+    const some = singleResponses.filter(({ claim }) => claim === words);
     return some.length === 0 ? [] : [`${serialsText(some)} ${words}`];
   });
   return `calls ${claims.join(', and ')}`;

@@ -5,7 +5,7 @@
  * input, to check the encoding (see `parseExactly`). The library cannot serialise some of these values.
  */
 import { displayOnly, type ExtensionDecoder, type ExtensionInput } from './extension.js';
-import { elementOf, identifierOf, membersOf, notDer, TAGS, valueText } from './values.js';
+import { elementOf, identifierOf, membersOf, notDerError, TAGS, valueText } from './values.js';
 
 export interface CertificatePolicy {
   readonly policyIdentifier: string;
@@ -17,7 +17,7 @@ export const policiesOf = ({ der, what }: ExtensionInput): readonly CertificateP
   membersOf(elementOf(der, what), what).map((policy) => {
     const [id, qualifiers, ...others] = membersOf(policy, what);
     if (id === undefined || others.length > 0 || (qualifiers && qualifiers.tag !== TAGS.sequence))
-      throw notDer(what);
+      throw notDerError(what);
     const text = qualifiers && valueText(qualifiers, what);
     // Use single quotes, because the text is shown inside JSON, where double quotes would need backslashes.
     const readable = text?.replaceAll("'", '\\u0027').replaceAll('"', "'");
@@ -31,7 +31,7 @@ export const policyConstraints: ExtensionDecoder = (given) => {
   const titles = ['requireExplicitPolicy', 'inhibitPolicyMapping'];
   const limits = membersOf(elementOf(der, what), what).map((limit, at, all) => {
     const title = titles[limit.tag - 0x80];
-    if (title === undefined || limit.tag <= (all[at - 1]?.tag ?? 0)) throw notDer(what);
+    if (title === undefined || limit.tag <= (all[at - 1]?.tag ?? 0)) throw notDerError(what);
     return `${title} ${valueText({ ...limit, tag: TAGS.integer }, what)}`;
   });
   return displayOnly(given, limits.join(', ') || 'none');

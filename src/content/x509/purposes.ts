@@ -78,8 +78,8 @@ const SUMMARY_WORDS: ReadonlyMap<string, string> = new Map([
  * ordinary. The TLS purposes are always ordinary. For a CA certificate, `cRLSign` and `any` are ordinary too.
  */
 export function purposesText(purposes: ReadonlySet<string>, ca: boolean): string {
-  const usual = ca ? [...TLS_PURPOSES, ANY_PURPOSE, CRL_PURPOSE] : TLS_PURPOSES;
-  const others = [...purposes].filter((name) => !usual.includes(name));
+  const ordinaryPurposes = ca ? [...TLS_PURPOSES, ANY_PURPOSE, CRL_PURPOSE] : TLS_PURPOSES;
+  const others = [...purposes].filter((name) => !ordinaryPurposes.includes(name));
   if (others.length === 0) return '';
   const words = [
     ...[...SUMMARY_WORDS].filter(([name]) => others.includes(name)).map(([, text]) => text),

@@ -167,7 +167,7 @@ export function revokedFromOf(
   return Number.isFinite(latest) ? { revokedFrom: Math.ceil(latest) } : {};
 }
 
-export const POSTDATED = 'which is after this update: some programs take it for good until then';
+export const POSTDATED_WARNING = 'which is after this update: some programs take it for good until then';
 
 /**
  * The maximum number of characters for all serial numbers in a summary together. That is enough for several

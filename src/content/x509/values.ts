@@ -33,27 +33,27 @@ export const MAX_DEPTH = 16;
 const MAX_NUMBER_BYTES = 128;
 
 /** Returns the error for a part that is not valid DER. `what` names the part. */
-export const notDer = (what: string): MpcError =>
+export const notDerError = (what: string): MpcError =>
   refusal(`${what} is not encoded in DER as X.509 describes it`, 'use an X.509 library for the encoding');
 
 /** Parses `bytes` as a series of consecutive elements. */
 export function elementsIn(bytes: Uint8Array, what: string): readonly DerElement[] {
   const elements = sequenceOf(element(TAGS.sequence, bytes));
   if (elements === undefined || elements.some(({ tag }) => tag === 0 || (tag & NUMBER) === NUMBER))
-    throw notDer(what);
+    throw notDerError(what);
   return elements;
 }
 
 /** Parses `der` as exactly one element. If `tag` is given, the element must have that tag. */
 export function elementOf(der: Uint8Array, what: string, tag?: number): DerElement {
   const [first, ...others] = elementsIn(der, what);
-  if (first === undefined || others.length > 0 || first.tag !== (tag ?? first.tag)) throw notDer(what);
+  if (first === undefined || others.length > 0 || first.tag !== (tag ?? first.tag)) throw notDerError(what);
   return first;
 }
 
 /** The members of a SEQUENCE. */
 export function membersOf({ tag, content }: DerElement, what: string): readonly DerElement[] {
-  if (tag !== TAGS.sequence) throw notDer(what);
+  if (tag !== TAGS.sequence) throw notDerError(what);
   return elementsIn(content, what);
 }
 
@@ -74,13 +74,13 @@ export function stringOf({ tag, content }: DerElement): string | undefined {
 /** Parses `der` as exactly one string element, and returns its text. */
 export function textIn(der: Uint8Array, what: string): string {
   const text = stringOf(elementOf(der, what));
-  if (text === undefined) throw notDer(what);
+  if (text === undefined) throw notDerError(what);
   return text;
 }
 
 /** Returns an object identifier in dotted notation. */
 export function identifierOf({ tag, content }: DerElement, what: string): string {
-  if (tag !== TAGS.identifier || (content.at(-1) ?? 0x80) >= 0x80) throw notDer(what);
+  if (tag !== TAGS.identifier || (content.at(-1) ?? 0x80) >= 0x80) throw notDerError(what);
   if (content.length > MAX_NUMBER_BYTES)
     throw refusal(
       `${what} has an object identifier of more than ${MAX_NUMBER_BYTES} bytes`,
@@ -89,7 +89,7 @@ export function identifierOf({ tag, content }: DerElement, what: string): string
   const arcs: bigint[] = [];
   let arc = 0n;
   for (const byte of content) {
-    if (arc === 0n && byte === 0x80) throw notDer(what);
+    if (arc === 0n && byte === 0x80) throw notDerError(what);
     arc = arc * 128n + BigInt(byte & 0x7f);
     if (byte >= 0x80) continue;
     arcs.push(arc);
@@ -122,7 +122,7 @@ export function flagsIn(der: Uint8Array, names: readonly string[], what: string)
   const isWhole = unused === 0 || (unused === 7 && last === 0 && bytes.length === 2 && bytes[0] !== 0);
   // `31 - Math.clz32(last & -last)` is the number of trailing zero bits in `last`.
   if (bytes.length > 2 || !(isWhole || (last !== 0 && 31 - Math.clz32(last & -last) === unused)))
-    throw notDer(what);
+    throw notDerError(what);
   return Array.from({ length: 8 * bytes.length }, (_, bit) => names[bit] ?? `bit ${bit}`).filter(
     (_, bit) => bytes[bit >> 3]! & (0x80 >> (bit % 8)),
   );
@@ -134,13 +134,13 @@ function primitiveText(value: DerElement, what: string): string {
     const id = identifierOf(value, what);
     return IDENTIFIER_WORDS.get(id) ?? id;
   }
-  if (tag === TAGS.integer && !isShortest(content)) throw notDer(what);
+  if (tag === TAGS.integer && !isShortest(content)) throw notDerError(what);
   if (tag === TAGS.integer && content.length <= MAX_NUMBER_BYTES)
     return String(BigInt.asIntN(8 * content.length, bytesToBigint(content)));
   if (tag === TAGS.null && content.length === 0) return 'null';
   if (tag === TAGS.boolean && content.length === 1 && [0, 0xff].includes(content[0]!))
     return String(content[0] !== 0);
-  if (tag === TAGS.null || tag === TAGS.boolean) throw notDer(what);
+  if (tag === TAGS.null || tag === TAGS.boolean) throw notDerError(what);
   const text = stringOf(value);
   if (text !== undefined) return JSON.stringify(text);
   const isText = /^[ -~]*$/.test(latin1(content));
@@ -160,7 +160,7 @@ function tagText(tag: number): string {
 export function valueText(value: DerElement, what: string, depth = 1): string {
   const { tag, content } = value;
   if ((tag & CONSTRUCTED) === 0) return primitiveText(value, what);
-  if ((tag & CLASS) === 0 && tag !== TAGS.sequence && tag !== TAGS.set) throw notDer(what);
+  if ((tag & CLASS) === 0 && tag !== TAGS.sequence && tag !== TAGS.set) throw notDerError(what);
   if (depth > MAX_DEPTH)
     throw refusal(`${what} is nested more than ${MAX_DEPTH} deep`, 'use a flatter value');
   const members = elementsIn(content, what).map((member) => valueText(member, what, depth + 1));

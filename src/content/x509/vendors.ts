@@ -16,7 +16,16 @@ import {
 import { nameIn } from './names.js';
 import { policiesOf } from './policies.js';
 import { ANY_PURPOSE, purposeName, purposeWords } from './purposes.js';
-import { derText, elementOf, flagsIn, identifierOf, membersOf, notDer, TAGS, valueText } from './values.js';
+import {
+  derText,
+  elementOf,
+  flagsIn,
+  identifierOf,
+  membersOf,
+  notDerError,
+  TAGS,
+  valueText,
+} from './values.js';
 
 /**
  * OpenSSL's names for the bits of the Netscape certificate type. `TYPE_PURPOSES` has the purposes that
@@ -59,7 +68,7 @@ const templateName: ExtensionDecoder = (given) => {
 const templateId: ExtensionDecoder = (given) => {
   const { der, what } = given;
   const [id] = membersOf(elementOf(der, what), what);
-  if (id === undefined) throw notDer(what);
+  if (id === undefined) throw notDerError(what);
   return { ...displayOnly(given, derText(der, what)), template: identifierOf(id, what) };
 };
 
@@ -69,10 +78,11 @@ const templateId: ExtensionDecoder = (given) => {
  */
 function securityIdentifier(given: ExtensionInput): string {
   const [name, ...others] = parsed(given, given.asn1.GeneralNames);
-  if (name?.otherName?.typeId !== '1.3.6.1.4.1.311.25.2.1' || others.length > 0) throw notDer(given.what);
+  if (name?.otherName?.typeId !== '1.3.6.1.4.1.311.25.2.1' || others.length > 0)
+    throw notDerError(given.what);
   const { content } = elementOf(new Uint8Array(name.otherName.value), given.what, TAGS.octets);
   const text = Buffer.from(content).toString('latin1');
-  if (!/^S(?:-\d+)+$/.test(text)) throw notDer(given.what);
+  if (!/^S(?:-\d+)+$/.test(text)) throw notDerError(given.what);
   return text;
 }
 

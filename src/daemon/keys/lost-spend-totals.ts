@@ -6,7 +6,7 @@
  * totals. So the peers' totals give an upper bound for the lost ones.
  */
 import type { SpendEntry } from '../../approvals/spend-entries.js';
-import { DIGITS, decimal, unitsOf } from '../../content/amount.js';
+import { decimal, MAX_DECIMALS, unitsOf } from '../../content/amount.js';
 import type { PartyName } from '../../core/errors.js';
 import { isSatisfied, type PolicyNode } from '../../crypto/access/policy.js';
 import { recoveryStateOf } from '../../party/backups/losses.js';
@@ -57,7 +57,7 @@ export function lostSpendTotalsOf(store: Keystore, keys: readonly StoredKey[]): 
   const divisor = BigInt(Number.isFinite(witnesses) ? Math.max(1, witnesses) : 1);
   const entries = Object.values(recoveryRecord.sums)
     .flat()
-    .map((entry) => ({ ...entry, amount: decimal(unitsOf(entry.amount) / divisor, DIGITS) }));
+    .map((entry) => ({ ...entry, amount: decimal(unitsOf(entry.amount) / divisor, MAX_DECIMALS) }));
   const isTrusted = trusted.length > 0 && trusted.every(hasAnswered);
   return { entries, awaited: recoveryRecord.isHeld && !isTrusted ? [...awaited].toSorted() : [] };
 }

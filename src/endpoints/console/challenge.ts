@@ -9,7 +9,7 @@ import { approverField, enrolmentId, passkeyField } from '../../approvals/enrolm
 import { type ApproverFreeze, freezeChallenge, freezeNameSchema } from '../../approvals/freeze.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { toHex } from '../../core/bytes.js';
-import { withoutHidden } from '../../core/display-name.js';
+import { escapeHidden } from '../../core/display-name.js';
 import { MpcError } from '../../core/errors.js';
 import type { PublicContext } from '../../daemon/context.js';
 import { parse } from '../../service/parse.js';
@@ -36,13 +36,17 @@ export interface Challenge extends Pick<PasskeyApproval, 'decision' | 'until' | 
 
 /**
  * Throws `FORBIDDEN` if a signed-in approver tries to enrol a passkey under somebody else's name. `person` is
- * the name for the new passkey. `holder` is the signed-in approver, if there is one.
+ * the name for the new passkey. `signedInApprover` is the signed-in approver, if there is one.
  */
-export function checkOwnName(person: string, holder: string | undefined): void {
-  if (holder !== undefined && holder !== person)
-    throw new MpcError('FORBIDDEN', `${holder} is signed in, and cannot enrol a passkey for ${person}`, {
-      hint: `ask the operators of two parties for invitations: ecdsa-mpc console --invite ${person}`,
-    });
+export function checkOwnName(person: string, signedInApprover: string | undefined): void {
+  if (signedInApprover !== undefined && signedInApprover !== person)
+    throw new MpcError(
+      'FORBIDDEN',
+      `${signedInApprover} is signed in, and cannot enrol a passkey for ${person}`,
+      {
+        hint: `ask the operators of two parties for invitations: ecdsa-mpc console --invite ${person}`,
+      },
+    );
 }
 
 /**
@@ -55,10 +59,10 @@ export function checkOwnName(person: string, holder: string | undefined): void {
 export function challengeFor(
   { policyApprovals, statements, settings, clock }: PublicContext,
   asked: unknown,
-  holder?: string,
+  signedInApprover?: string,
 ): Challenge {
   const input = parse(schema, asked);
-  if ('person' in input) checkOwnName(input.person, holder);
+  if ('person' in input) checkOwnName(input.person, signedInApprover);
   const policy = policyOf(policyApprovals);
   const signed = {
     decision: 'decision' in input ? input.decision : 'approved',
@@ -110,7 +114,7 @@ export function policyOf({ file: { policy } }: PublicContext['policyApprovals'])
  * so invisible characters are escaped before the approver signs it.
  */
 function reasonOf(typed = ''): string | undefined {
-  const reason = withoutHidden(typed.trim().replaceAll(/\s+/g, ' ').replaceAll('\\u{', '\\u{5c}u{'));
+  const reason = escapeHidden(typed.trim().replaceAll(/\s+/g, ' ').replaceAll('\\u{', '\\u{5c}u{'));
   if (reason.length <= MAX_REASON) return reason || undefined;
   throw new MpcError('USAGE', `the reason has ${reason.length} characters, and ${MAX_REASON} are allowed`, {
     hint: 'shorten the reason',

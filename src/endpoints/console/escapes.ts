@@ -6,7 +6,7 @@
 
 import type { DisplayField } from '../../content/message-type.js';
 import { memoized } from '../../core/memoized.js';
-import { asciiOnly, isPrintable, withLetters } from '../../core/untrusted.js';
+import { asciiOnly, escapeKeepingLetters, isPrintable } from '../../core/untrusted.js';
 
 interface DecodedContent {
   readonly message: Uint8Array;
@@ -28,11 +28,11 @@ export const hasOwnEscapes = memoized(
 
 const HUMAN_TEXT: ReadonlySet<string> = new Set(['name', 'rule', 'rules', 'reason', 'note', 'message']);
 
-const shown = (value: unknown): unknown =>
+const escapeMisleading = (value: unknown): unknown =>
   typeof value === 'string'
-    ? value.replace(/[^\n]+/g, withLetters)
+    ? value.replace(/[^\n]+/g, escapeKeepingLetters)
     : Array.isArray(value)
-      ? value.map(shown)
+      ? value.map(escapeMisleading)
       : value;
 
 /**
@@ -43,7 +43,9 @@ const shown = (value: unknown): unknown =>
 export function shownJson(value: object): string {
   const json = JSON.stringify(value);
   if (isPrintable(json) || 'challenge' in value) return asciiOnly(json);
-  return asciiOnly(JSON.stringify(value, (key, each: unknown) => (HUMAN_TEXT.has(key) ? shown(each) : each)));
+  return asciiOnly(
+    JSON.stringify(value, (key, each: unknown) => (HUMAN_TEXT.has(key) ? escapeMisleading(each) : each)),
+  );
 }
 
 /**

@@ -61,7 +61,7 @@ export interface InvitationView extends Invitation {
 }
 
 /**
- * Enrols a passkey from a console session, without an invitation link. `holder` is the approver who has
+ * Enrols a passkey from a console session, without an invitation link. `signedInApprover` is the approver who has
  * signed in, or undefined if an operator's sign-in link opened the session.
  *
  * The enrolment counts as invited by the operator only if no approver has that name yet. The user of a
@@ -70,10 +70,10 @@ export interface InvitationView extends Invitation {
 export function enrolInSession(
   { context: { self, policyApprovals }, daemon }: Service,
   input: unknown,
-  holder: string | undefined,
+  signedInApprover: string | undefined,
 ): CommandResult<'enrol'> {
   const { person, passkey, proof } = parse(APPROVAL_COMMANDS.enrol.params, input);
-  checkOwnName(person, holder);
+  checkOwnName(person, signedInApprover);
   const invited = !policyOf(policyApprovals).people.has(person);
   const fingerprint = daemon.exchange.enrol({ person, passkey, proof, invited });
   return { event: 'enrolled', party: self, person, fingerprint };

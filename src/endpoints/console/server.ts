@@ -115,7 +115,7 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
   } = options;
   const signIn = signInOf(options);
   const app = new Hono<{ Bindings: HttpBindings }>();
-  const news = new StatePoller(service);
+  const statePoller = new StatePoller(service);
 
   app.use(
     secureHeaders({
@@ -148,7 +148,7 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
       });
     await next();
   });
-  for (const [path, { type, text }] of pages())
+  for (const [path, { type, text }] of staticFiles())
     app.get(path, (call) => call.body(text, 200, { 'Content-Type': `${type}; charset=utf-8` }));
 
   app.post('/session', limit(MAX_BODY_BYTES), async (call) => {
@@ -220,7 +220,7 @@ function appOf(options: ConsoleOptions, unauthenticated: UnauthenticatedConnecti
     const { seen, page, find } = call.req.query();
     const asked = parse(querySchema, { page, find });
     const view = { ...asked, person: checkSession(call) };
-    const state = await news.after(Number(seen), view, call.req.raw.signal, () => checkSession(call));
+    const state = await statePoller.after(Number(seen), view, call.req.raw.signal, () => checkSession(call));
     return call.body(state, 200, JSON_TYPE);
   });
   for (const [name, route] of SECTIONS.flatMap(({ routes }) => Object.entries(routes))) {
@@ -289,7 +289,9 @@ async function inputIn(call: HttpContext): Promise<Readonly<Record<string, unkno
 }
 
 /** The static files, by path. They are served without a session. */
-function* pages(): Iterable<readonly [path: string, page: { readonly type: string; readonly text: string }]> {
+function* staticFiles(): Iterable<
+  readonly [path: string, page: { readonly type: string; readonly text: string }]
+> {
   yield ['/', { type: 'text/html', text: DOCUMENT }];
   yield ['/style.css', { type: 'text/css', text: STYLE + SECTIONS.map(({ style }) => style).join('') }];
   yield ['/icon.svg', { type: 'image/svg+xml', text: ICON }];

@@ -23,7 +23,7 @@ const SESSION_MILLIS = 12 * 60 * 60_000;
  */
 const MAX_LINKS = 256;
 /** The maximum number of sessions of one approver. */
-const MAX_OWN = 16;
+const MAX_SESSIONS_PER_APPROVER = 16;
 
 /** The approver who has signed in, and the passkey that they used. */
 export interface SignedInApprover {
@@ -63,24 +63,24 @@ class ExpiringTokens<T> {
   ) {}
 
   /**
-   * Stores `value` under a new token, and returns the token. At most `most` values of one group are kept: if
-   * the group is full, its oldest value is removed. `alike` selects the values in the new value's group.
+   * Stores `value` under a new token, and returns the token. At most `maxInGroup` values of one group are kept: if
+   * the group is full, its oldest value is removed. `isInGroup` selects the values in the new value's group.
    */
-  add(value: T, most: number, alike: (other: T) => boolean = () => true): string {
-    const others = [...this.#kept].filter(([, each]) => alike(each.value));
-    if (others.length >= most) this.#kept.delete(others[0]![0]);
+  add(value: T, maxInGroup: number, isInGroup: (other: T) => boolean = () => true): string {
+    const others = [...this.#kept].filter(([, each]) => isInGroup(each.value));
+    if (others.length >= maxInGroup) this.#kept.delete(others[0]![0]);
     const token = Buffer.from(this.random(32)).toString('base64url');
-    this.#kept.set(nameOf(token), { until: this.clock.millis() + this.millis, value });
+    this.#kept.set(hashOfToken(token), { until: this.clock.millis() + this.millis, value });
     return token;
   }
 
   find(token: string): T | undefined {
-    const found = this.#kept.get(nameOf(token));
+    const found = this.#kept.get(hashOfToken(token));
     return found !== undefined && this.clock.millis() < found.until ? found.value : undefined;
   }
 
   remove(token: string): void {
-    this.#kept.delete(nameOf(token));
+    this.#kept.delete(hashOfToken(token));
   }
 
   removeAll(isOver: (value: T) => boolean): void {
@@ -88,7 +88,7 @@ class ExpiringTokens<T> {
   }
 }
 
-const nameOf = (token: string): string => createHash('sha256').update(token).digest('hex');
+const hashOfToken = (token: string): string => createHash('sha256').update(token).digest('hex');
 
 export class ConsoleSessions {
   /** The sign-in links, each with the session that it has opened. */
@@ -140,11 +140,15 @@ export class ConsoleSessions {
   }
 
   /**
-   * Opens a session for an approver, and returns its secret. If the approver already has `MAX_OWN` sessions,
+   * Opens a session for an approver, and returns its secret. If the approver already has `MAX_SESSIONS_PER_APPROVER` sessions,
    * the oldest of them ends. The sessions of other approvers are not affected.
    */
   openFor(holder: SignedInApprover): string {
-    return this.#sessions.add({ holder }, MAX_OWN, (other) => other.holder?.person === holder.person);
+    return this.#sessions.add(
+      { holder },
+      MAX_SESSIONS_PER_APPROVER,
+      (other) => other.holder?.person === holder.person,
+    );
   }
 
   find(secret: string): ConsoleSession | undefined {

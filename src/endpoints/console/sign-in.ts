@@ -62,7 +62,7 @@ export class SignIn {
    * Tickets expire by the monotonic clock, whose value would reveal the daemon's uptime. This offset is added
    * to that clock, so that the times in tickets look like wall-clock times.
    */
-  readonly #epoch: number;
+  readonly #clockOffsetMillis: number;
   /** The issue time of the newest ticket, in microseconds. No two tickets have the same time. */
   #issued = 0;
   /**
@@ -74,7 +74,7 @@ export class SignIn {
   constructor(context: SignInContext) {
     this.#context = context;
     this.#secret = context.random(32);
-    this.#epoch = context.clock.now().getTime() - context.clock.millis();
+    this.#clockOffsetMillis = context.clock.now().getTime() - context.clock.millis();
   }
 
   /** Returns a sign-in challenge for a name. Throws `USAGE` if the call has no valid name. */
@@ -99,9 +99,9 @@ export class SignIn {
 
   /** Like {@link identify}, but also throws `FORBIDDEN` if the approver is suspended. */
   check(input: unknown): SignedInApprover {
-    const holder = this.identify(input);
-    if (this.mayStay(holder)) return holder;
-    throw new MpcError('FORBIDDEN', `${holder.person} is suspended`, {
+    const approver = this.identify(input);
+    if (this.mayStay(approver)) return approver;
+    throw new MpcError('FORBIDDEN', `${approver.person} is suspended`, {
       hint: 'ask an operator why; you can still freeze a key',
     });
   }
@@ -158,7 +158,7 @@ export class SignIn {
   }
 
   #micros(): number {
-    return Math.floor(this.#epoch + this.#context.clock.millis()) * 1000;
+    return Math.floor(this.#clockOffsetMillis + this.#context.clock.millis()) * 1000;
   }
 
   #ticket(person: string, issued: number): string {

@@ -14,7 +14,7 @@ export class StatePoller {
   readonly #service: Service;
   readonly #awaited: AwaitedApprovers;
   /** The latest snapshot of the daemon, which all windows share. */
-  #look: { readonly at: number; readonly snapshot: Promise<ConsoleSnapshot> } | undefined;
+  #latest: { readonly at: number; readonly snapshot: Promise<ConsoleSnapshot> } | undefined;
 
   constructor(service: Service) {
     this.#service = service;
@@ -30,9 +30,9 @@ export class StatePoller {
     const { clock } = this.#service.context;
     const end = clock.millis() + WAIT_MILLIS;
     for (;;) {
-      if (this.#look === undefined || clock.millis() - this.#look.at >= CHECK_MILLIS)
-        this.#look = { at: clock.millis(), snapshot: ConsoleSnapshot.of(this.#service, this.#awaited) };
-      const { change, json } = await (await this.#look.snapshot).stateFor(view);
+      if (this.#latest === undefined || clock.millis() - this.#latest.at >= CHECK_MILLIS)
+        this.#latest = { at: clock.millis(), snapshot: ConsoleSnapshot.of(this.#service, this.#awaited) };
+      const { change, json } = await (await this.#latest.snapshot).stateFor(view);
       check();
       if (change !== seen || clock.millis() >= end) return `{"change":${change},"state":${json()}}`;
       await pause(clock, CHECK_MILLIS, signal);

@@ -145,7 +145,7 @@ export class ConsoleSnapshot {
       forMe: shown.filter(isForMe).map(({ request }) => request.id),
       waitingForMe: this.#requests.filter(isForMe).length,
     };
-    const requests = shown.map((listed) => this.#pieceOf(listed));
+    const requests = shown.map((listed) => this.#fragmentOfRequest(listed));
     const ownJson = shownJson(own).slice(1, -1);
     const { hash } = fragmentOf([ownJson, this.#common.hash, ...requests.map((each) => each.hash)].join());
     return {
@@ -154,7 +154,7 @@ export class ConsoleSnapshot {
     };
   }
 
-  #pieceOf(listed: ListedRequest): JsonFragment {
+  #fragmentOfRequest(listed: ListedRequest): JsonFragment {
     const piece = this.#shown.get(listed) ?? fragmentOf(shownJson(show(this.#service, listed)));
     this.#shown.set(listed, piece);
     return piece;

@@ -18,7 +18,7 @@ import { isOperation, type OperationName } from '../../party/operations/table.js
 import { isCommand } from '../../service/commands.js';
 import type { DetachedResponse } from '../../service/durable-schemas.js';
 import { findRequest, listRequests } from '../../service/open-requests.js';
-import { notUnderstood } from '../../service/parse.js';
+import { notUnderstoodError } from '../../service/parse.js';
 import type { User } from '../../service/parts.js';
 import type { CommandName, OperationResult, RequestDescription } from '../../service/schemas.js';
 import type { Service } from '../../service/service.js';
@@ -47,7 +47,7 @@ export async function handleCall(service: Service, line: unknown, user: User): P
   if (typeof name === 'string' && isOperation(name)) return await operate(service, name, params, user);
   if (typeof name === 'string' && isCommand(name)) return await run(service, name, params, user);
   const what = typeof name === 'string' ? `there is no command ${quoted(name)}` : 'do names no command';
-  throw notUnderstood(what);
+  throw notUnderstoodError(what);
 }
 
 async function operate<N extends OperationName>(

@@ -43,7 +43,7 @@ export async function requestOperation<N extends OperationName>(
   callOptions: OperationCallOptions = {},
 ): Promise<OperationResult<N>> {
   const result = (await schemasOf(name)).result as z.ZodType<OperationResult<N>>;
-  return await ask(options, { ...(await lineOf(name, params)), ...callOptions }, result);
+  return await ask(options, { ...(await encodeCommand(name, params)), ...callOptions }, result);
 }
 
 /**
@@ -58,12 +58,12 @@ export async function detachOperation<N extends OperationName>(
 ): Promise<DetachedResponse> {
   return await ask(
     options,
-    { ...(await lineOf(name, params)), ...callOptions, detach: true },
+    { ...(await encodeCommand(name, params)), ...callOptions, detach: true },
     detachedSchema,
   );
 }
 
-async function lineOf<N extends OperationName>(name: N, params: ParamsOf<N>): Promise<object> {
+async function encodeCommand<N extends OperationName>(name: N, params: ParamsOf<N>): Promise<object> {
   const encoded = z.safeEncode((await schemasOf(name)).params, params);
   if (!encoded.success) throw invalidParams(encoded.error.issues[0]!);
   return { do: name, ...(encoded.data as object) };

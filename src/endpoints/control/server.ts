@@ -180,11 +180,11 @@ export class ControlServer {
   async #close(): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     for (const caller of this.#callers) caller.stop();
-    const late = setTimeout(() => {
+    const timeoutTimer = setTimeout(() => {
       for (const caller of this.#callers) caller.drop();
     }, this.#context.limits.lingerMillis);
     await closed;
-    clearTimeout(late);
+    clearTimeout(timeoutTimer);
   }
 }
 
@@ -204,7 +204,7 @@ interface RequestLine {
 class ControlConnectionHandler {
   readonly #socket: Socket;
   readonly #context: ControlServerContext;
-  readonly #ending = new AbortController();
+  readonly #abortController = new AbortController();
   #probe: NodeJS.Timeout | undefined;
   /** Whether the last line has been sent, or the client has disconnected. */
   #isFinished = false;
@@ -217,13 +217,13 @@ class ControlConnectionHandler {
   }
 
   async serve(): Promise<void> {
-    const { signal } = this.#ending;
+    const { signal } = this.#abortController;
     try {
       const request = await this.#read();
       const mayWait = this.#context.mayWait(request?.value);
       if (!this.#context.isEmergency?.(request?.value)) this.#reserve(mayWait ? 'waiting' : 'connections', 1);
       if (mayWait) this.#reserve('waitingBytes', request?.bytes ?? 0);
-      this.#watch();
+      this.#probeAfterHalfClose();
       // Take one of the `REQUESTS_PER_TURN` slots, and free it in the next turn of the event loop.
       const place = await this.#context.turn.enter(signal);
       setImmediate(() => place[Symbol.dispose]());
@@ -257,7 +257,7 @@ class ControlConnectionHandler {
   /** Aborts the request because the daemon is stopping. */
   stop(): void {
     if (this.#isFinished) return;
-    this.#ending.abort(
+    this.#abortController.abort(
       new MpcError('UNREACHABLE', 'the daemon is stopping', {
         hint: 'start the daemon again; `ecdsa-mpc audit show` tells what became of the request',
       }),
@@ -285,9 +285,12 @@ class ControlConnectionHandler {
   #read(): Promise<RequestLine | undefined> {
     const { requestBytes, requestMillis } = this.#context.limits;
     const lines = new LineSplitter(requestBytes);
-    const { signal } = this.#ending;
+    const { signal } = this.#abortController;
     return new Promise<RequestLine | undefined>((resolve, reject) => {
-      const late = setTimeout(() => reject(badRequest('did not come in time')), requestMillis).unref();
+      const timeoutTimer = setTimeout(
+        () => reject(badRequest('did not come in time')),
+        requestMillis,
+      ).unref();
       const ended = () => (lines.begun ? reject(badRequest('has no end')) : resolve(undefined));
       const received = (chunk: Buffer) => {
         try {
@@ -297,23 +300,23 @@ class ControlConnectionHandler {
           reject(error instanceof RangeError ? badRequest(error.message) : error);
         }
       };
-      const listening = whenAborted(signal, reject);
+      const stopListening = whenAborted(signal, reject);
       this.#socket.on('data', received).once('end', ended);
-      this.#release = () => {
-        clearTimeout(late);
-        listening();
+      this.#stopReading = () => {
+        clearTimeout(timeoutTimer);
+        stopListening();
         this.#socket.off('data', received).off('end', ended).resume();
       };
-    }).finally(() => this.#release());
+    }).finally(() => this.#stopReading());
   }
 
-  #release: () => void = () => {};
+  #stopReading: () => void = () => {};
 
   /**
    * Once the client has half-closed the connection, writes empty lines periodically to detect when it
    * disconnects.
    */
-  #watch(): void {
+  #probeAfterHalfClose(): void {
     const probe = () => {
       if (this.#isFinished) return;
       this.#socket.write('\n');
@@ -341,15 +344,15 @@ class ControlConnectionHandler {
     this.#isFinished = true;
     clearTimeout(this.#probe);
     this.#socket.end(`${asciiJson(last)}\n`);
-    const late = setTimeout(() => this.#socket.destroy(), this.#context.limits.lingerMillis).unref();
-    this.#socket.once('close', () => clearTimeout(late));
+    const timeoutTimer = setTimeout(() => this.#socket.destroy(), this.#context.limits.lingerMillis).unref();
+    this.#socket.once('close', () => clearTimeout(timeoutTimer));
   }
 
   #onDisconnect(): void {
     if (this.#isFinished) return;
     this.#isFinished = true;
     clearTimeout(this.#probe);
-    this.#ending.abort(new MpcError('INTERRUPTED', 'the client has gone'));
+    this.#abortController.abort(new MpcError('INTERRUPTED', 'the client has gone'));
   }
 }
 

@@ -99,9 +99,9 @@ export function clientBySecret(headers: IncomingHttpHeaders, clients: Clients, i
       'a secret must not be sent without TLS',
       'remove "tls": false from `api` in the settings, and use https',
     );
-  const point = token.indexOf('.');
-  const client = clients.withSecret(token.slice(point + 1));
-  if (client === undefined || (point >= 0 && token.slice(0, point) !== client.accessKeyId))
+  const dotIndex = token.indexOf('.');
+  const client = clients.withSecret(token.slice(dotIndex + 1));
+  if (client === undefined || (dotIndex >= 0 && token.slice(0, dotIndex) !== client.accessKeyId))
     throw unrecognised();
   return client;
 }
@@ -141,12 +141,12 @@ export async function checkSignature(
   const [, , date = '', region = '', service = '', names = '', signature = ''] =
     SIGNED.exec(headers.authorization ?? '') ?? [];
   const signed = new Set(names.split(';'));
-  const dated = signed.has('x-amz-date') ? 'x-amz-date' : 'date';
-  const dateHeader = withoutRepetition(String(headers[dated]));
+  const dateHeaderName = signed.has('x-amz-date') ? 'x-amz-date' : 'date';
+  const dateHeader = withoutRepetition(String(headers[dateHeaderName]));
   const signingDate = timeOf(dateHeader);
   // If the request has `x-amz-target`, the signature must cover it. This header names the AWS KMS command.
   // Otherwise, without TLS, an attacker on the network could turn a signed command into a different one.
-  const needed = ['host', dated, ...Object.keys(headers).filter((name) => name === 'x-amz-target')];
+  const needed = ['host', dateHeaderName, ...Object.keys(headers).filter((name) => name === 'x-amz-target')];
   if (signature === '' || signingDate === undefined || !needed.every((name) => signed.has(name)))
     throw new AuthenticationError(
       'IncompleteSignatureException',
@@ -174,13 +174,16 @@ export async function checkSignature(
   const hash = createHash('sha256').update(body).digest('hex');
   const claimed = headers['x-amz-content-sha256'] ?? hash;
   if (claimed !== hash) throw invalid('the body is not the one that was signed', 'sign the whole body');
-  const present = Object.keys(headers)
+  const signedHeaderNames = Object.keys(headers)
     .filter((name) => signed.has(name))
     .sort();
-  const lines = present.map(
-    (name) => `${name}:${(name === dated ? dateHeader : String(headers[name])).replace(/[ \t]+/g, ' ')}\n`,
+  const lines = signedHeaderNames.map(
+    (name) =>
+      `${name}:${(name === dateHeaderName ? dateHeader : String(headers[name])).replace(/[ \t]+/g, ' ')}\n`,
   );
-  const canonical = [method, ...canonicalUrl(url), lines.join(''), present.join(';'), hash].join('\n');
+  const canonical = [method, ...canonicalUrl(url), lines.join(''), signedHeaderNames.join(';'), hash].join(
+    '\n',
+  );
   const time = signingDate.toISOString().replace(/[-:]|\.\d+/g, '');
   const scope = [time.slice(0, 8), region, service, 'aws4_request'];
   const text = [
@@ -194,7 +197,8 @@ export async function checkSignature(
     Buffer.from(`AWS4${secretText(client)}`),
   );
   const isSame = equalBytes(expected, Buffer.from(signature, 'hex'));
-  if (isSame && scope[0] === date && present.join(';') === names) return { signature, time: signingDate };
+  if (isSame && scope[0] === date && signedHeaderNames.join(';') === names)
+    return { signature, time: signingDate };
   throw invalid(
     'The request signature we calculated does not match the signature you provided',
     'check the secret, and that nothing on the way changes the request',

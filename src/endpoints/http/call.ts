@@ -23,10 +23,10 @@ import { parse } from '../../service/parse.js';
 import type { RequestSignature } from './authenticate.js';
 
 /**
- * How many of the characters in `MARKS` a JSON body may contain. This limits the number of fields, array
+ * How many of the characters in `JSON_STRUCTURE_BYTES` a JSON body may contain. This limits the number of fields, array
  * entries and nesting levels. A body with many more could keep the daemon busy for seconds.
  */
-const MAX_MARKS = 2_000;
+const MAX_JSON_STRUCTURE_BYTES = 2_000;
 
 /**
  * The Hono environment of a call: the Node.js request and response objects, and the variables that handlers
@@ -66,7 +66,7 @@ export const fail = (status: 400 | 404 | 405 | 413, message: string): never => {
  * The bytes `[`, `{`, `:` and `,`. In JSON, one of them precedes each array entry, nesting level and field.
  * Messages to sign do not add to the count, because they are in base64, which has none of these characters.
  */
-const MARKS = new Set([0x5b, 0x7b, 0x3a, 0x2c]);
+const JSON_STRUCTURE_BYTES = new Set([0x5b, 0x7b, 0x3a, 0x2c]);
 
 /**
  * Reads a request body of at most `max` bytes. The bytes are charged to `quotaSlot`, which is the call's
@@ -95,11 +95,11 @@ export async function bodyOf(
 
 const decoder = new TextDecoder();
 
-export function paramsIn(call: ApiCall): CallParams {
+export function parseBodyParams(call: ApiCall): CallParams {
   const body = call.get('body');
   let marks = 0;
-  for (let i = 0; i < body.length; i += 1) if (MARKS.has(body[i]!)) marks += 1;
-  if (marks > MAX_MARKS) fail(400, 'the request has too many parts');
+  for (let i = 0; i < body.length; i += 1) if (JSON_STRUCTURE_BYTES.has(body[i]!)) marks += 1;
+  if (marks > MAX_JSON_STRUCTURE_BYTES) fail(400, 'the request has too many parts');
   const value = isUtf8(body) ? jsonOf(decoder.decode(body), 'the body', 'USAGE') : undefined;
   if (value === undefined)
     throw new MpcError('USAGE', 'the body is not JSON', { hint: 'see docs/develop/rest-api.md' });

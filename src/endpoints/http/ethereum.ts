@@ -58,7 +58,7 @@ export class EthereumEndpoint {
   readonly #nodes: ReadonlyMap<number, HttpNode>;
   readonly #accounts = new EthereumAccounts();
   readonly #transactions: Transactions;
-  readonly #answers = new Quota(NODE_RESPONSE_QUOTA);
+  readonly #nodeResponseQuota = new Quota(NODE_RESPONSE_QUOTA);
 
   constructor(options: EthereumOptions) {
     const { context, nodes, most, failed, warn } = options;
@@ -76,27 +76,29 @@ export class EthereumEndpoint {
    * Executes the JSON-RPC calls and returns the response body. The body is empty if no call has an id. Throws
    * `USAGE` for an invalid URL or header.
    */
-  async answer(posted: EthereumHttpRequest): Promise<string> {
+  async answer(httpRequest: EthereumHttpRequest): Promise<string> {
     const { context } = this.#options;
-    const { session, incoming } = posted;
+    const { session, incoming } = httpRequest;
     const { socket } = incoming;
     const arrived = session.clock.millis();
-    const { chain, choice, signed, millis } = parseUrl(posted);
-    const { isBatch, calls } = parseCalls(posted.body);
+    const { chain, choice, signed, millis } = parseUrl(httpRequest);
+    const { isBatch, calls } = parseCalls(httpRequest.body);
 
-    const place = this.#answers.take(session.client.accessKeyId, 0);
-    using present = anyOf(context.service.context.signal);
+    const place = this.#nodeResponseQuota.take(session.client.accessKeyId, 0);
+    using untilDisconnect = anyOf(context.service.context.signal);
     // Free the reserved memory quota only when the HTTP response closes. The response stays in memory until
     // the client has read it.
-    whenClosed(posted, () => {
-      present.abort(new MpcError('INTERRUPTED', 'the client has hung up'));
+    whenClosed(httpRequest, () => {
+      untilDisconnect.abort(new MpcError('INTERRUPTED', 'the client has hung up'));
       place[Symbol.dispose]();
     });
-    using patient = anyOf(present.signal);
+    using untilWaitLimit = anyOf(untilDisconnect.signal);
     using _timer =
       millis === undefined
         ? undefined
-        : session.clock.after(millis, () => patient.abort(new MpcError('TIMEOUT', 'the waiting is over')));
+        : session.clock.after(millis, () =>
+            untilWaitLimit.abort(new MpcError('TIMEOUT', 'the waiting is over')),
+          );
     // Turn off the server's idle timeout, which would close the connection while the call waits for approval.
     const { timeout = 0 } = socket;
     socket.setTimeout(0).setKeepAlive(true, 30_000);
@@ -110,8 +112,8 @@ export class EthereumEndpoint {
       choice,
       signed,
       node: this.#nodes.get(chain),
-      caller: { session, signal: patient.signal, arrived, whenTold: (act) => whenTold.push(act) },
-      reader: { signal: present.signal, place },
+      caller: { session, signal: untilWaitLimit.signal, arrived, whenTold: (act) => whenTold.push(act) },
+      reader: { signal: untilDisconnect.signal, place },
     };
     const answers = (await Promise.all(calls.map((call) => this.#answerTo(call, callContext)))).flatMap(
       (each) => each ?? [],
@@ -121,7 +123,7 @@ export class EthereumEndpoint {
     // client is still connected. A busy daemon can read a call whose client has already disconnected, and
     // notices the disconnect only when it polls the socket again. So let the event loop run first.
     if (whenTold.length > 0) for (const _ of [1, 2]) await setImmediate();
-    if (!present.signal.aborted && socket.writable) for (const act of whenTold) act();
+    if (!untilDisconnect.signal.aborted && socket.writable) for (const act of whenTold) act();
     return isBatch && answers.length > 0 ? `[${answers.join(',')}]` : (answers[0] ?? '');
   }
 

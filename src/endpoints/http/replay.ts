@@ -26,7 +26,7 @@ const MAX_REMEMBERED = 100_000;
  * How long the journal keeps a group, counted from the group's timestamp. This is twice as long as a
  * signature is valid, in case the daemon's clock is set back.
  */
-const KNOWN_MILLIS = 2 * MAX_SKEW_MILLIS;
+const JOURNAL_RETENTION_MILLIS = 2 * MAX_SKEW_MILLIS;
 
 /** The used signatures of one client that have the same timestamp, in whole seconds. */
 interface SignaturesOfSecond {
@@ -66,21 +66,21 @@ type ReplayGuardContext = Pick<PublicContext, 'clock' | 'journal' | 'synced'>;
 
 export class ReplayGuard {
   readonly #context: ReplayGuardContext;
-  readonly #most: number;
+  readonly #maxSignatures: number;
   /**
    * When this daemon started, according to the monotonic clock. The wall clock is not used, because it may
    * have been wrong at the start.
    */
-  readonly #began: number;
+  readonly #startedAt: number;
   readonly #seconds: JournalTable<null>;
   readonly #clients = new Map<string, ClientSignatures>();
   #count = 0;
 
   constructor(context: ReplayGuardContext, most = MAX_REMEMBERED) {
     this.#context = context;
-    this.#most = most;
+    this.#maxSignatures = most;
     this.#seconds = context.journal.table('signed seconds', z.null());
-    this.#began = context.clock.millis();
+    this.#startedAt = context.clock.millis();
   }
 
   of(session: ClientSession, signed: RequestSignature | undefined): RequestReplayGuard {
@@ -98,12 +98,12 @@ export class ReplayGuard {
    */
   use(client: string, signed: RequestSignature): void {
     const { clock } = this.#context;
-    const since = clock.now().getTime() - (clock.millis() - this.#began);
+    const since = clock.now().getTime() - (clock.millis() - this.#startedAt);
     // Reject signatures from before this daemon started. The previous daemon may have been a version without
     // a journal, so it may have accepted them without leaving a record. Round the start time down, because
     // timestamps have whole seconds.
     if (signed.time.getTime() < Math.floor(since / 1000) * 1000) throw replayError();
-    const [second, name] = [this.#secondOf(client, signed), nameOf(signed)];
+    const [second, name] = [this.#groupOf(client, signed), nameOf(signed)];
     if (second.uses.has(name)) throw replayError();
     this.#add(client, second, name, undefined);
   }
@@ -121,7 +121,7 @@ export class ReplayGuard {
     ask: () => Promise<R>,
     find: (id: string) => R | undefined,
   ): Promise<R> {
-    const [second, name] = [this.#secondOf(client, signed), nameOf(signed)];
+    const [second, name] = [this.#groupOf(client, signed), nameOf(signed)];
     const earlier = second.uses.get(name);
     if (earlier instanceof Promise) {
       await earlier;
@@ -158,14 +158,14 @@ export class ReplayGuard {
    * Finds or creates the group for the signature's timestamp. Throws {@link AuthenticationError} if that
    * group existed earlier and was forgotten.
    */
-  #secondOf(client: string, signed: RequestSignature): SignaturesOfSecond {
+  #groupOf(client: string, signed: RequestSignature): SignaturesOfSecond {
     const time = signed.time.getTime();
     const own = this.#clients.get(client) ?? { seconds: new Map<number, SignaturesOfSecond>(), count: 0 };
     const known = own.seconds.get(time);
     if (known !== undefined) return known;
     const key = `${client} ${time}`;
     if (this.#seconds.has(key)) throw replayError();
-    this.#seconds.put(key, null, time + KNOWN_MILLIS);
+    this.#seconds.put(key, null, time + JOURNAL_RETENTION_MILLIS);
     const { clock, synced } = this.#context;
     const second: SignaturesOfSecond = {
       uses: new Map(),
@@ -195,7 +195,7 @@ export class ReplayGuard {
     if (!isNew) return;
     this.#clients.get(client)!.count += 1;
     this.#count += 1;
-    while (this.#count > this.#most) {
+    while (this.#count > this.#maxSignatures) {
       const largest = [...this.#clients.values()].reduce((most, each) =>
         each.count > most.count ? each : most,
       );

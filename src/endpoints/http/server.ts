@@ -28,7 +28,7 @@ import {
   bodyOf,
   checkNoOptionInQuery,
   fail,
-  paramsIn,
+  parseBodyParams,
   queryOf,
   queryValue,
   waitOf,
@@ -168,7 +168,7 @@ function appOf(
   const { clients } = context.service;
   const { clock, store } = context.service.context;
   const replays = new ReplayGuard(context.service.context);
-  const answered = new Quota(limits);
+  const requestQuota = new Quota(limits);
   const idle = new UnauthenticatedConnections({ most: limits.unauthenticated, millis: IDLE_MILLIS });
   const app = new Hono<ApiEnv>();
 
@@ -197,7 +197,7 @@ function appOf(
     });
   });
   app.get('/v1/openapi.json', (call) => call.json(openApi(version)));
-  app.all('/v1/openapi.json', only(READS));
+  app.all('/v1/openapi.json', methodNotAllowed(READS));
   app.get(JWKS, (call, next) => {
     // The keys in the setting `publicJwks` are served without authentication, but keys derived from them are
     // not. So a request with a derivation `path` continues to the authenticated route below.
@@ -214,12 +214,16 @@ function appOf(
     // A signed request counts against the client's quota only after its signature is verified. Otherwise
     // anyone could use up the quota just by naming the client. A request that contains the secret has already
     // been verified above.
-    const isProved = isEthereum || isBearer(headers);
-    using proved = isProved ? answered.take(client.accessKeyId, 0) : undefined;
-    const body = await bodyOf(incoming, isProved ? MAX_BODY_BYTES : MAX_SIGNED_BYTES, proved);
+    const isAuthenticatedBySecret = isEthereum || isBearer(headers);
+    using quotaSlot = isAuthenticatedBySecret ? requestQuota.take(client.accessKeyId, 0) : undefined;
+    const body = await bodyOf(
+      incoming,
+      isAuthenticatedBySecret ? MAX_BODY_BYTES : MAX_SIGNED_BYTES,
+      quotaSlot,
+    );
     const sent = { method: call.req.method, url, headers, body };
-    const signed = isProved ? undefined : await checkSignature(client, sent, clock.now());
-    using _checked = isProved ? undefined : answered.take(client.accessKeyId, body.length);
+    const signed = isAuthenticatedBySecret ? undefined : await checkSignature(client, sent, clock.now());
+    using _checked = isAuthenticatedBySecret ? undefined : requestQuota.take(client.accessKeyId, body.length);
     for (const each of [unauthenticated, idle]) each.identified(connectionName(incoming.socket));
     call.set('session', new ClientSession(context, client));
     call.set('body', body);
@@ -231,7 +235,7 @@ function appOf(
     const target = call.req.header(TARGET_HEADER) ?? '';
     const session = call.get('session');
     const attempt = attemptOf(call.env.incoming, clock, replays.of(session, call.get('signed')));
-    const input = call.get('body').length === 0 ? {} : paramsIn(call);
+    const input = call.get('body').length === 0 ? {} : parseBodyParams(call);
     return call.body(asciiJson(await answerKms(session, target, input, attempt)), 200, KMS_TYPE);
   });
   app.get('/v1/keys', async (call) =>
@@ -255,7 +259,7 @@ function appOf(
   });
   app.post('/v1/messages', async (call) => {
     checkNoOptionInQuery(call);
-    return call.json({ digests: await call.get('session').announce(paramsIn(call)) });
+    return call.json({ digests: await call.get('session').announce(parseBodyParams(call)) });
   });
   // Some tools end every URL with a slash.
   const ethereumPaths = [`${ETHEREUM}:chain`, `${ETHEREUM}:chain/`];
@@ -268,7 +272,7 @@ function appOf(
   app.post('/v1/:command', async (call) => {
     const session = call.get('session');
     const command = call.req.param('command');
-    const params = paramsIn(call);
+    const params = parseBodyParams(call);
     checkNoOptionInQuery(call);
     const guard = replays.of(session, call.get('signed'));
     // `guard.use` rejects a replayed call. A replayed `sign` instead gets the first call's request, through
@@ -281,12 +285,12 @@ function appOf(
     return params.detach === true ? accepted(call, request) : await answer(call, request);
   });
 
-  for (const path of ['/', '/v1/messages', ...ethereumPaths]) app.all(path, only('POST'));
-  for (const path of ['/v1/keys/:key', JWKS]) app.all(path, only(READS));
-  app.all('/v1/requests/:id', only(`${READS}, DELETE`));
-  for (const path of ['/v1/keys', '/v1/requests']) app.all(path, only(`${READS}, POST`));
+  for (const path of ['/', '/v1/messages', ...ethereumPaths]) app.all(path, methodNotAllowed('POST'));
+  for (const path of ['/v1/keys/:key', JWKS]) app.all(path, methodNotAllowed(READS));
+  app.all('/v1/requests/:id', methodNotAllowed(`${READS}, DELETE`));
+  for (const path of ['/v1/keys', '/v1/requests']) app.all(path, methodNotAllowed(`${READS}, POST`));
   app.all('/v1/:command', (call) =>
-    isForClients(call.req.param('command')) ? only('POST')(call) : call.notFound(),
+    isForClients(call.req.param('command')) ? methodNotAllowed('POST')(call) : call.notFound(),
   );
 
   app.notFound(() => fail(404, 'there is nothing at this path'));
@@ -318,7 +322,7 @@ const READS = 'GET, HEAD';
 /**
  * Creates a handler that responds with 405 and lists the `methods` that the path allows (RFC 9110 §15.5.6).
  */
-const only =
+const methodNotAllowed =
   (methods: string) =>
   (call: ApiCall): never => {
     call.header('Allow', methods);

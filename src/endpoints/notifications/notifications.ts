@@ -86,7 +86,7 @@ export class Notifications implements Disposable {
           .add({ id, at: stored.at, body: () => stored.body, done: () => this.#forget(id) });
     }
     statements.prohibitions.frozenByPeer = (key, operator) =>
-      this.#guarded(() => this.#announce({ event: 'frozen', key, operator }));
+      this.#runAndLogErrors(() => this.#announce({ event: 'frozen', key, operator }));
     // The promise rejects when the daemon stops, which is not an error.
     this.#watchBackups().catch(() => {});
   }
@@ -120,7 +120,7 @@ export class Notifications implements Disposable {
    * - The request stops waiting for the approvers and waits for the operator instead, or the other way round.
    */
   onRequestWaiting(request: ApprovalRequest, over: Pick<AbortController, 'signal'>): void {
-    this.#guarded(() => {
+    this.#runAndLogErrors(() => {
       const { context, settings } = this.#source;
       const at = this.#now;
       const notification = (): Notification =>
@@ -132,7 +132,7 @@ export class Notifications implements Disposable {
       if (queue === undefined || this.#stored.has(mark)) return;
       const [id, until] = [randomUUID(), at + settings.requestTimeoutMillis];
       const done = (): void =>
-        this.#guarded(() => over.signal.aborted || this.#stored.put(mark, null, until));
+        this.#runAndLogErrors(() => over.signal.aborted || this.#stored.put(mark, null, until));
       if (queue.add({ id, at, body: () => bodyOf(notification()), done }))
         over.signal.addEventListener('abort', () => queue.delete(id));
     });
@@ -144,7 +144,7 @@ export class Notifications implements Disposable {
    */
   onAuditRecord(record: AuditEvent): void {
     if (this.#receiver === undefined && this.#source.settings.notifyEvents === undefined) return;
-    this.#guarded(() => {
+    this.#runAndLogErrors(() => {
       if (
         record.event === 'decided' ||
         record.event === 'done' ||
@@ -223,7 +223,7 @@ export class Notifications implements Disposable {
     for (let wasFailing: boolean | undefined; ; ) {
       await pause(context.clock, CHECK_MILLIS, context.signal);
       if (!this.#queueOf(event) && !this.#scripts.get(event)!.program) continue;
-      this.#guarded(() => {
+      this.#runAndLogErrors(() => {
         const [reason] = daemon.backups.problems();
         if (reason === undefined && wasFailing === false) this.#forget(event);
         if (reason !== undefined && wasFailing && !this.#stored.has(event)) {
@@ -237,14 +237,14 @@ export class Notifications implements Disposable {
   }
 
   #forget(key: string): void {
-    this.#guarded(() => this.#stored.has(key) && this.#stored.delete(key));
+    this.#runAndLogErrors(() => this.#stored.has(key) && this.#stored.delete(key));
   }
 
   /**
    * Runs `act`, and logs any error instead of throwing it. Otherwise a failed notification could make the
    * reported request or freeze itself fail.
    */
-  #guarded(act: () => void): void {
+  #runAndLogErrors(act: () => void): void {
     try {
       act();
     } catch (error) {

@@ -151,7 +151,7 @@ export function readTemplate(fields: Pkcs11FieldReader): SearchTemplate | undefi
   return template;
 }
 
-export const fits = (attributes: ObjectAttributes, template: SearchTemplate): boolean =>
+export const matchesTemplate = (attributes: ObjectAttributes, template: SearchTemplate): boolean =>
   template.every(([name, wanted]) => {
     const value = attributes[name];
     return typeof value === 'object' && typeof wanted === 'object'

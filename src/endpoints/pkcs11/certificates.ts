@@ -44,7 +44,7 @@ function partsOf(der: Uint8Array): TokenCertificate {
 export function readCertificates(paths: readonly string[], skip: (why: string) => void): TokenCertificate[] {
   const found = new Map<string, { readonly from: number; readonly certificate: TokenCertificate }>();
   for (const [index, path] of paths.flatMap(filesAt).entries()) {
-    const saved = savedIn(path, skip);
+    const saved = encodedCertificatesIn(path, skip);
     if (index >= MAX_CERTIFICATES || found.size + saved.length > MAX_CERTIFICATES) {
       skip(
         `${displayPath(path)} and later files are left out: ${MAX_CERTIFICATES} certificates are the most`,
@@ -75,7 +75,7 @@ const filesAt = (fileOrFolder: string): readonly string[] =>
  * Returns each certificate in a file, still encoded as PEM or DER. An empty file is not reported as a
  * problem, because a tool may be about to write it.
  */
-function savedIn(path: string, skip: (why: string) => void): readonly (string | Uint8Array)[] {
+function encodedCertificatesIn(path: string, skip: (why: string) => void): readonly (string | Uint8Array)[] {
   try {
     const bytes = isPlainFile(path) ? readBytes(path) : new Uint8Array();
     if (bytes.length === 0) return [];

@@ -18,7 +18,7 @@ import { signsDigests, signsSha256 } from '../../service/sign-untyped.js';
 import { nameOf } from '../../storage/keystore/attributes.js';
 import type { ListedKey, PublicStore, StoredKey } from '../../storage/keystore/keystore.js';
 import {
-  fits,
+  matchesTemplate,
   type ObjectAttributes,
   ofCertificate,
   ofPrivateKey,
@@ -94,13 +94,13 @@ export class Pkcs11Token {
   }
 
   get hasKeyForDigests(): boolean {
-    return this.#store.list().some((key) => signsDigests(key) && this.#isShown(key));
+    return this.#store.list().some((key) => signsDigests(key) && this.#isOffered(key));
   }
 
   /** Returns the handles of the objects that match every value in `template`. */
   find(template: SearchTemplate): number[] {
     const keys = this.#candidates(template)
-      .filter((key) => this.#isShown(key))
+      .filter((key) => this.#isOffered(key))
       .slice(0, MAX_KEYS);
     const found: HandleTarget[] = [];
     const own = new Set<TokenCertificate>();
@@ -108,10 +108,11 @@ export class Pkcs11Token {
       const certificate = this.#certificateOf(key);
       own.add(certificate);
       for (const part of PART_NAMES)
-        if (fits(attributesOf(part, key, certificate), template)) found.push({ part, id: key.keyId });
+        if (matchesTemplate(attributesOf(part, key, certificate), template))
+          found.push({ part, id: key.keyId });
     }
     for (const other of this.#certificates)
-      if (!own.has(other) && fits(ofCertificate(NAMELESS, other), template))
+      if (!own.has(other) && matchesTemplate(ofCertificate(NAMELESS, other), template))
         found.push({ part: 'other', id: other.id });
     return found.map((target) => this.#handleOf(target));
   }
@@ -124,7 +125,7 @@ export class Pkcs11Token {
       const certificate = this.#certificates.find(({ id }) => equalBytes(id, target.id));
       return certificate && ofCertificate(NAMELESS, certificate);
     }
-    const key = this.#shown(target.id);
+    const key = this.#offeredKey(target.id);
     return key && attributesOf(target.part, key, this.#certificateOf(key));
   }
 
@@ -134,7 +135,7 @@ export class Pkcs11Token {
    */
   key(handle: number): ListedKey | undefined {
     const target = this.#targets[handle - 1];
-    return target?.part === 'private' ? this.#shown(target.id) : undefined;
+    return target?.part === 'private' ? this.#offeredKey(target.id) : undefined;
   }
 
   /**
@@ -143,7 +144,7 @@ export class Pkcs11Token {
    */
   publicKey(handle: number): StoredKey {
     const target = this.#targets[handle - 1];
-    if (target?.part === 'public' && this.#shown(target.id)) return this.#store.key(target.id)!;
+    if (target?.part === 'public' && this.#offeredKey(target.id)) return this.#store.key(target.id)!;
     throw new Pkcs11Error(CKR.KEY_HANDLE_INVALID);
   }
 
@@ -161,11 +162,11 @@ export class Pkcs11Token {
     return this.#store.list();
   }
 
-  #shown(keyId: Uint8Array): ListedKey | undefined {
-    return this.#store.list([keyId]).find((key) => this.#isShown(key));
+  #offeredKey(keyId: Uint8Array): ListedKey | undefined {
+    return this.#store.list([keyId]).find((key) => this.#isOffered(key));
   }
 
-  #isShown(key: ListedKey): boolean {
+  #isOffered(key: ListedKey): boolean {
     const isNamed = this.#settings.keys?.some((each) => each === key.terms.name || each === toHex(key.keyId));
     return (
       (isNamed ?? true) && key.terms.state === 'enabled' && signsSha256(key) && !isPending(newestOf(key))

@@ -30,7 +30,7 @@ interface ConnectionUsage {
 export class SocketConnections {
   readonly #clock: Pick<Clock, 'millis'>;
   /** The open connections, oldest first. */
-  readonly #uses = new Map<Socket, ConnectionUsage>();
+  readonly #connections = new Map<Socket, ConnectionUsage>();
   #held = 0;
 
   constructor(clock: Pick<Clock, 'millis'>) {
@@ -42,19 +42,19 @@ export class SocketConnections {
    * connections are active, closes the new one and returns false.
    */
   admit(socket: Socket): boolean {
-    if (this.#uses.size >= MAX_CONNECTIONS) {
-      const idlest = this.#idlest();
+    if (this.#connections.size >= MAX_CONNECTIONS) {
+      const idlest = this.#connectionToEvict();
       this.#close(idlest ?? socket);
       if (idlest === undefined) return false;
     }
-    this.#uses.set(socket, { last: this.#clock.millis(), state: 'silent', held: 0 });
+    this.#connections.set(socket, { last: this.#clock.millis(), state: 'silent', held: 0 });
     socket.once('close', () => this.#close(socket));
     return true;
   }
 
   /** Records activity on a connection. `isSigning` says whether the client is now waiting for a signature. */
   note(socket: Socket, isSigning = false): void {
-    const use = this.#uses.get(socket);
+    const use = this.#connections.get(socket);
     if (use === undefined) return;
     use.last = this.#clock.millis();
     use.state = isSigning ? 'signing' : 'spoken';
@@ -65,18 +65,20 @@ export class SocketConnections {
    * connection with the most bytes is closed. This spares SSH logins, which need only a few bytes.
    */
   hold(socket: Socket, bytes: number): void {
-    const use = this.#uses.get(socket);
+    const use = this.#connections.get(socket);
     if (use === undefined) return;
     this.#held += bytes - use.held;
     use.held = bytes;
     while (this.#held > MAX_HELD_BYTES) {
-      const [largest] = [...this.#uses].reduce((most, each) => (each[1].held > most[1].held ? each : most));
+      const [largest] = [...this.#connections].reduce((most, each) =>
+        each[1].held > most[1].held ? each : most,
+      );
       this.#close(largest);
     }
   }
 
   closeAll(): void {
-    for (const socket of this.#uses.keys()) this.#close(socket);
+    for (const socket of this.#connections.keys()) this.#close(socket);
   }
 
   /**
@@ -84,10 +86,10 @@ export class SocketConnections {
    * idle longest. It must have been idle for more than `ACTIVE_MILLIS`, and must not be waiting for a
    * signature. The second choice is the oldest connection that has never sent a message.
    */
-  #idlest(): Socket | undefined {
+  #connectionToEvict(): Socket | undefined {
     let [idlest, silent]: (Socket | undefined)[] = [];
     let since = this.#clock.millis() - ACTIVE_MILLIS;
-    for (const [socket, { last, state }] of this.#uses) {
+    for (const [socket, { last, state }] of this.#connections) {
       if (state === 'silent') silent ??= socket;
       if (state !== 'signing' && last < since) [idlest, since] = [socket, last];
     }
@@ -95,8 +97,8 @@ export class SocketConnections {
   }
 
   #close(socket: Socket): void {
-    this.#held -= this.#uses.get(socket)?.held ?? 0;
-    this.#uses.delete(socket);
+    this.#held -= this.#connections.get(socket)?.held ?? 0;
+    this.#connections.delete(socket);
     socket.destroy();
   }
 }

@@ -20,11 +20,11 @@ import type { JournalTable } from '../../storage/journal/journal.js';
 import { RetrySchedule } from './backlog.js';
 
 /**
- * The maximum number of concurrent delivery attempts per client. `MAX_OF_ALL` limits the total for all
+ * The maximum number of concurrent delivery attempts per client. `MAX_TOTAL_ATTEMPTS` limits the total for all
  * clients. Even when that total is reached, each client may still run one attempt.
  */
-const MAX_OF_CLIENT = 4;
-const MAX_OF_ALL = 64;
+const MAX_ATTEMPTS_PER_CLIENT = 4;
+const MAX_TOTAL_ATTEMPTS = 64;
 
 /**
  * After this many consecutive failures, each attempt is followed by a pause of `REST_MILLIS`. The daemon then
@@ -144,7 +144,10 @@ export class Webhooks {
     const { clock } = this.#options.context;
     lane.timer?.[Symbol.dispose]();
     if (lane.ending.signal.aborted) return;
-    while (lane.running === 0 || (lane.running < MAX_OF_CLIENT && this.#running < MAX_OF_ALL)) {
+    while (
+      lane.running === 0 ||
+      (lane.running < MAX_ATTEMPTS_PER_CLIENT && this.#running < MAX_TOTAL_ATTEMPTS)
+    ) {
       const id = lane.backlog.take(clock.millis());
       if (id === undefined) {
         const millis = Math.ceil(lane.backlog.due - clock.millis());
@@ -184,10 +187,10 @@ export class Webhooks {
     const ended = find(id);
     const outcome = ended && (await post(lane.webhook, { id, body: ended.body }, clock, signal));
     signal.throwIfAborted();
-    const isTaken = typeof outcome === 'number' && outcome >= 200 && outcome < 300;
-    if (ended === undefined || isTaken || outcome === GONE) {
+    const isAccepted = typeof outcome === 'number' && outcome >= 200 && outcome < 300;
+    if (ended === undefined || isAccepted || outcome === GONE) {
       this.#undelivered.delete(keyOf(lane.client.accessKeyId, id));
-      if (isTaken) lane.failures = 0;
+      if (isAccepted) lane.failures = 0;
       else this.#warn(lane, `the end of ${id} is given up: ${ended ? `status ${GONE}` : 'it has expired'}`);
       return;
     }

@@ -73,12 +73,12 @@ const SSH = /^(?:000000|535348534947)/;
  * affects what is signed.
  */
 function likelyKind(message: Uint8Array, kinds: readonly string[]): MessageTypeName | undefined {
-  const looks = guessMessageType(message);
+  const guessedKind = guessMessageType(message);
   const kind =
     kinds
       .filter(isMessageTypeName)
       .find((each) => (MESSAGE_TYPES[each] as MessageType).resembles?.(message)) ??
-    (looks !== 'ssh-certificate' && SSH.test(toHex(message.subarray(0, 6))) ? 'ssh' : looks);
+    (guessedKind !== 'ssh-certificate' && SSH.test(toHex(message.subarray(0, 6))) ? 'ssh' : guessedKind);
   if (kind !== undefined && kinds.includes(kind)) return kind;
   return utf8(message) === undefined ? undefined : 'text';
 }

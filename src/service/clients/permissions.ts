@@ -269,7 +269,7 @@ async function listOwnDurable(
 /**
  * Returns the open request `id`. A request that the client may not see gives the same error as an unknown id.
  */
-function seenRequest(view: ClientView, id: string): ListedRequest {
+function visibleRequest(view: ClientView, id: string): ListedRequest {
   const listed = view.request(id);
   if (listed === undefined) throw notWaiting(id);
   return listed;
@@ -292,7 +292,7 @@ function approve(
   const {
     request: { from, content },
     valid,
-  } = seenRequest(view, id);
+  } = visibleRequest(view, id);
   if (from === service.context.self || content.operation !== 'sign') return run({ id });
   const other = content.items.find(({ kind }) => !allowsKind(client, content.key, kind));
   if (other !== undefined) throw forbidden(client, `approve ${other.kind}, only ${client.kinds.join(', ')}`);
@@ -311,7 +311,7 @@ async function reject(
 ): Promise<CommandResult<'reject'>> {
   const params = parse(COMMANDS.reject.params, asked);
   if ('id' in params) {
-    seenRequest(view, params.id);
+    visibleRequest(view, params.id);
     return await run(params);
   }
   const { self } = view.service.context;

@@ -218,7 +218,7 @@ export class ClientSession {
     const { service, requests } = this.#context;
     const { accessKeyId } = this.client;
     return service.daemon.durable.entry(id)?.owner === accessKeyId
-      ? this.#durableRequests(id)
+      ? this.#durableRequest(id)
       : requests.find(accessKeyId, id);
   }
 
@@ -232,7 +232,7 @@ export class ClientSession {
    */
   latest(request: ClientRequest): ClientRequest {
     const next = successorOf(this.#context.service, request.id);
-    return next === undefined ? request : this.latest(this.#durableRequests(next));
+    return next === undefined ? request : this.latest(this.#durableRequest(next));
   }
 
   /**
@@ -309,12 +309,12 @@ export class ClientSession {
     const params = authorise(asked);
     const { asking, fields } = splitParams(params);
     const content = sorted({ ...fields, note: asking.note || undefined }, 0);
-    const same = callFingerprint(
+    const fingerprint = callFingerprint(
       { operation, order: content, label },
       service.daemon.exchange.rulesNumber + service.context.statements.changes,
     );
-    const requester = { authorise, repetition: { order: same.hash } };
-    // `same` is a hash of the call with its fields sorted. Version 0.3.0 stored durable requests under a hash
+    const requester = { authorise, repetition: { order: fingerprint.hash } };
+    // `fingerprint` is a hash of the call with its fields sorted. Version 0.3.0 stored durable requests under a hash
     // of the unsorted fields, so look for that hash too.
     const asSent = {
       order: callFingerprint({ operation, order: { ...params, detach: undefined }, label }).hash,
@@ -322,16 +322,18 @@ export class ClientSession {
     const durable =
       recentDurable(service, accessKeyId, requester.repetition) ??
       recentDurable(service, accessKeyId, asSent);
-    const found = durable && this.#durableRequests<N>(durable.id);
+    const found = durable && this.#durableRequest<N>(durable.id);
     if (asking.detach) {
       const request =
         found ??
-        (await requests.detach(accessKeyId, same, () => this.#askDurable(operation, params, requester)));
+        (await requests.detach(accessKeyId, fingerprint, () =>
+          this.#askDurable(operation, params, requester),
+        ));
       await service.context.synced().catch(rethrowAsUndecided(request.id));
       return request;
     }
     if (found !== undefined) return found;
-    return await requests.ask(accessKeyId, same, async () => {
+    return await requests.ask(accessKeyId, fingerprint, async () => {
       const user = this.#user();
       try {
         const { id, outcome, open } = await this.#askService(operation, params, { ...user, ...requester });
@@ -350,7 +352,7 @@ export class ClientSession {
   ): Promise<ClientRequest<N>> {
     using user = this.#user();
     const { id } = await this.#askService(operation, params, { ...user, ...requester });
-    return this.#durableRequests(id);
+    return this.#durableRequest(id);
   }
 
   #askService<N extends OperationName>(
@@ -364,7 +366,7 @@ export class ClientSession {
     return service.ask(operation, params, { ...requester, maker, checkRead, owner: this.client.accessKeyId });
   }
 
-  #durableRequests<N extends OperationName>(id: string): ClientRequest<N> {
+  #durableRequest<N extends OperationName>(id: string): ClientRequest<N> {
     return new DurableClientRequest(this.#context.service, this.client.name, id);
   }
 

@@ -45,8 +45,8 @@ export const MAX_ACCOUNTS = 1_000;
  * The number of accounts that the last `*` in a path pattern expands to. For example, `7/*` gives `7/0` to
  * `7/19`.
  */
-const PER_STAR = 20;
-const MAX_REMEMBERED = 20_000;
+const ACCOUNTS_PER_WILDCARD = 20;
+const MAX_CACHED_ADDRESSES = 20_000;
 
 export class EthereumAccounts {
   /**
@@ -116,7 +116,7 @@ export class EthereumAccounts {
     path: string | undefined,
   ): Promise<string | undefined> {
     const name = `${session.client.accessKeyId} ${key} ${path}`;
-    if (this.#addresses.size >= MAX_REMEMBERED) this.#addresses.clear();
+    if (this.#addresses.size >= MAX_CACHED_ADDRESSES) this.#addresses.clear();
     const derived = this.#addresses.get(name) ?? addressOf(session, key, path);
     this.#addresses.set(name, derived);
     let address: string | undefined;
@@ -188,7 +188,7 @@ function pathsOf(pattern: string): (string | undefined)[] {
     });
   if (pattern === 'm') return [undefined];
   if (!pattern.includes('*')) return [pattern];
-  return Array.from({ length: PER_STAR }, (_, index) =>
+  return Array.from({ length: ACCOUNTS_PER_WILDCARD }, (_, index) =>
     pattern.replace(/\*(?=[^*]*$)/, String(index)).replaceAll('*', '0'),
   );
 }

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { askNumber, type ChainNode, hexOf, isKnownTo, NodeRefusal } from './chain-node.js';
 
-const KNOWN = /\b(already ?known|known transaction|already imported)/i;
+const ALREADY_KNOWN_ERROR = /\b(already ?known|known transaction|already imported)/i;
 
 /**
  * Error messages that prove that the node has dropped a transaction. They come from the checks that a node
@@ -13,7 +13,7 @@ const KNOWN = /\b(already ?known|known transaction|already imported)/i;
  * includes the errors for a full pool ("transaction underpriced", "FeeTooLowToCompete"), because some
  * versions of Nethermind still broadcast the transaction.
  */
-const DEFINITE = [
+const DEFINITE_ERRORS = [
   // Geth (core/txpool/validation.go), and Arbitrum (execution/gethexec/tx_pre_checker.go)
   /insufficient funds|intrinsic gas too|floor data gas|exceeds block gas limit|gas limit too high|oversized data/i,
   /replacement transaction underpriced|gas price below|tip cap \d+, minimum needed|less than block base fee/i,
@@ -38,7 +38,8 @@ const UNDERPRICED = /replacement transaction underpriced/i;
 
 /** Whether the node's error proves that it has dropped the transaction. */
 export const isDefinite = ({ message }: NodeRefusal): boolean =>
-  (!/nonce/i.test(message) || UNDERPRICED.test(message)) && DEFINITE.some((words) => words.test(message));
+  (!/nonce/i.test(message) || UNDERPRICED.test(message)) &&
+  DEFINITE_ERRORS.some((words) => words.test(message));
 
 /**
  * The outcome of sending a transaction. `isTaken` says whether the node has it. A node can return an error
@@ -55,7 +56,7 @@ export async function send(node: ChainNode, signed: string, hash: string): Promi
     return { isTaken: true };
   } catch (error) {
     if (!(error instanceof NodeRefusal)) throw error;
-    if (KNOWN.test(error.message)) return { isTaken: true };
+    if (ALREADY_KNOWN_ERROR.test(error.message)) return { isTaken: true };
     return { isTaken: await isKnownTo(node, hash).catch(() => false), error };
   }
 }
@@ -87,7 +88,7 @@ const minedSchema = z.object({
 const unlessRefused = <T>(answer: Promise<T>): Promise<T | undefined> =>
   answer.catch((error: unknown) => (error instanceof NodeRefusal ? undefined : Promise.reject(error)));
 
-export const countOf = (node: ChainNode, from: string, block: string): Promise<bigint> =>
+export const transactionCountOf = (node: ChainNode, from: string, block: string): Promise<bigint> =>
   askNumber(node, 'eth_getTransactionCount', from, block);
 
 export interface Receipt extends z.output<typeof receiptSchema> {
@@ -124,7 +125,7 @@ export async function findTransactionWithNonce(
   let [low, high] = [-1, quantity.safeParse(await node.call('eth_blockNumber')).data ?? 0];
   for (let step = 1; high - low > 1; step *= 2) {
     const block = Math.max(high - step, Math.floor((low + high) / 2));
-    if (((await unlessRefused(countOf(node, from, hexOf(block)))) ?? 0n) > nonce) high = block;
+    if (((await unlessRefused(transactionCountOf(node, from, hexOf(block)))) ?? 0n) > nonce) high = block;
     else low = block;
   }
   const { data } = blockSchema.safeParse(

@@ -58,15 +58,16 @@ export async function gasOf(
 }
 
 export async function feesOf(params: TransactionParams, given: ChainNode | undefined): Promise<Fees> {
-  const { type, gasPrice, maxFeePerGas: most, maxPriorityFeePerGas: tip } = params;
+  const { type, gasPrice, maxFeePerGas: givenMaxFee, maxPriorityFeePerGas: tip } = params;
   if (gasPrice !== undefined) return { gasPrice };
-  if (most !== undefined && tip !== undefined) return { maxFeePerGas: most, maxPriorityFeePerGas: tip };
-  const isOnePrice = type === 0 || type === 1;
+  if (givenMaxFee !== undefined && tip !== undefined)
+    return { maxFeePerGas: givenMaxFee, maxPriorityFeePerGas: tip };
+  const usesGasPrice = type === 0 || type === 1;
   const node = nodeFor(
-    isOnePrice ? 'gasPrice' : most === undefined ? 'maxFeePerGas' : 'maxPriorityFeePerGas',
+    usesGasPrice ? 'gasPrice' : givenMaxFee === undefined ? 'maxFeePerGas' : 'maxPriorityFeePerGas',
     given,
   );
-  const base = isOnePrice ? undefined : await ofLatestBlock(node, 'baseFeePerGas');
+  const base = usesGasPrice ? undefined : await ofLatestBlock(node, 'baseFeePerGas');
   if (base === undefined && type !== 2 && type !== 4)
     return { gasPrice: await askNumber(node, 'eth_gasPrice') };
   if (base === undefined)
@@ -77,9 +78,9 @@ export async function feesOf(params: TransactionParams, given: ChainNode | undef
         hint: 'send a transaction of type 0, with gasPrice',
       },
     );
-  const usual = tip ?? (await tipOf(node, base));
-  const maxFeePerGas = most ?? 2n * base + usual;
-  return { maxFeePerGas, maxPriorityFeePerGas: usual < maxFeePerGas ? usual : maxFeePerGas };
+  const priorityFee = tip ?? (await tipOf(node, base));
+  const maxFeePerGas = givenMaxFee ?? 2n * base + priorityFee;
+  return { maxFeePerGas, maxPriorityFeePerGas: priorityFee < maxFeePerGas ? priorityFee : maxFeePerGas };
 }
 
 /**

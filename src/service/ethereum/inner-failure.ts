@@ -78,9 +78,9 @@ export async function hasInnerFailure(
   const { to, value, data } = library.Transaction.fromHex(signed).raw;
   // An empty `context` is enough. The decoders of wrappers use it only to look up the names that approvers
   // see, and nothing is displayed here.
-  const scene: CallContext = { chain, signer: '', account: '', context: {} as DecoderContext, library };
+  const callContext: CallContext = { chain, signer: '', account: '', context: {} as DecoderContext, library };
   const call: RawCall = { to, value, data: fromHex(data.replace(/^0x/, ''))!, account: '', way: 'entry' };
-  const executions = executionsIn(call, scene, MAX_DEPTH);
+  const executions = executionsIn(call, callContext, MAX_DEPTH);
   return executions.some(({ contract, outcomeOf }) => {
     const asked = executions.filter((each) => each.contract === contract && each.outcomeOf === outcomeOf);
     const outcomes = logs.filter(({ address }) => address === contract).map(outcomeOf);
@@ -93,17 +93,17 @@ export async function hasInnerFailure(
   });
 }
 
-function executionsIn(move: RawCall, scene: CallContext, depth: number): InnerExecution[] {
+function executionsIn(move: RawCall, callContext: CallContext, depth: number): InnerExecution[] {
   const wrapper = WRAPPERS.get(selectorOf(move.data));
   if (wrapper === undefined || depth === 0) return [];
   const outcomeOf = EVENTS.get(wrapper.signature.name);
   try {
     const { moves } = wrapper.open(
-      decodeCall(wrapper.signature, move.data, scene.library).values,
+      decodeCall(wrapper.signature, move.data, callContext.library).values,
       move,
-      scene,
+      callContext,
     );
-    const inner = moves.flatMap((each) => executionsIn(each, scene, depth - 1));
+    const inner = moves.flatMap((each) => executionsIn(each, callContext, depth - 1));
     return outcomeOf === undefined ? inner : [{ contract: move.to.toLowerCase(), outcomeOf }, ...inner];
   } catch (error) {
     // The data does not decode as this wrapper. It may be a call to a different function with the same

@@ -13,7 +13,7 @@ import { holdsNonce, isOpen, type TrackedTransaction, type TransactionHead } fro
  * `eth_signTransaction`. This gives the transaction time to reach the node. After this time, the nonce stays
  * reserved only if the node knows the transaction.
  */
-const SPREADING_MILLIS = 10_000;
+const PROPAGATION_MILLIS = 10_000;
 /**
  * The longest time for which a new transaction waits for the decision on an earlier one (see
  * {@link giveHeadStart}). Automatic rules decide within this time. Approvers take longer, and the new
@@ -36,7 +36,7 @@ export async function freeNonce(
       const { head } = each;
       if (holdsNonce(each)) return true;
       if (head.hash === undefined || head.state === 'refused' || head.state === 'withdrawn') continue;
-      if (clock.now().getTime() < head.ended! + SPREADING_MILLIS || (await isKnownTo(node, head.hash)))
+      if (clock.now().getTime() < head.ended! + PROPAGATION_MILLIS || (await isKnownTo(node, head.hash)))
         return true;
     }
     return false;

@@ -24,17 +24,17 @@ import { describeFrozen } from '../describe-frozen.js';
 import type { PublicParts } from '../parts.js';
 import { type ChainNode, isKnownTo, type SharedNode } from './chain-node.js';
 import {
-  countOf,
   finalBlock,
   findTransactionWithNonce,
   isDefinite,
   type Receipt,
   receiptOf,
   send,
+  transactionCountOf,
 } from './chain-queries.js';
 import { hasInnerFailure } from './inner-failure.js';
 import { stillQueued } from './signing.js';
-import { lowestOf, stuckText } from './stuck.js';
+import { blockingTransactionOf, stuckText } from './stuck.js';
 import {
   accountOf,
   holdsNonce,
@@ -54,7 +54,7 @@ import {
  */
 export const TICK_MILLIS = 5_000;
 /** The number of ticks in a minute. */
-const MINUTE = 12;
+const TICKS_PER_MINUTE = 12;
 /** If there is nothing to send, the node is polled only once in this many ticks. */
 const IDLE_TICKS = 3;
 /**
@@ -128,7 +128,7 @@ export class TransactionOutbox {
    * For each unsigned transaction whose nonce is used: the tick at which the outbox first failed to find out
    * which transaction had used the nonce. See `#settleUnknown`.
    */
-  readonly #receiptDue = new WeakMap<TrackedTransaction, number>();
+  readonly #receiptAwaitedSince = new WeakMap<TrackedTransaction, number>();
   /** Limits concurrent receipt lookups, so that connections to the node remain free for sending. */
   readonly #settling = new Semaphore(8);
   /** The account's next nonce on the chain, as of the last round. */
@@ -138,7 +138,7 @@ export class TransactionOutbox {
   #isResendDue = false;
   #waitsToPoll = false;
   /** The rate-limited node that the next round must use. Set only if the timer has started that round. */
-  #polled: ChainNode | undefined;
+  #rateLimitedNode: ChainNode | undefined;
   /** The reason why the last round failed, if it did. */
   #nodeFailure: string | undefined;
   #nextRound: Promise<void> | undefined;
@@ -147,7 +147,7 @@ export class TransactionOutbox {
    * The transaction that currently blocks the account's later transactions, and the tick since which it has
    * done so.
    */
-  #lowest: { readonly ordered: TrackedTransaction | undefined; readonly since: number } | undefined;
+  #blocker: { readonly ordered: TrackedTransaction | undefined; readonly since: number } | undefined;
 
   constructor(options: TransactionOutboxOptions) {
     this.#options = options;
@@ -160,7 +160,7 @@ export class TransactionOutbox {
     this.#nextRound ??= this.#lastRound.then(() => {
       this.#nextRound = undefined;
       this.#lastRound = this.#round().catch((cause: unknown) => {
-        this.#nodeFailure = this.#failed(this.#active, cause);
+        this.#nodeFailure = this.#reportFailure(this.#active, cause);
       });
     });
   }
@@ -209,7 +209,7 @@ export class TransactionOutbox {
       this.#alert(watched.filter((each) => isToSend(each) && BigInt(each.head.nonce) >= this.#latest));
       if (watched.length === 0) return this.#options.emptied();
       this.#resent.clear();
-      if (this.#ticks % MINUTE === 0) {
+      if (this.#ticks % TICKS_PER_MINUTE === 0) {
         this.#searched.clear();
         this.#isFinalityDue = true;
       }
@@ -224,23 +224,23 @@ export class TransactionOutbox {
   async #poll(): Promise<void> {
     if (this.#waitsToPoll) return;
     this.#waitsToPoll = true;
-    this.#polled = await this.#options.node?.turnToPoll();
+    this.#rateLimitedNode = await this.#options.node?.turnToPoll();
     this.#waitsToPoll = false;
     this.wake();
   }
 
   async #round(): Promise<void> {
     const { from, service } = this.#options;
-    const node = this.#polled ?? this.#options.node;
-    this.#polled = undefined;
+    const node = this.#rateLimitedNode ?? this.#options.node;
+    this.#rateLimitedNode = undefined;
     for (const each of this.#active.filter(isToSend))
       if (service.clients.withId(each.head.owner) === undefined) this.#store.stop(each);
     if (node === undefined) throw new MpcError('UNREACHABLE', 'the settings name no node for its chain');
     const [isFinalityDue, isResendDue] = [this.#isFinalityDue, this.#isResendDue];
     [this.#isFinalityDue, this.#isResendDue] = [false, false];
     const [latest, pooled, final] = await Promise.all([
-      countOf(node, from, 'latest'),
-      this.#active.some(isPending) ? countOf(node, from, 'pending') : 0n,
+      transactionCountOf(node, from, 'latest'),
+      this.#active.some(isPending) ? transactionCountOf(node, from, 'pending') : 0n,
       // Ignore a failure of this query, because sending does not depend on it.
       isFinalityDue ? finalBlock(node).catch(() => undefined) : undefined,
     ]);
@@ -264,7 +264,7 @@ export class TransactionOutbox {
       if (this.#busy.has(nonce)) continue;
       this.#busy.add(nonce);
       void (nonce < latest ? this.#settle(nonce, rivals, view) : this.#deliver(nonce, rivals, view))
-        .catch((cause: unknown) => this.#failed(rivals, cause))
+        .catch((cause: unknown) => this.#reportFailure(rivals, cause))
         .finally(() => this.#busy.delete(nonce));
     }
   }
@@ -326,16 +326,16 @@ export class TransactionOutbox {
         // If this is a speed-up, the original has probably been mined, and the caller should get the
         // original's hash. A node's receipts can lag behind its transaction count, so wait up to a minute for
         // the receipt before ending the speed-up.
-        const since = this.#receiptDue.get(each) ?? this.#ticks;
-        this.#receiptDue.set(each, since);
-        if (!hasOriginal || this.#ticks - since >= MINUTE)
+        const since = this.#receiptAwaitedSince.get(each) ?? this.#ticks;
+        this.#receiptAwaitedSince.set(each, since);
+        if (!hasOriginal || this.#ticks - since >= TICKS_PER_MINUTE)
           await this.#options.overtaken(each, { nonce, hash: undefined, isSame: hasOriginal });
       } else if (!isWatched(each)) continue;
       // A transaction that was never sent cannot have used the nonce, so another transaction has replaced it.
       else if (!offered && !hasOriginal) this.#store.advance(each, 'replaced', { final: true });
       else if (state === 'queued' && (await isKnownTo(node, hash!))) this.#markSent(each);
       else {
-        this.#delayed(each, 'the node does not say which transaction has that nonce');
+        this.#reportDelay(each, 'the node does not say which transaction has that nonce');
         this.#store.abandonIfOld(each);
       }
     }
@@ -403,7 +403,7 @@ export class TransactionOutbox {
     // Give the caller only the error code, because the transaction may still be mined. If the message
     // contained the node's own wording, ethers and viem would recognise it and report a definite failure.
     else if (isDue)
-      return this.#delayed(tracked, `the node answers with the error ${error.number}`, error.message);
+      return this.#reportDelay(tracked, `the node answers with the error ${error.number}`, error.message);
     this.wake();
   }
 
@@ -435,7 +435,7 @@ export class TransactionOutbox {
     }
     const frozen = describeFrozen(context.store, key);
     if (frozen !== undefined && (frozen.at.includes(context.self) || !frozen.othersCanSign)) {
-      this.#delayed(tracked, 'the sending is paused while its key is frozen');
+      this.#reportDelay(tracked, 'the sending is paused while its key is frozen');
       return false;
     }
     const heard = new Set([context.self, ...freezesOf(context.store).reconciled]);
@@ -449,11 +449,14 @@ export class TransactionOutbox {
   #alert(unmined: readonly TrackedTransaction[]): void {
     const { chain, from, warn } = this.#options;
     const [account, { problems }] = [accountOf(this.#options), this.#store];
-    const { ordered: tracked, afterGap = [] } = lowestOf(unmined) ?? {};
-    if (this.#lowest === undefined || this.#lowest.ordered !== tracked)
-      this.#lowest = { ordered: tracked, since: this.#ticks };
+    const { ordered: tracked, afterGap = [] } = blockingTransactionOf(unmined) ?? {};
+    if (this.#blocker === undefined || this.#blocker.ordered !== tracked)
+      this.#blocker = { ordered: tracked, since: this.#ticks };
 
-    if (tracked === undefined || this.#ticks - this.#lowest.since < (afterGap.length > 0 ? 1 : 15) * MINUTE) {
+    if (
+      tracked === undefined ||
+      this.#ticks - this.#blocker.since < (afterGap.length > 0 ? 1 : 15) * TICKS_PER_MINUTE
+    ) {
       problems.delete(account);
       return;
     }
@@ -461,20 +464,20 @@ export class TransactionOutbox {
     const problem = `${from} on chain ${chain}: the transaction of the request ${tracked.request} ${what}`;
     if (problems.get(account) !== problem) warn(new MpcError('TIMEOUT', problem));
     problems.set(account, problem);
-    for (const each of afterGap) this.#delayed(each, `it ${behindText(each.behind!)}`);
+    for (const each of afterGap) this.#reportDelay(each, `it ${behindText(each.behind!)}`);
   }
 
   /**
    * Reports a failure to the callers that wait for `transactions`, and returns the text of the reason. The
    * details of internal errors go only to the log.
    */
-  #failed(transactions: readonly TrackedTransaction[], cause: unknown): string | undefined {
+  #reportFailure(transactions: readonly TrackedTransaction[], cause: unknown): string | undefined {
     if (this.#options.service.context.signal.aborted) return undefined;
     const error = asMpcError(cause);
-    const isOwn = error.code === 'BUG' || error.code === 'FILE';
-    if (isOwn) this.#options.warn(error);
-    const why = isOwn ? 'the daemon has failed to send it' : error.message;
-    for (const each of transactions) this.#delayed(each, why);
+    const isInternalError = error.code === 'BUG' || error.code === 'FILE';
+    if (isInternalError) this.#options.warn(error);
+    const why = isInternalError ? 'the daemon has failed to send it' : error.message;
+    for (const each of transactions) this.#reportDelay(each, why);
     return why;
   }
 
@@ -482,7 +485,7 @@ export class TransactionOutbox {
    * Ends the wait of the callers of a queued transaction, with an error that tells them to repeat their call.
    * `nodeError` appears only in the log.
    */
-  #delayed(tracked: TrackedTransaction, why: string, nodeError?: string): void {
+  #reportDelay(tracked: TrackedTransaction, why: string, nodeError?: string): void {
     const { request, head } = tracked;
     if (head.state !== 'queued' || head.stopped) return;
     const trouble = stillQueued(request, head, why);

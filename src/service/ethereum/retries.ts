@@ -18,7 +18,7 @@ import { fromHex } from '../../core/bytes.js';
 import { boundsOf, type Clock } from '../../core/clock.js';
 import type { MpcError } from '../../core/errors.js';
 import type { ChainNode } from './chain-node.js';
-import { countOf } from './chain-queries.js';
+import { transactionCountOf } from './chain-queries.js';
 import { checkUnused } from './nonces.js';
 import { RequestError } from './signing.js';
 import {
@@ -44,7 +44,7 @@ export const PROMPT_MILLIS = 5_000;
  * How long a delivered result is given again to identical calls that specify a nonce. After any error, forge
  * repeats a call four times within ten seconds. Approvers should not be asked again for each repeat.
  */
-const ECHO_MILLIS = 15_000;
+const REPEAT_RESULT_MILLIS = 15_000;
 /** How long equal calls count as retries if the earlier result may not have reached any caller. */
 const UNDELIVERED_MILLIS = 3_600_000;
 
@@ -107,16 +107,16 @@ export class RetryDetector {
     // between.
     if (nonceIs === 'given' && isPending(tracked)) return tracked;
     if (ended === undefined) return tracked;
-    // `answers` says whether this call gets the earlier result:
+    // `reusesResult` says whether this call gets the earlier result:
     //
     // - If the result has not been delivered, it does. The exception is an old failure without a signature.
     // - If the result has been delivered, a call without a nonce is a second payment. A call with a nonce
-    //   gets the result again, but only for `ECHO_MILLIS`.
-    const answers =
+    //   gets the result again, but only for `REPEAT_RESULT_MILLIS`.
+    const reusesResult =
       told === undefined
         ? hash !== undefined || !this.#isOver(ended + UNDELIVERED_MILLIS)
-        : nonceIs === 'given' && !this.#isOver(told + ECHO_MILLIS);
-    const body = answers ? this.#store.bodyOf(tracked) : undefined;
+        : nonceIs === 'given' && !this.#isOver(told + REPEAT_RESULT_MILLIS);
+    const body = reusesResult ? this.#store.bodyOf(tracked) : undefined;
     return body === undefined || ('error' in body && body.isByRules) ? undefined : tracked;
   }
 
@@ -151,12 +151,12 @@ export class RetryDetector {
   }
 
   async #withNonce(call: SendTransactionCall, nonce: bigint, node: ChainNode): Promise<RetryDecision> {
-    const next = await countOf(node, call.from, 'latest');
+    const next = await transactionCountOf(node, call.from, 'latest');
     const transactions = this.#store.ofPayment(call);
     const same = transactions.filter(({ head }) => BigInt(head.nonce) === nonce);
     const earlier = same.findLast(mayPay);
     if (nonce < next && earlier !== undefined) {
-      await this.#explain(earlier, node);
+      await this.#findNonceUser(earlier, node);
       if (earlier.head.told === undefined || earlier.head.late) return { earlier };
     }
     checkUnused(nonce, next);
@@ -165,7 +165,8 @@ export class RetryDetector {
     // because a rerun takes whichever nonce is free at that time. But the call may also be a second payment.
     // So it gets an error, and not the earlier hash as its result.
     for (const last of this.#lastAttempts(call)) {
-      if (isRefusedButMayBeMined(last) && BigInt(last.head.nonce) < next) await this.#explain(last, node);
+      if (isRefusedButMayBeMined(last) && BigInt(last.head.nonce) < next)
+        await this.#findNonceUser(last, node);
       if (isRefusedButMayBeMined(last)) throw mayBeMined(last, 'this call has another nonce');
       if (isOpen(last)) throw stillWaiting(last);
       // The error thrown below tells the caller the hash. Mark the hash as `late`, so that further equal
@@ -210,7 +211,7 @@ export class RetryDetector {
    * Finds out which transaction has used the nonce of `tracked`. Throws `UNDECIDED` if `tracked` was refused
    * and the node cannot say whether it was mined anyway.
    */
-  async #explain(tracked: TrackedTransaction, node: ChainNode): Promise<void> {
+  async #findNonceUser(tracked: TrackedTransaction, node: ChainNode): Promise<void> {
     await this.#settle(tracked, node);
     if (isRefusedButMayBeMined(tracked)) throw mayHaveBeenMined(tracked);
   }
@@ -225,9 +226,9 @@ export class RetryDetector {
     const nonce = BigInt(head.nonce);
     // Query `pending` before `latest`. In the opposite order, a transaction that is mined between the two
     // queries would be mistaken for one that is still pending.
-    const pending = await countOf(node, head.from, 'pending');
-    if (nonce < (await countOf(node, head.from, 'latest'))) {
-      await this.#explain(refused, node);
+    const pending = await transactionCountOf(node, head.from, 'pending');
+    if (nonce < (await transactionCountOf(node, head.from, 'latest'))) {
+      await this.#findNonceUser(refused, node);
       return undefined;
     }
     if (nonce < pending || this.#store.withNonce(accountOf(head), nonce).some(holdsNonce))

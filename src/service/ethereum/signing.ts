@@ -2,7 +2,7 @@
  * Helpers that sign one message or transaction with an Ethereum account, through a durable request. The
  * result is returned in the form that Ethereum wallets use.
  */
-import { finisherOf } from '../../content/signed.js';
+import { assemblerOf } from '../../content/signed.js';
 import { fromHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type MpcErrorDetails } from '../../core/errors.js';
 import { signatureOf } from '../../crypto/signatures/described.js';
@@ -85,6 +85,6 @@ export async function signedBy(
   );
   if (result === undefined) throw stillOpen(request);
   const signatures = result.signatures!.map(signatureOf);
-  const [signed] = await finisherOf(kind, [message])(signatures, fromHex(result.publicKey!)!);
+  const [signed] = await assemblerOf(kind, [message])(signatures, fromHex(result.publicKey!)!);
   return signed!;
 }

@@ -19,7 +19,7 @@ interface StuckTransaction {
  * with the lowest nonce. If there is no gap, it is the one with the lowest nonce of all. `unmined` must be
  * sorted oldest first.
  */
-export function lowestOf(unmined: readonly TrackedTransaction[]): StuckTransaction | undefined {
+export function blockingTransactionOf(unmined: readonly TrackedTransaction[]): StuckTransaction | undefined {
   // For each nonce, consider only the newest transaction, because only that one is sent. The alert advises
   // resending the named transaction with higher fees. For an older transaction, that would bring back a
   // payment that was replaced on purpose.

@@ -172,7 +172,12 @@ const paymentOf = (head: PaymentFields): string => `${head.owner} ${accountOf(he
 
 type TransactionIndex = Map<string, Set<TrackedTransaction>>;
 
-function setIn(index: TransactionIndex, key: string, tracked: TrackedTransaction, isMember: boolean): void {
+function setMembership(
+  index: TransactionIndex,
+  key: string,
+  tracked: TrackedTransaction,
+  isMember: boolean,
+): void {
   const all = index.get(key) ?? new Set();
   if (isMember) index.set(key, all.add(tracked));
   else if (all.delete(tracked) && all.size === 0) index.delete(key);
@@ -299,14 +304,15 @@ export class TransactionStore {
     if (stored === undefined) return;
     const kept = isWatched({ head }) ? (signed ?? stored.signed) : undefined;
     this.#table.put(tracked.id, { head, body: body ?? stored.body, signed: kept }, this.#keptUntil(head));
-    const isNews = head.state !== tracked.head.state || head.replacedBy !== tracked.head.replacedBy;
+    const hasStateChanged = head.state !== tracked.head.state || head.replacedBy !== tracked.head.replacedBy;
     this.#byRequest.delete(tracked.request);
-    if (head.nonce !== tracked.head.nonce) setIn(this.#byNonce, nonceOf(tracked.head), tracked, false);
+    if (head.nonce !== tracked.head.nonce)
+      setMembership(this.#byNonce, nonceOf(tracked.head), tracked, false);
     this.#updateLateIndex(tracked, false);
     tracked.head = head;
     this.#updateIndexes(tracked, true);
     this.#track(tracked);
-    if (isNews && head.state !== undefined)
+    if (hasStateChanged && head.state !== undefined)
       this.#context.record({ event: 'transaction', request: tracked.request, transaction: summaryOf(head) });
     tracked.news.changed();
   }
@@ -382,22 +388,22 @@ export class TransactionStore {
 
   #updateIndexes(tracked: TrackedTransaction, isKept: boolean): void {
     const account = accountOf(tracked.head);
-    setIn(this.#byAccount, account, tracked, isKept);
-    setIn(
+    setMembership(this.#byAccount, account, tracked, isKept);
+    setMembership(
       this.#active,
       account,
       tracked,
       isKept && (isOpen(tracked) || isPending(tracked) || isRefusedButMayBeMined(tracked)),
     );
-    setIn(this.#byNonce, nonceOf(tracked.head), tracked, isKept);
-    setIn(this.#byPayment, paymentOf(tracked.head), tracked, isKept && tracked.head.sends);
+    setMembership(this.#byNonce, nonceOf(tracked.head), tracked, isKept);
+    setMembership(this.#byPayment, paymentOf(tracked.head), tracked, isKept && tracked.head.sends);
     this.#updateLateIndex(tracked, isKept);
   }
 
   #updateLateIndex(tracked: TrackedTransaction, isKept: boolean): void {
     const { late, hash, replacedBy } = tracked.head;
     for (const each of late ? [hash, replacedBy] : [])
-      if (each !== undefined) setIn(this.#lateByHash, each, tracked, isKept);
+      if (each !== undefined) setMembership(this.#lateByHash, each, tracked, isKept);
   }
 
   #keptUntil(head: TransactionHead): number | undefined {

@@ -27,10 +27,10 @@ import { afterStorageFailure } from '../../daemon/requests/request-errors.js';
 import { MAX_PREDECESSORS } from '../../storage/audit/fields.js';
 import { ClientSession, type ClientsContext } from '../clients/session.js';
 import { noDurableRequestError } from '../durable.js';
-import { lockForEnding, successorKey } from '../successors.js';
+import { lockForEnding, successorIdempotencyKey } from '../successors.js';
 import type { EthereumAccount } from './accounts.js';
 import type { ChainNode, SharedNode } from './chain-node.js';
-import { countOf } from './chain-queries.js';
+import { transactionCountOf } from './chain-queries.js';
 import { feesOf, gasOf, nodeFor, type TransactionParams } from './fill.js';
 import { checkReplacement, freeNonce, giveHeadStart } from './nonces.js';
 import { type NonceUse, TICK_MILLIS, TransactionOutbox } from './outbox.js';
@@ -82,11 +82,11 @@ export class Transactions {
   readonly #options: TransactionsOptions;
   readonly #service: ClientsContext['service'];
   readonly #store: TransactionStore;
-  readonly #repeats: RetryDetector;
+  readonly #retryDetector: RetryDetector;
   /** The transactions whose signing request is still being created, by the hash of their call. */
   readonly #beginning = new Map<string, Promise<TrackedTransaction>>();
   /** One lock per account, so that only one transaction at a time chooses a nonce. */
-  readonly #turns = new Map<string, Semaphore>();
+  readonly #accountLocks = new Map<string, Semaphore>();
   readonly #outboxes = new Map<string, TransactionOutbox>();
   /** For each JSON-RPC batch, the hashes of its `eth_sendTransaction` calls that have no nonce. */
   readonly #batches = new WeakMap<TransactionCaller, Set<string>>();
@@ -96,7 +96,7 @@ export class Transactions {
     this.#options = options;
     this.#service = options.context.service;
     this.#store = transactionsOf(this.#service.context);
-    this.#repeats = new RetryDetector(this.#store, this.#service.context.clock, ({ head }, node) =>
+    this.#retryDetector = new RetryDetector(this.#store, this.#service.context.clock, ({ head }, node) =>
       this.#outboxOf(head).settle(BigInt(head.nonce), node),
     );
     for (const tracked of this.#store.all) this.#resume(tracked);
@@ -143,7 +143,7 @@ export class Transactions {
     const asked: SubmittedCall = { owner, name, chain, from, key, path, sends, payment };
     if (sends && params.nonce === undefined) this.#checkBatch(caller, name);
     try {
-      let same = this.#beginning.get(name) ?? this.#repeats.findIdentical(name);
+      let same = this.#beginning.get(name) ?? this.#retryDetector.findIdentical(name);
       if (same === undefined) {
         same = this.#begin(asked, params, caller.arrived).finally(() => this.#beginning.delete(name));
         this.#beginning.set(name, same);
@@ -155,14 +155,14 @@ export class Transactions {
           ? cause
           : afterStorageFailure(cause, this.#store.named(name)?.head.request);
       throw sends && error instanceof MpcError
-        ? this.#repeats.afterRefusal(asked, params.nonce, error)
+        ? this.#retryDetector.afterRefusal(asked, params.nonce, error)
         : error;
     }
   }
 
   /** Records that the client of `session` has queried the transaction `hash`. */
   askedAbout(session: ClientSession, hash: string): void {
-    this.#repeats.recordHashQuery(session.client.accessKeyId, hash);
+    this.#retryDetector.recordHashQuery(session.client.accessKeyId, hash);
   }
 
   /**
@@ -225,11 +225,12 @@ export class Transactions {
       // Mark the result as delivered only if it is still the current result. The response may have waited for
       // the other calls of its batch. In that time, a transaction that the node had refused may have been
       // mined after all.
-      if (tracked.head.ended === head.ended) this.#repeats.told(tracked, isHash, clock.millis() - arrived);
+      if (tracked.head.ended === head.ended)
+        this.#retryDetector.told(tracked, isHash, clock.millis() - arrived);
     });
     if (body === undefined || 'message' in body) throw noDurableRequestError();
     if ('error' in body) throw new RequestError(body.request, body.error);
-    if (this.#repeats.isStale(head))
+    if (this.#retryDetector.isStale(head))
       throw new RequestError(request, {
         code: 'DISAGREEMENT',
         message: `an equal call has made the transaction ${head.replacedBy ?? head.hash} more than an hour ago, and no caller has received its result`,
@@ -250,7 +251,7 @@ export class Transactions {
     using _turn = await this.#lockAccount(account);
     const isCancellation = params.to?.toLowerCase() === from && params.value === 0n && params.data === '0x';
     const { earlier, nonce: fixed = params.nonce }: RetryDecision = sends
-      ? await this.#repeats.evaluate(
+      ? await this.#retryDetector.evaluate(
           { ...asked, arrived, isCancellation },
           params.nonce,
           nodeFor('nonce', node),
@@ -271,7 +272,7 @@ export class Transactions {
       feesOf(params, node),
     ]);
     const message = await unsignedTransaction({ ...params, nonce, gas, fees });
-    const refused = sends ? await this.#repeats.refusedAlike(asked, nonce, message) : undefined;
+    const refused = sends ? await this.#retryDetector.refusedAlike(asked, nonce, message) : undefined;
     if (
       refused !== undefined &&
       (await this.#outboxOf(refused.head).offerAgain(refused, nodeFor('nonce', node)))
@@ -299,7 +300,7 @@ export class Transactions {
     );
     tracked.arrived = arrived;
     try {
-      await this.#ask(tracked, message);
+      await this.#requestSignature(tracked, message);
     } catch (error) {
       // Keep the transaction after `UNDECIDED`. That error means that storage has failed, and the signing
       // request may have reached the disk anyway. The next start of the daemon would then resume the request.
@@ -315,13 +316,13 @@ export class Transactions {
       this.#store.withNonce(accountOf(account), nonce);
     return await freeNonce(
       node,
-      await countOf(node, account.from, 'pending'),
+      await transactionCountOf(node, account.from, 'pending'),
       withNonce,
       this.#service.context.clock,
     );
   }
 
-  async #ask(tracked: TrackedTransaction, message: Uint8Array, timeout?: number): Promise<void> {
+  async #requestSignature(tracked: TrackedTransaction, message: Uint8Array, timeout?: number): Promise<void> {
     const { owner, idempotencyKey, key, path, predecessors } = tracked.head;
     const params = {
       ...signCallParams({ key, path }, 'ethereum', message),
@@ -367,7 +368,7 @@ export class Transactions {
   }
 
   async #sign(tracked: TrackedTransaction): Promise<void> {
-    const signed = await this.#signed(tracked);
+    const signed = await this.#waitForSignature(tracked);
     const hash = await transactionHash(signed);
     if (tracked.head.sends) this.#store.change(tracked, { hash, state: 'queued' }, { result: hash }, signed);
     else this.#store.change(tracked, { ended: this.#now, hash }, { result: signed });
@@ -400,7 +401,7 @@ export class Transactions {
     return outbox;
   }
 
-  async #signed(tracked: TrackedTransaction): Promise<string> {
+  async #waitForSignature(tracked: TrackedTransaction): Promise<string> {
     for (;;) {
       const { request } = tracked;
       const client = this.#service.clients.withId(tracked.head.owner)?.name ?? 'removed';
@@ -475,7 +476,7 @@ export class Transactions {
     using _ending = await lockForEnding(this.#service, last.head.owner, last.request);
     if (nonce >= BigInt(last.head.nonce) || !isWaiting(last)) return;
     last.moving = this.#move(last, nonce);
-    // Ignore an error here. `#signed` also awaits this promise, and the moved transaction then fails with
+    // Ignore an error here. `#waitForSignature` also awaits this promise, and the moved transaction then fails with
     // that error.
     await last.moving.catch(() => {});
   }
@@ -497,22 +498,26 @@ export class Transactions {
     const predecessors = [...(head.predecessors ?? []), request];
     this.#store.change(
       tracked,
-      { nonce: String(nonce), idempotencyKey: successorKey(request), predecessors },
+      { nonce: String(nonce), idempotencyKey: successorIdempotencyKey(request), predecessors },
       { message },
     );
     const { clock, settings } = this.#service.context;
     const left = head.since + settings.requestTimeoutMillis - boundsOf(clock).earliest;
-    await this.#ask(tracked, message, Math.min(Math.max(1, Math.round(left)), settings.requestTimeoutMillis));
+    await this.#requestSignature(
+      tracked,
+      message,
+      Math.min(Math.max(1, Math.round(left)), settings.requestTimeoutMillis),
+    );
   }
 
   async #lockAccount(account: string): Promise<Disposable> {
-    const turn = this.#turns.get(account) ?? new Semaphore(1);
-    this.#turns.set(account, turn);
+    const turn = this.#accountLocks.get(account) ?? new Semaphore(1);
+    this.#accountLocks.set(account, turn);
     const permit = await turn.enter(this.#service.context.signal);
     return {
       [Symbol.dispose]: () => {
         permit[Symbol.dispose]();
-        if (turn.isUnused) this.#turns.delete(account);
+        if (turn.isUnused) this.#accountLocks.delete(account);
       },
     };
   }

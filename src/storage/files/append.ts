@@ -8,7 +8,7 @@ import * as fs from 'node:fs';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { invariant, MpcError } from '../../core/errors.js';
-import { savedPieces } from '../../core/saved-text.js';
+import { createChunkDecoder } from '../../core/saved-text.js';
 import {
   displayPath,
   exists,
@@ -54,7 +54,7 @@ const bytesOf =
  * Reads the file's text as UTF-8 with LF line endings, whatever encoding and line endings it was saved with.
  */
 function textOf(handle: number): ByteSource {
-  const clean = savedPieces();
+  const clean = createChunkDecoder();
   // Read only half a chunk, because two bytes of UTF-16 can become three bytes of UTF-8.
   const piece = Buffer.alloc(CHUNK_BYTES / 2);
   return (target) => {

@@ -3,7 +3,7 @@
  * message contains inner calls, such as the payments of a batch, each call gets a row instead. Cells are
  * escaped so that a spreadsheet neither runs them as formulas nor rounds them.
  */
-import { withLetters } from '../../core/untrusted.js';
+import { escapeKeepingLetters } from '../../core/untrusted.js';
 import { statesText } from './describe-message.js';
 import type { StoredHistoryEntry } from './entry.js';
 import type { PartyComparison } from './merged-entry.js';
@@ -52,7 +52,7 @@ const EXACT = /^(?=[\d.]{1,16}$)(?:0|[1-9]\d{0,10})(?:\.\d+)?$/;
 export function textCell(value: unknown): string {
   const text = (Array.isArray(value) ? value.join(' ') : String(value ?? '')).replace(
     /[^\t\r\n]+/g,
-    withLetters,
+    escapeKeepingLetters,
   );
   const start = FORMULA.test(text) || VALUE.test(text) ? "'" : '';
   const marked = start + text.replace(INNER_FORMULA, "'");

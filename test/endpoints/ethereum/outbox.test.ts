@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import type { ServerResponse } from 'node:http';
 import { after, beforeEach, test } from 'node:test';
 import { keccak256, Transaction } from 'ethers';
-import { wholeLines } from '#src/cli/history-text.js';
+import { detailLines } from '#src/cli/history-text.js';
 import { historyDetailsOf } from '#src/endpoints/console/sections/history-story.js';
 import { POLL_MILLIS } from '#src/endpoints/http/ethereum/rate-limit.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
@@ -180,7 +180,7 @@ test('the request, the history, its CSV export and the console show whether a tr
     assert.ok(CSV_HEAD.endsWith(',grave,transactionHash,transactionState\r\n'));
     assert.ok(csvRows(entry!).endsWith(`,${hash},${state}\r\n`));
     const line = `transaction ${hash}, nonce ${nonce}: ${state}`;
-    assert.ok(wholeLines(entry!).join().includes(line));
+    assert.ok(detailLines(entry!).join().includes(line));
     assert.deepEqual(historyDetailsOf(pair.alice.context, entry!).sending, [line]);
   }
 });

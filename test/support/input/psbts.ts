@@ -5,7 +5,7 @@ import { taprootTweakPrivKey } from '@scure/btc-signer/utils.js';
 import { initEccLib, type Payment, Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { decodeMessage } from '#src/content/content.js';
 import type { DecoderContext, SigningKey } from '#src/content/message-type.js';
-import { finisherOf } from '#src/content/signed.js';
+import { assemblerOf } from '#src/content/signed.js';
 import { signingKeyOf } from '#src/content/signing-key.js';
 import { type CurveName, curveByName } from '#src/crypto/curve/curve.js';
 import { Signature } from '#src/crypto/curve/ecdsa.js';
@@ -140,7 +140,7 @@ export async function signedBy(root: HDKey, psbt: Uint8Array, context: DecoderCo
     const { r, s, recovery } = secp256k1.Signature.fromBytes(signed, 'recovered');
     return new Signature(r, s, recovery!);
   });
-  return (await finisherOf('bitcoin', [psbt])(signatures, root.publicKey!))[0]!;
+  return (await assemblerOf('bitcoin', [psbt])(signatures, root.publicKey!))[0]!;
 }
 
 /** Verifies the signatures of a PSBT with bitcoinjs-lib, and returns the final transaction. */

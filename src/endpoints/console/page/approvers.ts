@@ -38,8 +38,8 @@ export const PEOPLE: ConsolePage<ApproversView> = {
   title: TITLE,
   icon: 'M9 11a4 4 0 1 0 0-8 4 4 0 0 0 0 8m-7 10v-1a6 6 0 0 1 6-6h2a6 6 0 0 1 6 6v1m0-17.5a4 4 0 0 1 0 7M19 14.5a6 6 0 0 1 3 5.5v1',
   load: (_, signal) => ask('/people', undefined, signal),
-  draw(visit, data) {
-    const { state } = visit;
+  draw(pageContext, data) {
+    const { state } = pageContext;
     if (data === undefined) return head(TITLE);
     const { policy, isInForce, noProposals } = data;
     if (policy === undefined)
@@ -61,7 +61,7 @@ export const PEOPLE: ConsolePage<ApproversView> = {
       head(TITLE, agreement(state)),
       element('div', { id: 'notices' }, notices(state, isInForce, policy), why),
       isLarge ? rules(policy, state.status.party) : undefined,
-      titled('Approvers', buttons.add('Add an approver', 'add-person'), people(policy, visit, buttons)),
+      titled('Approvers', buttons.add('Add an approver', 'add-person'), people(policy, pageContext, buttons)),
       enrolments(state, noProposals === undefined),
       isLarge ? undefined : rules(policy, state.status.party),
       lists(policy, buttons, opened),
@@ -74,11 +74,11 @@ export const PEOPLE: ConsolePage<ApproversView> = {
   actions: {
     confirm: (fingerprint, { state }) => askToConfirm(fingerprint, state),
     suspend: askToSuspend,
-    remove: (edit, visit) => review(JSON.parse(edit), visit),
-    'add-person': (fingerprint, visit, data) => addApprover(fingerprint, visit, data!.policy!),
-    'add-payee': (_, visit, data) => addPayee(visit, data!.policy!),
-    'add-token': (_, visit) => addToken(visit),
-    'add-contract': (_, visit) => addContract(visit),
+    remove: (edit, pageContext) => review(JSON.parse(edit), pageContext),
+    'add-person': (fingerprint, pageContext, data) => addApprover(fingerprint, pageContext, data!.policy!),
+    'add-payee': (_, pageContext, data) => addPayee(pageContext, data!.policy!),
+    'add-token': (_, pageContext) => addToken(pageContext),
+    'add-contract': (_, pageContext) => addContract(pageContext),
     'open-list'(name, { refresh }) {
       opened = name;
       refresh();

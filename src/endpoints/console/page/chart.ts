@@ -36,10 +36,10 @@ const labelOf = (span: ChartSpan, { from }: Bar): string =>
     span === '30d' ? { day: 'numeric', month: 'short' } : { timeStyle: 'short' },
   );
 
-/** Returns the top of the y axis: a round, even number that is at least `most`. */
-function topOf(most: number): number {
-  const power = 10 ** Math.floor(Math.log10(Math.max(most, 2)));
-  return [2, 4, 6, 10].map((factor) => factor * power).find((top) => top >= most)!;
+/** Returns the top of the y axis: a round, even number that is at least `maxValue`. */
+function topOf(maxValue: number): number {
+  const power = 10 ** Math.floor(Math.log10(Math.max(maxValue, 2)));
+  return [2, 4, 6, 10].map((factor) => factor * power).find((top) => top >= maxValue)!;
 }
 
 interface PlotOptions {
@@ -54,8 +54,11 @@ interface PlotOptions {
   readonly marks: (bar: Bar, x: (part: number) => number, y: (value: number) => number) => SVGElement[];
 }
 
-function plot({ span, bars }: Chart, { label, height, most, words, marks }: PlotOptions): SVGElement {
-  const top = topOf(most);
+function plot(
+  { span, bars }: Chart,
+  { label, height, most: maxValue, words, marks }: PlotOptions,
+): SVGElement {
+  const top = topOf(maxValue);
   const y = (value: number): number => height * (1 - value / top);
   const grid = [0, top / 2, top].flatMap((value) => [
     shape('line', { x1: 0, x2: '100%', y1: y(value), y2: y(value) }),

@@ -40,7 +40,7 @@ export const session: { person: string | undefined } = { person: undefined };
  * Sends a POST with `input` as its body, or a GET if there is no `input`. Throws {@link ResponseError} for an
  * error response, or the error of `fetch` if the daemon cannot be reached.
  */
-export async function fetched(
+export async function fetchFromDaemon(
   path: string,
   input?: object,
   signal: AbortSignal | null = null,
@@ -59,6 +59,6 @@ export async function fetched(
   throw new ResponseError(code, message, hint);
 }
 
-/** Like {@link fetched}, but parses the response as JSON. */
+/** Like {@link fetchFromDaemon}, but parses the response as JSON. */
 export const ask = async <T>(path: string, input?: object, signal: AbortSignal | null = null): Promise<T> =>
-  (await fetched(path, input, signal)).json();
+  (await fetchFromDaemon(path, input, signal)).json();

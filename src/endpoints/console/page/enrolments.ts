@@ -53,7 +53,7 @@ function enrolment(each: Enrolment, self: string, canPropose: boolean): HTMLElem
     : `created at the console of ${offeredAt}.`;
   // A passkey that was created at another party's console can be confirmed here. A signed-in approver can
   // confirm only their own passkey.
-  const isNext = !isReady && offeredAt !== self && person === (session.person ?? person);
+  const canConfirmHere = !isReady && offeredAt !== self && person === (session.person ?? person);
   return element(
     'li',
     { id: `enrolment-${fingerprint}` },
@@ -62,11 +62,11 @@ function enrolment(each: Enrolment, self: string, canPropose: boolean): HTMLElem
         element('p', {}, element('strong', {}, person), ` has a new passkey, ${where}`),
         element('p', { class: 'quiet small' }, 'Fingerprint ', address(fingerprint)),
         invited ? undefined : element('p', {}, badge('not invited, or rejected', 'caution')),
-        isReady || isNext
+        isReady || canConfirmHere
           ? undefined
           : element('p', {}, 'Now confirm the passkey at the console of another party.'),
       ],
-      isNext ? button(`Confirm as ${person}`, 'confirm', fingerprint, { class: 'first' }) : undefined,
+      canConfirmHere ? button(`Confirm as ${person}`, 'confirm', fingerprint, { class: 'first' }) : undefined,
       isReady && canPropose ? button(`Add ${person}…`, 'add-person', fingerprint) : undefined,
     ),
   );

@@ -84,7 +84,7 @@ export function askToFreeze(key: ShownKey, { state, tell, refresh }: PageContext
   });
 }
 
-export const askToLift = (key: ShownKey, id: string, visit: PageContext): Promise<void> =>
+export const askToLift = (key: ShownKey, id: string, pageContext: PageContext): Promise<void> =>
   confirm({
     title: `Request to unfreeze ${nameOf(key)}?`,
     content: element(
@@ -95,6 +95,6 @@ export const askToLift = (key: ShownKey, id: string, visit: PageContext): Promis
     verb: 'Submit request',
     async act() {
       await ask('/proposals/lifting', { key: key.keyId, id });
-      proposed(visit);
+      proposed(pageContext);
     },
   });

@@ -5,7 +5,7 @@
 import type { EndState } from '../../../storage/history/entry.js';
 import type { HistorySearchResult } from '../sections/history.js';
 import type { HistoryDetails, HistoryRow } from '../sections/history-story.js';
-import { ask, fetched } from './client.js';
+import { ask, fetchFromDaemon } from './client.js';
 import { button, buttons, card, empty, field, head, notice, table } from './components.js';
 import { type DomContent, element } from './elements.js';
 import { keyOf, requesterOf } from './messages.js';
@@ -61,25 +61,25 @@ export const HISTORY: ConsolePage<HistorySearchResult | HistoryDetails> = {
   title: 'History',
   icon: 'M3 12a9 9 0 1 0 3-6.7L3 8m0-5v5h5m4-1v5l3 2',
   load,
-  draw(visit, data) {
-    if (visit.rest !== '') return story(data as HistoryDetails | undefined);
+  draw(pageContext, data) {
+    if (pageContext.rest !== '') return story(data as HistoryDetails | undefined);
     return [
       head(
         'History',
-        `Finished requests at ${visit.state.status.party}. This history may be partial: other parties can sign without this one. An operator can combine all logs with “ecdsa-mpc history --merge”.`,
+        `Finished requests at ${pageContext.state.status.party}. This history may be partial: other parties can sign without this one. An operator can combine all logs with “ecdsa-mpc history --merge”.`,
         button('Download CSV', 'csv'),
       ),
-      form(visit),
+      form(pageContext),
       data === undefined
         ? element('p', { class: 'quiet searching' }, 'Searching…')
-        : results(visit, data as HistorySearchResult),
+        : results(pageContext, data as HistorySearchResult),
     ];
   },
   actions: {
     after: (after, { query }) => location.assign(addressOf('history', { ...filtersOf(query), after })),
     async csv(_, { query, state, tell }) {
       tell('Preparing the CSV…');
-      const file = await (await fetched(`/history.csv?${searchOf(query)}`)).blob();
+      const file = await (await fetchFromDaemon(`/history.csv?${searchOf(query)}`)).blob();
       const href = URL.createObjectURL(file);
       element('a', { href, download: `history-${state.status.party}.csv` }).click();
       setTimeout(() => URL.revokeObjectURL(href), 60_000);

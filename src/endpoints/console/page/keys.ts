@@ -31,16 +31,16 @@ export const KEYS: ConsolePage<KeysView> = {
   icon: 'M8 20a4.5 4.5 0 1 0 0-9 4.5 4.5 0 0 0 0 9m3.2-7.7L20 3.5M16.5 7l3 3',
   load: ({ rest, query }, signal) =>
     ask(rest === '' ? `/keys?${query}` : `/keys/${encodeURIComponent(rest)}`, undefined, signal),
-  draw(visit, data) {
-    if (visit.rest === '') return [head('Keys'), overview(visit, data)];
+  draw(pageContext, data) {
+    if (pageContext.rest === '') return [head('Keys'), overview(pageContext, data)];
     const key = data?.keys[0];
-    return key === undefined ? head('Key') : keyDetails(key, visit, data!);
+    return key === undefined ? head('Key') : keyDetails(key, pageContext, data!);
   },
   actions: {
-    freeze: (keyId, visit, data) => askToFreeze(keyIn(data, keyId), visit),
-    lift(value, visit, data) {
+    freeze: (keyId, pageContext, data) => askToFreeze(keyWithId(data, keyId), pageContext),
+    lift(value, pageContext, data) {
       const [keyId = '', id = ''] = value.split(' ');
-      return askToLift(keyIn(data, keyId), id, visit);
+      return askToLift(keyWithId(data, keyId), id, pageContext);
     },
   },
   forms: {
@@ -50,13 +50,13 @@ export const KEYS: ConsolePage<KeysView> = {
   },
 };
 
-const keyIn = (data: KeysView | undefined, id: string): ShownKey =>
+const keyWithId = (data: KeysView | undefined, id: string): ShownKey =>
   data!.keys.find(({ keyId }) => keyId === id)!;
 
-function overview(visit: PageContext, data: KeysView | undefined): DomContent {
-  const { status } = visit.state;
+function overview(pageContext: PageContext, data: KeysView | undefined): DomContent {
+  const { status } = pageContext.state;
   const { keys, complete } = status.backups;
-  const find = visit.query.get('find') ?? '';
+  const find = pageContext.query.get('find') ?? '';
   const problems = [
     element('div', { id: 'faults' }, problemsOf(status)),
     element('div', { id: 'backups' }, missingBackups(status.backups), backupHints(status.backups)),
@@ -88,7 +88,7 @@ function overview(visit: PageContext, data: KeysView | undefined): DomContent {
     data &&
       (data.found === 0
         ? empty('No key matches.')
-        : card(rows(data.keys.map((key) => item(key, visit, data))))),
+        : card(rows(data.keys.map((key) => item(key, pageContext, data))))),
     data && pagination(data, find),
   ];
 }
@@ -173,14 +173,14 @@ const badges = ({
  * that address's blockchain. A raw digest can be for any blockchain, so all addresses are shown for a key
  * that signs raw digests.
  */
-const ownAddresses = ({ addresses, kinds }: ShownKey): [string, string][] =>
+const relevantAddresses = ({ addresses, kinds }: ShownKey): [string, string][] =>
   Object.entries(addresses).filter(([chain]) =>
     kinds.some((kind) => kind === 'digest' || kind.startsWith(chain)),
   );
 
 const factsOf = (key: ShownKey, { noProposals }: KeysView): DomContent => [
   frozenFacts(key, noProposals === undefined),
-  ownAddresses(key).map(([chain, text]) => fact(capital(chain), address(text))),
+  relevantAddresses(key).map(([chain, text]) => fact(capital(chain), address(text))),
   key.solana === undefined ? undefined : fact('Solana', address(key.solana)),
   fact('signs', signs(key)),
   fact('held by', key.holders),

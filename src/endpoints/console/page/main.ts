@@ -52,7 +52,7 @@ function pageLocationOf(hash: string): PageLocation {
 let current = pageLocationOf(location.hash);
 let state: ConsoleState | undefined;
 
-const visitOf = ({ rest, query }: PageLocation, state: ConsoleState): PageContext => ({
+const pageContextOf = ({ rest, query }: PageLocation, state: ConsoleState): PageContext => ({
   state,
   person: state.person,
   rest,
@@ -64,13 +64,13 @@ const visitOf = ({ rest, query }: PageLocation, state: ConsoleState): PageContex
 function draw(): void {
   if (state === undefined) return;
   const { page, data, fault: problem } = current;
-  const visit = visitOf(current, state);
+  const pageContext = pageContextOf(current, state);
   const waiting = waitingOf(state);
   const focused = document.activeElement;
   document.title = `${waiting === 0 ? '' : `(${waiting}) `}${page.title} – ${state.status.party} – ecdsa-mpc`;
   const failure =
     problem === undefined ? undefined : element('div', { role: 'alert' }, notice('bad', problem));
-  show(frame(page, visit, [page.draw(visit, data), failure]));
+  show(frame(page, pageContext, [page.draw(pageContext, data), failure]));
   if (focused !== null && !focused.isConnected)
     document.getElementById('title')?.focus({ preventScroll: true });
 }
@@ -82,16 +82,16 @@ async function load(at: PageLocation): Promise<void> {
   at.loading = isBusy ? 'again' : 'once';
   if (isBusy) return;
   try {
-    at.data = await at.page.load(visitOf(at, state), at.left.signal);
+    at.data = await at.page.load(pageContextOf(at, state), at.left.signal);
     at.fault = undefined;
   } catch (error) {
     at.fault = error instanceof ResponseError ? errorText(error) : 'The page could not be loaded.';
   }
-  const isOld = (at as PageLocation).loading === 'again';
+  const mustReload = (at as PageLocation).loading === 'again';
   at.loading = undefined;
   if (at !== current) return;
   draw();
-  if (isOld) await load(at);
+  if (mustReload) await load(at);
 }
 
 /** Signs out. The window forgets the session even if the daemon cannot be reached. */
@@ -110,8 +110,8 @@ async function act(target: HTMLButtonElement | HTMLFormElement): Promise<void> {
   try {
     if (name === SIGN_OUT) await signOut();
     else if (target instanceof HTMLFormElement)
-      await page.forms?.[name]?.(target, visitOf(current, state), data);
-    else await page.actions?.[name]?.(target.value, visitOf(current, state), data);
+      await page.forms?.[name]?.(target, pageContextOf(current, state), data);
+    else await page.actions?.[name]?.(target.value, pageContextOf(current, state), data);
   } catch (error) {
     tell(errorText(error));
   }

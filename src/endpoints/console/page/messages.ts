@@ -8,7 +8,7 @@ import { changeList, wholeFile } from './changes.js';
 import { notice } from './components.js';
 import { type DomContent, element } from './elements.js';
 import { fieldSegments, isMoney, moneySegments, type TextSegment, textSegments } from './segments.js';
-import { drawn, readable } from './text.js';
+import { readable, renderSegments } from './text.js';
 import { capital, fact } from './words.js';
 
 type MarkedMessage = Pick<ShownMessage, 'marks'> & { readonly kind: string | undefined };
@@ -37,7 +37,7 @@ export const messagesOf = (messages: readonly ShownMessage[], isSpelt: boolean):
         element(
           'section',
           {},
-          element('h4', {}, drawn(headingOf(each.summary, each, isSpelt))),
+          element('h4', {}, renderSegments(headingOf(each.summary, each, isSpelt))),
           each.grave && notice('bad', `High risk: ${each.grave.join(', ')}`),
           message(each, isSpelt),
         ),
@@ -59,7 +59,7 @@ function message(
       element(
         'dd',
         { class: name === 'warning' || name === 'amount' ? name : undefined },
-        drawn(fieldSegments(kind, { name, value }, byField[at]!, isSpelt)),
+        renderSegments(fieldSegments(kind, { name, value }, byField[at]!, isSpelt)),
       ),
     ]),
     fact('message type', path === undefined ? kind : `${kind}, signed by the derived key ${path}`),

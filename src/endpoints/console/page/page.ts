@@ -29,7 +29,7 @@ export interface ConsolePage<Data = undefined> {
   /** The page's icon: the `d` attribute of an SVG path in a 24 × 24 box. */
   readonly icon: string;
   /** Fetches the page's data from the daemon. Called whenever the URL or the daemon's state changes. */
-  load?(visit: PageContext, signal: AbortSignal): Promise<Data>;
+  load?(pageContext: PageContext, signal: AbortSignal): Promise<Data>;
   /**
    * Renders the whole page, starting with its header (`head` in `components.ts`). `data` is undefined until
    * the first `load` for this URL has finished.
@@ -37,17 +37,20 @@ export interface ConsolePage<Data = undefined> {
    * Do not attach event listeners to the elements, because a redraw does not preserve them. Use `actions` and
    * `forms` instead.
    */
-  draw(visit: PageContext, data: Data | undefined): DomContent;
+  draw(pageContext: PageContext, data: Data | undefined): DomContent;
   /**
    * The handlers of buttons, by their `data-do` attribute. `value` is the button's value. An error that a
    * handler throws is shown to the user.
    */
   readonly actions?: Readonly<
-    Record<string, { act(value: string, visit: PageContext, data: Data | undefined): unknown }['act']>
+    Record<string, { act(value: string, pageContext: PageContext, data: Data | undefined): unknown }['act']>
   >;
   /** The handlers of forms, by their `data-do` attribute. */
   readonly forms?: Readonly<
-    Record<string, { act(form: HTMLFormElement, visit: PageContext, data: Data | undefined): unknown }['act']>
+    Record<
+      string,
+      { act(form: HTMLFormElement, pageContext: PageContext, data: Data | undefined): unknown }['act']
+    >
   >;
 }
 

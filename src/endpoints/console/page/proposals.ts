@@ -28,7 +28,7 @@ export function proposed({ tell }: PageContext): void {
 function show(
   edit: PolicyEdit,
   { hash, fields, marks, remarks }: ProposalPreview,
-  visit: PageContext,
+  pageContext: PageContext,
 ): Promise<void> {
   return confirm({
     title: 'Propose this change?',
@@ -45,20 +45,20 @@ function show(
     verb: 'Propose',
     async act() {
       await ask('/proposals', { ...edit, hash });
-      proposed(visit);
+      proposed(pageContext);
     },
   });
 }
 
 /** Previews an edit that needs no form, and proposes it if the user confirms. */
-export const review = async (edit: PolicyEdit, visit: PageContext): Promise<void> =>
-  show(edit, await ask('/proposals/preview', edit), visit);
+export const review = async (edit: PolicyEdit, pageContext: PageContext): Promise<void> =>
+  show(edit, await ask('/proposals/preview', edit), pageContext);
 
 async function fillIn(
   title: string,
   fields: DomContent,
   editOf: (values: FormValues) => PolicyEdit | Promise<PolicyEdit>,
-  visit: PageContext,
+  pageContext: PageContext,
 ): Promise<void> {
   const form = element('form', {}, fields);
   let next: (() => Promise<void>) | undefined;
@@ -70,7 +70,7 @@ async function fillIn(
       if (!form.reportValidity()) throw new Error('a field is empty or invalid');
       const edit = await editOf(new FormValues(form));
       const preview = await ask<ProposalPreview>('/proposals/preview', edit);
-      next = () => show(edit, preview, visit);
+      next = () => show(edit, preview, pageContext);
     },
   });
   await next?.();
@@ -134,8 +134,8 @@ const chain = (): DomContent =>
  * Shows the form that adds an approver. `wanted` is the fingerprint of the passkey that the user has already
  * chosen. If it is empty, the form preselects no passkey.
  */
-export function addApprover(wanted: string, visit: PageContext, { groups }: PolicyView): Promise<void> {
-  const { enrolments, consoles } = visit.state.approvals;
+export function addApprover(wanted: string, pageContext: PageContext, { groups }: PolicyView): Promise<void> {
+  const { enrolments, consoles } = pageContext.state.approvals;
   const ready = enrolments.filter(({ confirmedAt }) => confirmedAt.length > 0);
   if (ready.length === 0)
     throw new Error(
@@ -162,11 +162,11 @@ export function addApprover(wanted: string, visit: PageContext, { groups }: Poli
       groups: values.all('groups'),
       asks: values.all('asks'),
     }),
-    visit,
+    pageContext,
   );
 }
 
-export const addPayee = (visit: PageContext, { payeeLists }: PolicyView): Promise<void> =>
+export const addPayee = (pageContext: PageContext, { payeeLists }: PolicyView): Promise<void> =>
   fillIn(
     'Add a payee',
     [
@@ -189,10 +189,10 @@ export const addPayee = (visit: PageContext, { payeeLists }: PolicyView): Promis
       name: values.text('name') || undefined,
       list: values.text('list') || undefined,
     }),
-    visit,
+    pageContext,
   );
 
-export const addToken = (visit: PageContext): Promise<void> =>
+export const addToken = (pageContext: PageContext): Promise<void> =>
   fillIn(
     'Add a token',
     [
@@ -208,10 +208,10 @@ export const addToken = (visit: PageContext): Promise<void> =>
       symbol: values.text('symbol'),
       decimals: Number(values.text('decimals')),
     }),
-    visit,
+    pageContext,
   );
 
-export const addContract = (visit: PageContext): Promise<void> =>
+export const addContract = (pageContext: PageContext): Promise<void> =>
   fillIn(
     'Add a contract',
     [
@@ -228,7 +228,7 @@ export const addContract = (visit: PageContext): Promise<void> =>
       name: values.text('name'),
       abi: await abiOf(values),
     }),
-    visit,
+    pageContext,
   );
 
 async function abiOf(values: FormValues): Promise<string> {

@@ -7,7 +7,7 @@ import { type DomContent, element } from './elements.js';
 import { headingOf, inWords, keyOf, messagesOf, noteFact, requesterOf, riskNotices } from './messages.js';
 import { addressOf } from './page.js';
 import { plainOf, type TextSegment } from './segments.js';
-import { drawn, readable } from './text.js';
+import { readable, renderSegments } from './text.js';
 import { count, fact, list, shortId, time } from './words.js';
 
 export type ConsoleRequest = ConsoleState['requests'][number];
@@ -19,8 +19,12 @@ function titleSegments(request: ConsoleRequest): TextSegment[] {
   // `inWords` rewords a summary, so it must not be applied to text that the requester wrote. Only the summary
   // of a message to sign or of a policy change contains such text. The daemon writes all other summaries
   // itself.
-  const isOurs = only === undefined || (operation !== 'sign' && operation !== 'approvals');
-  return headingOf(isOurs ? inWords(only ?? summary, request) : only, isOurs ? { kind } : request, isSpelt);
+  const isWrittenByDaemon = only === undefined || (operation !== 'sign' && operation !== 'approvals');
+  return headingOf(
+    isWrittenByDaemon ? inWords(only ?? summary, request) : only,
+    isWrittenByDaemon ? { kind } : request,
+    isSpelt,
+  );
 }
 
 /** The request's one-line title, as plain text. */
@@ -35,7 +39,7 @@ export const heading = (request: ConsoleRequest): DomContent => [
     element('span', {}, `Requested by ${requesterOf(request)}, `, time(request.since)),
     shortId(request.id),
   ),
-  element('h3', {}, drawn(titleSegments(request))),
+  element('h3', {}, renderSegments(titleSegments(request))),
 ];
 
 /**

@@ -54,8 +54,8 @@ export const REQUESTS: ConsolePage<HistoryDetails | null> = {
   },
   draw: ({ state, rest }, ended) => (rest === '' ? overview(state) : single(rest, state, ended)),
   actions: {
-    approved: (id, visit) => askToDecide(id, 'approved', visit),
-    rejected: (id, visit) => askToDecide(id, 'rejected', visit),
+    approved: (id, pageContext) => askToDecide(id, 'approved', pageContext),
+    rejected: (id, pageContext) => askToDecide(id, 'rejected', pageContext),
     page: (page, { state: { find } }) => location.assign(addressOf('requests', { page, find })),
   },
   forms: {

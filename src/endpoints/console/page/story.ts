@@ -10,7 +10,7 @@ import { type DomContent, element } from './elements.js';
 import { headingOf, inWords, keyOf, messagesOf, noteFact, requesterOf, riskNotices } from './messages.js';
 import { addressOf } from './page.js';
 import { textSegments } from './segments.js';
-import { drawn, readable } from './text.js';
+import { readable, renderSegments } from './text.js';
 import { capital, fact, list } from './words.js';
 
 export const STATES: Readonly<Record<EndState, Tone>> = {
@@ -51,7 +51,7 @@ export const stateBadges = ({ state, transaction }: HistoryRow): DomContent => [
 ];
 
 export const titleOf = (row: HistoryRow): DomContent =>
-  drawn(
+  renderSegments(
     headingOf(
       row.operation === 'sign' || row.operation === 'approvals' ? row.title : inWords(row.title, row),
       row,
@@ -112,14 +112,21 @@ const step = (tone: Tone, what: DomContent, when: string | undefined, reason?: D
 const strong = (text: string): HTMLElement => element('strong', {}, text);
 
 function steps(details: HistoryDetails): DomContent {
-  const { since, lot: batchOperation, people, by, rule, rules = rule === undefined ? [] : [rule] } = details;
+  const {
+    since,
+    lot: batchOperationId,
+    people,
+    by,
+    rule,
+    rules = rule === undefined ? [] : [rule],
+  } = details;
   const decider = by && `Decided at this party by ${DECIDERS[by] ?? by}`;
   return [
     step('plain', [strong(requesterOf(details)), ' submitted the request'], since),
-    batchOperation &&
+    batchOperationId &&
       step(
         'plain',
-        ['Part of ', element('a', { href: addressOf(`history/${batchOperation}`) }, 'a batch operation')],
+        ['Part of ', element('a', { href: addressOf(`history/${batchOperationId}`) }, 'a batch operation')],
         undefined,
       ),
     people.map(({ person, decision, time, reason }) =>
@@ -152,7 +159,7 @@ function steps(details: HistoryDetails): DomContent {
 const reasonOf = ({ state, reason, people }: HistoryDetails): DomContent =>
   state === 'rejected' && people.some(({ decision }) => decision === 'rejected')
     ? undefined
-    : reason && drawn(textSegments(reason, true));
+    : reason && renderSegments(textSegments(reason, true));
 
 function endOf({ state, operation, quorum, receivers, unneeded }: HistoryDetails): DomContent {
   if (state === 'undecided')

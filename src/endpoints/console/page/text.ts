@@ -10,10 +10,10 @@ import { type TextSegment, textSegments } from './segments.js';
 export { amount } from './segments.js';
 
 /** A text with more segments than this is rendered without styling, so that it cannot slow the page down. */
-const MAX_PIECES = 2_000;
+const MAX_SEGMENTS = 2_000;
 
-export const drawn = (segments: readonly TextSegment[]): DomContent =>
-  segments.length > MAX_PIECES
+export const renderSegments = (segments: readonly TextSegment[]): DomContent =>
+  segments.length > MAX_SEGMENTS
     ? segments.map(({ text }) => text).join('')
     : segments.map(({ is, text }) =>
         is === 'text' ? text : is === 'address' ? address(text) : element('span', { class: is }, text),
@@ -24,4 +24,4 @@ export const drawn = (segments: readonly TextSegment[]): DomContent =>
  * not converted to letters are highlighted. If `isSpelt` is true, no escape is converted.
  */
 export const readable = (text: string, isSpelt = false): DomContent =>
-  element('bdi', {}, drawn(textSegments(text, isSpelt)));
+  element('bdi', {}, renderSegments(textSegments(text, isSpelt)));

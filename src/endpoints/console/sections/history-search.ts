@@ -11,7 +11,7 @@ import type { StoredHistoryEntry } from '../../../storage/history/entry.js';
 import { filterOf, filterSchema } from '../../../storage/history/filter.js';
 import { search } from '../../../storage/history/search.js';
 import { searchForm } from '../escapes.js';
-import { keptOf, keyNameOf, nameOf, partsOf } from './history-story.js';
+import { keyNameOf, nameOf, partsOf, storedCopyOf } from './history-story.js';
 
 /**
  * After this many milliseconds of searching, the loop yields to the event loop, so that the daemon can do
@@ -42,13 +42,13 @@ export function entriesOf(
   const name = payee === undefined || ADDRESS.test(payee.trim()) ? undefined : payee.trim();
   const filter = filterOf({ ...others, payee: name === undefined ? payee : undefined }, clock.now());
   const words = text.split(/\s+/).filter(Boolean).map(formsOf);
-  const isPaid = (entry: StoredHistoryEntry): boolean =>
+  const matchesPayeeName = (entry: StoredHistoryEntry): boolean =>
     name === undefined || has(payeeNames(context, entry).join('\n'), [formsOf(name)]);
   return (async function* () {
     await context.synced();
     let turn = clock.millis();
     for await (const entry of search(filter, { folder: store.folder, signal, warn })) {
-      if (isPaid(entry) && (words.length === 0 || has(textOf(context, entry), words))) yield entry;
+      if (matchesPayeeName(entry) && (words.length === 0 || has(textOf(context, entry), words))) yield entry;
       if (clock.millis() - turn < TURN_MILLIS) continue;
       await setImmediate();
       turn = clock.millis();
@@ -95,6 +95,6 @@ function textOf(context: PublicContext, entry: StoredHistoryEntry): string {
     people.map((each) => [each.person, each.reason]),
     messages.map(({ kind, facts, calls }) => [kind, facts, calls]),
     payeeNames(context, entry),
-    keptOf(context, entry)?.messages.map(({ summary }) => summary),
+    storedCopyOf(context, entry)?.messages.map(({ summary }) => summary),
   ]).join('\n');
 }

@@ -69,7 +69,7 @@ export interface HistoryDetails extends HistoryRow, Omit<StoredHistoryEntry, key
   readonly warnings: readonly string[];
 }
 
-const whole = (text: string): string => legible(text, Number.POSITIVE_INFINITY);
+const escapeUntruncated = (text: string): string => legible(text, Number.POSITIVE_INFINITY);
 
 /** Returns the name that the current approval policy gives to an address. */
 export const nameOf = ({ policyApprovals }: PublicContext, address: string): string | undefined =>
@@ -97,7 +97,10 @@ export const partsOf = ({ messages = [] }: StoredHistoryEntry): Pick<RecordedMes
  * Returns the stored copy of a request as the approvers saw it. A damaged copy is treated as missing, so that
  * the rest of the history can still be shown.
  */
-export function keptOf({ kept }: PublicContext, { id, people }: StoredHistoryEntry): KeptRequest | undefined {
+export function storedCopyOf(
+  { kept }: PublicContext,
+  { id, people }: StoredHistoryEntry,
+): KeptRequest | undefined {
   try {
     return people && kept.get(id);
   } catch (error) {
@@ -109,7 +112,7 @@ export function keptOf({ kept }: PublicContext, { id, people }: StoredHistoryEnt
 const withName = (context: PublicContext, address: string): string =>
   labelled(printable(address), shownName(nameOf(context, address)));
 
-const amountText = (amount: string): string => marked('amount', whole(amount));
+const amountText = (amount: string): string => marked('amount', escapeUntruncated(amount));
 
 /**
  * Builds a title for a request from the decoded fields in the audit log. The title describes one part of the
@@ -132,7 +135,7 @@ export function rowOf(
   context: PublicContext,
   entry: StoredHistoryEntry,
   payee?: string,
-  kept = keptOf(context, entry),
+  kept = storedCopyOf(context, entry),
 ): HistoryRow {
   const { id, time, from, client, operation, state, key, note = kept?.note, people = [] } = entry;
   const [first, ...others] = kept?.messages ?? [];
@@ -151,11 +154,11 @@ export function rowOf(
     keyName: keyNameOf(context, entry),
     transaction: entry.transaction,
     note: note && legibleLines(note),
-    title: whole(summary),
+    title: escapeUntruncated(summary),
     marks: summaryMarks(summary, marks),
     kind: first?.kind ?? entry.messages?.[0]?.kind,
     isSpelt: kept?.messages.some((each) => hasOwnEscapes(each)) ?? false,
-    people: people.map((each) => ({ ...each, reason: each.reason && whole(each.reason) })),
+    people: people.map((each) => ({ ...each, reason: each.reason && escapeUntruncated(each.reason) })),
   };
 }
 
@@ -183,7 +186,7 @@ function recorded(
 }
 
 export function historyDetailsOf(context: PublicContext, entry: StoredHistoryEntry): HistoryDetails {
-  const kept = keptOf(context, entry);
+  const kept = storedCopyOf(context, entry);
   const messages: readonly ShownMessage[] =
     kept?.messages.map(({ kind, path, summary, fields, marks, grave: riskFlags, message }) => ({
       kind,
@@ -199,7 +202,7 @@ export function historyDetailsOf(context: PublicContext, entry: StoredHistoryEnt
     ...entry,
     sending: transaction ? transactionLines(transaction) : [],
     ...rowOf(context, entry, undefined, kept),
-    reason: entry.reason && whole(entry.reason),
+    reason: entry.reason && escapeUntruncated(entry.reason),
     isKept: kept !== undefined,
     messages,
     hashes: (entry.messages ?? []).map(({ hash }) => hash),

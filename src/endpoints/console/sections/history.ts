@@ -9,7 +9,7 @@ import { type ConsoleCall, type ConsoleSection, Download } from './section.js';
 
 const PAGE_SIZE = 25;
 /** The CSV is sent in chunks of about this many characters. */
-const PIECE = 64 * 1024;
+const CSV_CHUNK_CHARS = 64 * 1024;
 
 export interface HistorySearchResult {
   /** The rows, newest first. */
@@ -57,7 +57,7 @@ function csv({ service: { context }, input, check }: ConsoleCall): Download {
     let piece = CSV_HEAD;
     for await (const entry of entries) {
       piece += csvRows(entry);
-      if (piece.length < PIECE) continue;
+      if (piece.length < CSV_CHUNK_CHARS) continue;
       check();
       yield piece;
       piece = '';

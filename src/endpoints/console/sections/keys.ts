@@ -90,13 +90,13 @@ function isFrozen(store: PublicStore, key: ListedKey): boolean {
  * The minimum length of a search text that is compared with ids and addresses. A shorter text would match too
  * many of them.
  */
-const MIN_PART = 6;
+const MIN_ID_SEARCH_LENGTH = 6;
 
 async function matches(store: PublicStore, key: ListedKey, find: string): Promise<boolean> {
   const { name, kinds, state } = key.terms;
   const words = [name, ...kinds, state, isFrozen(store, key) ? 'frozen' : null];
   if (words.some((word) => word?.includes(find))) return true;
-  if (find.length < MIN_PART) return false;
+  if (find.length < MIN_ID_SEARCH_LENGTH) return false;
   const texts = [printId(key.keyId), ...Object.values(await addressesIn(store, key))];
   return texts.some((text) => text.toLowerCase().includes(find));
 }
@@ -107,10 +107,10 @@ const BY_NAME = new Intl.Collator('en', { numeric: true });
  * Returns one page of keys. Frozen keys come first, then named keys, then unnamed keys, and archived keys
  * last.
  */
-async function listKeys(asked: ConsoleCall): Promise<KeysView> {
-  const { service, user } = asked;
+async function listKeys(call: ConsoleCall): Promise<KeysView> {
+  const { service, user } = call;
   const { store } = service.context;
-  const query = parse(querySchema, asked.input);
+  const query = parse(querySchema, call.input);
   const find = query.find.replaceAll(/\s/g, '').toLowerCase();
   const all = store.list();
   const frozen = new Set(all.filter((key) => isFrozen(store, key)));
@@ -126,7 +126,7 @@ async function listKeys(asked: ConsoleCall): Promise<KeysView> {
   const page = Math.min(query.page, pages);
   const shown = found.slice((page - 1) * KEYS_ON_PAGE, page * KEYS_ON_PAGE);
   const keys = (await Promise.all(shown.map((key) => show(service, key)))).flat();
-  const noProposals = whyNoProposals(asked);
+  const noProposals = whyNoProposals(call);
   return { keys, page, pages, found: found.length, all: all.length, frozen: frozen.size, noProposals };
 }
 
@@ -140,10 +140,10 @@ async function walletOf(store: PublicStore, listed: ListedKey): Promise<KeysView
 export const KEYS: ConsoleSection = {
   routes: {
     'GET /keys': listKeys,
-    'GET /keys/:key': async (asked): Promise<KeysView> => {
-      const { store } = asked.service.context;
-      const key = chooseKey(store, asked.params.key);
-      const [keys, wallet] = [await show(asked.service, key), await walletOf(store, key)];
+    'GET /keys/:key': async (call): Promise<KeysView> => {
+      const { store } = call.service.context;
+      const key = chooseKey(store, call.params.key);
+      const [keys, wallet] = [await show(call.service, key), await walletOf(store, key)];
       return {
         keys,
         wallet,
@@ -152,7 +152,7 @@ export const KEYS: ConsoleSection = {
         found: 1,
         all: 1,
         frozen: 0,
-        noProposals: whyNoProposals(asked),
+        noProposals: whyNoProposals(call),
       };
     },
   },

@@ -7,9 +7,9 @@ import type { ApprovalPolicy, Rule } from '../../../approvals/policy.js';
 import { type RuleDescription, unitOf, wordsOfRule } from '../../../approvals/sentences.js';
 import { rulesOf } from '../../../approvals/summary.js';
 import { warningsOf } from '../../../approvals/warnings.js';
-import { separated } from '../../../approvals/wording.js';
+import { withThousandsSeparators } from '../../../approvals/wording.js';
 import { normalizedAddress } from '../../../content/addresses.js';
-import { DIGITS, decimal, unitsOf } from '../../../content/amount.js';
+import { decimal, MAX_DECIMALS, unitsOf } from '../../../content/amount.js';
 import { chainText } from '../../../content/ethereum/assets.js';
 import { memoized } from '../../../core/memoized.js';
 import { visible } from '../../../core/untrusted.js';
@@ -93,16 +93,16 @@ function limitOf(
   const spent = context.policyApprovals.spent(rule.name, sum);
   // Clamp at zero, because the limit may have been lowered below the amount that is already spent.
   const left = unitsOf(most) > unitsOf(spent) ? unitsOf(most) - unitsOf(spent) : 0n;
-  const share = left === 0n ? 0 : Number((left * 1000n) / unitsOf(most)) / 1000;
+  const fractionLeft = left === 0n ? 0 : Number((left * 1000n) / unitsOf(most)) / 1000;
   const unit = unitOf(rule, policy, sum);
   return [
     {
       sum,
       unit,
-      most: separated(most),
-      spent: separated(spent),
-      left: separated(decimal(left, DIGITS)),
-      share,
+      most: withThousandsSeparators(most),
+      spent: withThousandsSeparators(spent),
+      left: withThousandsSeparators(decimal(left, MAX_DECIMALS)),
+      share: fractionLeft,
     },
   ];
 }

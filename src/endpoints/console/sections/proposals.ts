@@ -171,29 +171,29 @@ function edited(
 }
 
 /** Describes the proposed change in the words that the approvers will see. */
-export function preview(asked: ConsoleCall): ProposalPreview {
-  const { context } = asked.service;
+export function preview(call: ConsoleCall): ProposalPreview {
+  const { context } = call.service;
   const remarks: string[] = [];
-  const next = edited(proposerOf(asked).policy, parse(editSchema, asked.input), context, remarks);
+  const next = edited(proposerOf(call).policy, parse(editSchema, call.input), context, remarks);
   context.policyApprovals.checkNext(next);
   const { fields, marks } = context.policyApprovals.describeChange(next);
   return { hash: hashOfContent(next), fields, marks, remarks };
 }
 
-export function proposeChange(asked: ConsoleCall): Promise<{ readonly id: string }> {
-  const { person, policy } = proposerOf(asked);
-  const { hash, ...edit } = asked.input;
-  const text = edited(policy, parse(editSchema, edit), asked.service.context, []);
+export function proposeChange(call: ConsoleCall): Promise<{ readonly id: string }> {
+  const { person, policy } = proposerOf(call);
+  const { hash, ...edit } = call.input;
+  const text = edited(policy, parse(editSchema, edit), call.service.context, []);
   if (hashOfContent(text) !== hash)
     throw new MpcError('USAGE', 'the approval policy has changed since you previewed this change', {
       hint: 'fill in the form again',
     });
-  return propose(asked, person, 'approvals', { text });
+  return propose(call, person, 'approvals', { text });
 }
 
-export function proposeLifting(asked: ConsoleCall): Promise<{ readonly id: string }> {
-  const { person } = proposerOf(asked);
-  return propose(asked, person, 'unfreeze', parse(z.strictObject({ key: text, id: text }), asked.input));
+export function proposeLifting(call: ConsoleCall): Promise<{ readonly id: string }> {
+  const { person } = proposerOf(call);
+  return propose(call, person, 'unfreeze', parse(z.strictObject({ key: text, id: text }), call.input));
 }
 
 /**

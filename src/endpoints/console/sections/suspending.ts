@@ -67,7 +67,7 @@ export async function suspend({
   service: { context },
   params,
   input,
-  person: holder = '',
+  person: sessionApprover = '',
 }: ConsoleCall): Promise<object> {
   const { self, clock, statements } = context;
   const [suspect, signed] = [parse(approverField, params.name), parse(signedSchema, input)];
@@ -76,7 +76,7 @@ export async function suspend({
   const refused = (why: string, hint: string): MpcError =>
     new MpcError('FORBIDDEN', `${suspect} was not suspended: ${why}`, { hint });
   const askOperator = `ask an operator: ecdsa-mpc approvals suspend ${suspect}`;
-  const challenges = challengesOf(context, holder);
+  const challenges = challengesOf(context, sessionApprover);
   const end = challenges.get(nonce) ?? Number.NEGATIVE_INFINITY;
   challenges.delete(nonce);
   if (end <= clock.millis()) throw refused('the challenge has expired or was already used', 'try again');

@@ -88,7 +88,10 @@ export const FORWARDED_METHODS: readonly string[] = [
   'web3_clientVersion',
 ];
 
-const ABOUT_A_HASH: readonly string[] = ['eth_getTransactionByHash', 'eth_getTransactionReceipt'];
+const METHODS_WITH_TRANSACTION_HASH: readonly string[] = [
+  'eth_getTransactionByHash',
+  'eth_getTransactionReceipt',
+];
 
 type JsonRpcMethod = (params: readonly string[], callContext: JsonRpcContext) => unknown;
 
@@ -130,7 +133,7 @@ export async function resultOf(
   const [subject, block] = params
     .slice(0, 2)
     .map((each) => (each.startsWith('"') ? valueIn(each) : undefined));
-  if (ABOUT_A_HASH.includes(method) && typeof subject === 'string')
+  if (METHODS_WITH_TRANSACTION_HASH.includes(method) && typeof subject === 'string')
     transactions.askedAbout(caller.session, subject);
   const result = await node.callRaw(method, `[${params.join(',')}]`, callContext.reader);
   if (method !== 'eth_getTransactionCount' || block !== 'pending' || typeof subject !== 'string')

@@ -24,10 +24,10 @@ import {
 } from '../../../service/ethereum/chain-node.js';
 import { NodeRateLimit } from './rate-limit.js';
 
-export const NODE_MILLIS = 30_000;
+export const NODE_TIMEOUT_MILLIS = 30_000;
 export const MAX_ANSWER_BYTES = 16 * 1024 * 1024;
 /** How often the node's chain id is verified again. */
-const CHECKED_MILLIS = 60_000;
+const CHAIN_CHECK_INTERVAL_MILLIS = 60_000;
 const MAX_CONNECTIONS = 32;
 /**
  * JSON-RPC error codes that mean "rate limit exceeded" and say nothing about the call itself. The provider
@@ -50,7 +50,7 @@ const PAUSED = 'limits its calls, and has asked for a pause';
  * The minimum length of a URL part that is treated as a possible API key. Shorter parts, such as `v3`, are
  * not redacted.
  */
-const MIN_SECRET = 8;
+const MIN_SECRET_LENGTH = 8;
 
 /** A client whose call is forwarded to the node. */
 export interface ForwardingClient {
@@ -104,7 +104,7 @@ export class HttpNode implements SharedNode {
     this.#checkSendable(method);
     if (this.#checked === undefined || this.#clock.millis() >= this.#checked.until) {
       const done = this.#checkChain();
-      this.#checked = { until: this.#clock.millis() + CHECKED_MILLIS, done };
+      this.#checked = { until: this.#clock.millis() + CHAIN_CHECK_INTERVAL_MILLIS, done };
       done.catch(() => {
         this.#checked = undefined;
       });
@@ -138,10 +138,10 @@ export class HttpNode implements SharedNode {
 
   async #exchange(method: string, params: string, client?: ForwardingClient): Promise<string> {
     using ending = anyOf(this.#signal, client?.signal);
-    using _timer = this.#clock.after(NODE_MILLIS, () =>
+    using _timer = this.#clock.after(NODE_TIMEOUT_MILLIS, () =>
       ending.abort(
         this.#nodeError(
-          this.#limit.isPaused ? PAUSED : `gives no answer within ${NODE_MILLIS / 1000} seconds`,
+          this.#limit.isPaused ? PAUSED : `gives no answer within ${NODE_TIMEOUT_MILLIS / 1000} seconds`,
         ),
       ),
     );
@@ -268,7 +268,7 @@ function secretsOf({ hostname, pathname, search, searchParams, username, passwor
   const [user, secret] = [decodeURIComponent(username), decodeURIComponent(password)];
   const basic = Buffer.from(`${user}:${secret}`).toString('base64');
   const parts = [...hostname.split('.'), ...`${pathname}${search}`.split(/[/?&=]/), ...searchParams.values()];
-  const long = [...parts, username, user, basic].filter(({ length }) => length >= MIN_SECRET);
+  const long = [...parts, username, user, basic].filter(({ length }) => length >= MIN_SECRET_LENGTH);
   return [...long, password, secret]
     .filter((part) => part !== '')
     .sort((one, other) => other.length - one.length);

@@ -176,7 +176,7 @@ export function parseTransactionParams(
   chain: number,
 ): { readonly from: string; readonly order: TransactionParams } {
   const fields = new ObjectParser(valuesOf(params, 'transaction')[0], 'transaction');
-  const filled = <T>(list: T[] | undefined): T[] | undefined => (list?.length ? list : undefined);
+  const nonEmpty = <T>(list: T[] | undefined): T[] | undefined => (list?.length ? list : undefined);
   const from = fields.required('from', address);
   checkChain('the transaction', fields.optional('chainId', quantity), chain);
   const named = fields.optional('type', transactionType);
@@ -190,16 +190,16 @@ export function parseTransactionParams(
     gasPrice: fields.optional('gasPrice', quantity),
     maxFeePerGas: fields.optional('maxFeePerGas', quantity),
     maxPriorityFeePerGas: fields.optional('maxPriorityFeePerGas', quantity),
-    accessList: filled(fields.optional('accessList', listOf(access))),
-    authorizationList: filled(fields.optional('authorizationList', listOf(authorization))),
+    accessList: nonEmpty(fields.optional('accessList', listOf(access))),
+    authorizationList: nonEmpty(fields.optional('authorizationList', listOf(authorization))),
   };
   fields.end();
   const type = named ?? typeOf(given);
-  const stray =
+  const forbiddenField =
     type === undefined ? undefined : NOT_IN_TYPE[type].find((field) => given[field] !== undefined);
-  if (stray !== undefined)
+  if (forbiddenField !== undefined)
     throw invalidParams(
-      `the transaction has ${stray}, and its other fields make it one of type ${type}`,
+      `the transaction has ${forbiddenField}, and its other fields make it one of type ${type}`,
       'give the fields of one type',
     );
   if (given.to === undefined && given.data === '0x')

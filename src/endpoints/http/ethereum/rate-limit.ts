@@ -16,9 +16,9 @@ import { Condition, Semaphore } from '../../../core/condition.js';
 export const POLL_MILLIS = 66;
 /**
  * The length of a pause if the node sends no `Retry-After` header. It starts at `FIRST_PAUSE_MILLIS`, and
- * doubles with each pause up to `LAST_PAUSE_MILLIS`.
+ * doubles with each pause up to `MAX_PAUSE_MILLIS`.
  */
-const [FIRST_PAUSE_MILLIS, LAST_PAUSE_MILLIS] = [1_000, 60_000];
+const [FIRST_PAUSE_MILLIS, MAX_PAUSE_MILLIS] = [1_000, 60_000];
 const MAX_RETRY_AFTER_MILLIS = 3_600_000;
 
 export class NodeRateLimit {
@@ -60,7 +60,7 @@ export class NodeRateLimit {
     if (asked > 0) this.#pause(Math.min(asked, MAX_RETRY_AFTER_MILLIS));
     else if (!this.isPaused) {
       this.#pause(this.#nextPause);
-      this.#nextPause = Math.min(2 * this.#nextPause, LAST_PAUSE_MILLIS);
+      this.#nextPause = Math.min(2 * this.#nextPause, MAX_PAUSE_MILLIS);
     }
   }
 

@@ -54,7 +54,7 @@ export function pageOf<T>(
   input: unknown,
 ): KmsPage<T> {
   const { Limit, Marker } = membersOf(PAGE, input);
-  const last = Marker === undefined ? '' : lastIn(list, Marker);
+  const last = Marker === undefined ? '' : lastNameInMarker(list, Marker);
   const rest = all
     .map((entry) => ({ entry, name: nameOf(entry) }))
     .filter(({ name }) => name > last)
@@ -67,7 +67,7 @@ export function pageOf<T>(
 const markerOf = (list: string, last: string): string =>
   Buffer.from(`${list} ${last}.`).toString('base64url');
 
-function lastIn(list: string, marker: string): string {
+function lastNameInMarker(list: string, marker: string): string {
   const last = Buffer.from(marker, 'base64url')
     .toString()
     .slice(list.length + 1, -1);

@@ -29,7 +29,7 @@ export function distinct(tags: Tags): Tags {
  * Creates a command. `shape` is the schema of its parameters. `change` gets those parameters and the key's
  * current tags, and returns the new description or tags.
  */
-const changing =
+const labelCommand =
   <S extends z.ZodRawShape>(
     shape: S,
     change: (members: z.output<z.ZodObject<S>>, tags: Tags) => Partial<KmsLabels>,
@@ -44,11 +44,13 @@ const changing =
   };
 
 export const LABEL_COMMANDS = {
-  UpdateKeyDescription: changing({ Description: descriptionMember }, ({ Description }) => ({
+  UpdateKeyDescription: labelCommand({ Description: descriptionMember }, ({ Description }) => ({
     description: Description,
   })),
-  TagResource: changing({ Tags: tagsMember }, ({ Tags }, tags) => ({ tags: distinct([...tags, ...Tags]) })),
-  UntagResource: changing({ TagKeys: z.array(text) }, ({ TagKeys }, tags) => ({
+  TagResource: labelCommand({ Tags: tagsMember }, ({ Tags }, tags) => ({
+    tags: distinct([...tags, ...Tags]),
+  })),
+  UntagResource: labelCommand({ TagKeys: z.array(text) }, ({ TagKeys }, tags) => ({
     tags: tags.filter(({ TagKey }) => !TagKeys.includes(TagKey)),
   })),
 };

@@ -26,7 +26,7 @@ import {
 /** The only name that a KMS key policy can have. */
 const POLICY_NAME = 'default';
 
-const keyIn = (session: ClientSession, input: unknown): StoredKey =>
+const requestedKey = (session: ClientSession, input: unknown): StoredKey =>
   keyNamed(session, membersOf({ KeyId: keyIdMember }, input).KeyId);
 
 export function ListKeys({ keys }: ClientSession, input: unknown): object {
@@ -49,11 +49,11 @@ export async function ListAliases(session: ClientSession, input: unknown): Promi
 }
 
 export async function DescribeKey(session: ClientSession, input: unknown): Promise<object> {
-  return { KeyMetadata: await metadataOf(session, keyIn(session, input)) };
+  return { KeyMetadata: await metadataOf(session, requestedKey(session, input)) };
 }
 
 export function GetPublicKey(session: ClientSession, input: unknown): object {
-  const key = keyIn(session, input);
+  const key = requestedKey(session, input);
   const { curve, publicKey } = inForce(key).sharing;
   const PublicKey = publicKeyPem(curve, publicKey).replace(/-----.*-----|\n/g, '');
   return { ...specOf(key), KeyId: arnOf(key), PublicKey };
@@ -64,7 +64,7 @@ export function GetPublicKey(session: ClientSession, input: unknown): object {
  * itself.
  */
 export function GetKeyRotationStatus(session: ClientSession, input: unknown): object {
-  return { KeyId: arnOf(keyIn(session, input)), KeyRotationEnabled: false };
+  return { KeyId: arnOf(requestedKey(session, input)), KeyRotationEnabled: false };
 }
 
 /**
@@ -81,7 +81,7 @@ export function GetKeyPolicy(session: ClientSession, input: unknown): object {
     },
     input,
   );
-  const key = keyIn(session, input);
+  const key = requestedKey(session, input);
   if (PolicyName !== POLICY_NAME)
     throw new KmsError('NotFoundException', `the key has no policy ${PolicyName}: ask for ${POLICY_NAME}`);
   const { client } = session;
@@ -113,19 +113,19 @@ const READ_ONLY_ACTIONS = [
  * Creates a command that returns the same list, `values`, for every key. `member` is the name of the list in
  * the response.
  */
-const listing =
+const constantListCommand =
   (member: string, values: readonly string[]) =>
   (session: ClientSession, input: unknown): object => {
-    keyIn(session, input);
+    requestedKey(session, input);
     const { entries, more } = pageOf(member, values, String, input);
     return { [member]: entries, ...more };
   };
 
-export const ListKeyPolicies = listing('PolicyNames', [POLICY_NAME]);
-export const ListGrants = listing('Grants', []);
+export const ListKeyPolicies = constantListCommand('PolicyNames', [POLICY_NAME]);
+export const ListGrants = constantListCommand('Grants', []);
 
 export function ListResourceTags(session: ClientSession, input: unknown): object {
-  const key = keyIn(session, input);
+  const key = requestedKey(session, input);
   const tags = session.labels.of(key)?.tags ?? [];
   const { entries, more } = pageOf('Tags', tags, ({ TagKey }) => TagKey, input);
   return { Tags: entries, ...more };
